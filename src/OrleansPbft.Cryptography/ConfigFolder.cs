@@ -21,10 +21,13 @@ internal static class ConfigFolder
     /// <summary>A client's private key. In a member's folder it is the key of the HTTP API.</summary>
     public const string ClientKey = "client.pem";
 
+    /// <summary>The token of the silo's HTTP API, unless a setting has one. Optional.</summary>
+    public const string Token = "token";
+
     /// <summary>Describes the build that a member has checked and installed for the next upgrade.</summary>
     public const string NextProgram = "program.next.json";
 
-    /// <summary>The state with which a recovered cluster begins.</summary>
+    /// <summary>The state with which a recovered cluster begins. It may also be in the journal's directory.</summary>
     public const string RecoveredState = "recovered.pbft";
 
     /// <summary>Settings of one silo. They override those of the program.</summary>

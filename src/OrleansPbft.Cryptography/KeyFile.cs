@@ -4,19 +4,13 @@ using System.Text;
 namespace OrleansPbft.Cryptography;
 
 /// <summary>Private keys as PEM files that only their owner can read.</summary>
-/// <remarks>On Windows a file has the rights of its directory, and this class does not check them.</remarks>
+/// <remarks>
+/// On Linux, a file that root owns may also be readable by its group, as a mounted secret is. On Windows a file has the
+/// rights of its directory, and this class does not check them.
+/// </remarks>
 public static class KeyFile
 {
     private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-    private const UnixFileMode Others =
-        UnixFileMode.GroupRead
-        | UnixFileMode.GroupWrite
-        | UnixFileMode.GroupExecute
-        | UnixFileMode.OtherRead
-        | UnixFileMode.OtherWrite
-        | UnixFileMode.OtherExecute;
-
-    private const int MaxFileBytes = 16 << 10;
 
     /// <summary>
     /// Writes a new file with mode 0600, and returns once it is on disk: without its key, a replica cannot use its
@@ -63,21 +57,10 @@ public static class KeyFile
     /// <exception cref="IOException">The file cannot be read.</exception>
     public static KeyPair Load(string path)
     {
-        using var stream = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.Read);
-        if (!OperatingSystem.IsWindows() && (File.GetUnixFileMode(stream.SafeFileHandle) & Others) != 0)
-        {
-            throw new CryptographicException(
-                $"The key file {path} can be read or changed by others than its owner. Make it private: chmod 600 {path}"
-            );
-        }
-
-        if (stream.Length > MaxFileBytes)
-            throw new CryptographicException($"The file {path} is too long to be a key file.");
-
-        using var reader = new StreamReader(stream);
+        var pem = SecretFile.ReadText(path);
         try
         {
-            return KeyPair.FromPem(reader.ReadToEnd());
+            return KeyPair.FromPem(pem);
         }
         catch (CryptographicException e)
         {

@@ -201,8 +201,19 @@ internal static partial class Log
     )]
     public static partial void SafeToStop(this ILogger log, long epoch);
 
-    [LoggerMessage(1309, LogLevel.Warning, "The cluster file in this silo's folder stays out of date. {Reason}")]
-    public static partial void ClusterFileNotUpdated(this ILogger log, string reason);
+    [LoggerMessage(
+        1309,
+        LogLevel.Information,
+        "The cluster.json in {Folder} stays out of date. The silo needs it only if it loses its journal. Replace it with that in {Directory}. {Reason}"
+    )]
+    public static partial void ClusterFileNotUpdated(this ILogger log, string folder, string directory, string reason);
+
+    [LoggerMessage(
+        1314,
+        LogLevel.Warning,
+        "This silo uses the new identity key, but cannot erase the retired one in {Folder}. Rename identity.next.pem to identity.pem. {Reason}"
+    )]
+    public static partial void RetiredIdentityNotErased(this ILogger log, string folder, string reason);
 
     [LoggerMessage(
         1312,

@@ -63,6 +63,11 @@ public sealed class RecoveryTests
         var document = Path.Combine(recovered, ConfigFolder.Cluster);
         foreach (var folder in founders.Concat(founders[..^1]))
             await RunAsync("keys", "sign", document, "--config", folder);
+        // Where a silo with a read-only folder gets it.
+        File.Move(
+            Path.Combine(founders[0], ConfigFolder.RecoveredState),
+            Path.Combine(founders[0], ConfigFolder.Journals, ConfigFolder.RecoveredState)
+        );
 
         await using var ann = ProgramProcess.Start("Register", ["--config", founders[0]]);
         await using var bob = ProgramProcess.Start("Register", ["--config", founders[1]]);

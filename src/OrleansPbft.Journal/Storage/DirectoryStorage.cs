@@ -7,6 +7,7 @@ namespace OrleansPbft.Journal.Storage;
 internal sealed class DirectoryStorage(string path) : IJournalStorage
 {
     private const int NoSpaceLeft = 28; // ENOSPC
+    private const int ReadOnlyFileSystem = 30; // EROFS
     private const int QuotaExceeded = 122; // EDQUOT on Linux
     private const int QuotaExceededMac = 69; // EDQUOT on macOS
     private const int DiskFullWindows = unchecked((int)0x80070070);
@@ -86,7 +87,11 @@ internal sealed class DirectoryStorage(string path) : IJournalStorage
                 bufferSize: 0
             );
         }
-        catch (IOException failure) when (failure.GetType() == typeof(IOException) && File.Exists(PathOf(name)))
+        catch (IOException failure)
+            when (failure.GetType() == typeof(IOException)
+                && failure.HResult != ReadOnlyFileSystem
+                && File.Exists(PathOf(name))
+            )
         {
             return null; // a sharing violation has no exception type of its own
         }

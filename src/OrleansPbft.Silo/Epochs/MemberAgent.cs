@@ -182,10 +182,11 @@ internal sealed class MemberAgent(
             return false;
         var obstacle =
             member.IdentityKey != folder.Identity.PublicKey && member.IdentityKey != folder.NextIdentity
-                ? $"The new identity key is not in {folder.Path}."
+                ? $"The new identity key, {ConfigFolder.NextOf(ConfigFolder.IdentityKey)}, is not in {folder.Path}."
             : next.DescribeDifference(host.OwnProgram) is not null
             && next.DescribeDifference(NextProgram.Load(folder.Path) ?? host.OwnProgram) is { } difference
-                ? $"The proposed program is not installed here: {difference}. Install it, and run 'pbft upgrade check'."
+                ? $"The proposed program is not installed here: {difference}. Install it, and run 'pbft upgrade check'. "
+                    + $"That writes {ConfigFolder.NextProgram}, which must be in {folder.Path}."
             : host.FindProblemWithOptions(next);
         if (obstacle is not null && IsNews(Proposal.ProposerOf(proposal.Id), proposal.Id + obstacle))
             log.NotReady(proposal.Id, obstacle);

@@ -178,8 +178,10 @@ internal sealed class MemberHost(
         var (file, directory) = (_directory!.Cluster, _directory);
         Standing = directory.Standing;
         if (file.TryUpdate(folder.PathOf(ConfigFolder.Cluster)) is { } unsaved)
-            log.ClusterFileNotUpdated(unsaved);
+            log.ClusterFileNotUpdated(folder.Path, options.Value.JournalDirectory, unsaved);
         folder.UseIdentityOf(_newest.Current);
+        if (folder.RetiredIdentityProblem is { } unerased)
+            log.RetiredIdentityNotErased(folder.Path, unerased);
         var inactive = FindObstacle(file.Current);
         _votingKey = inactive is null ? directory.LoadVotingKey() : null;
         var cluster = PbftCluster.CreateMember(
@@ -251,12 +253,15 @@ internal sealed class MemberHost(
     /// <summary>Loads the state with which a recovered cluster begins; null for any other cluster or epoch.</summary>
     private StateSnapshot? LoadRecoveredState()
     {
-        var path = folder.PathOf(ConfigFolder.RecoveredState);
         if (folder.File.Current.Epoch > 0 || folder.File.Start == default)
             return null;
-        if (!File.Exists(path))
-            throw new JournalMismatchException(
-                $"This cluster was recovered, and begins with the state in {ConfigFolder.RecoveredState}. Put that file into {folder.Path}."
+        // A mounted secret has no room for it.
+        string[] places = [folder.Path, options.Value.JournalDirectory];
+        var path = places
+            .Select(static place => Path.Combine(place, ConfigFolder.RecoveredState))
+            .FirstOrDefault(File.Exists)
+            ?? throw new JournalMismatchException(
+                $"This cluster was recovered, and begins with the state in {ConfigFolder.RecoveredState}. Put that file into {string.Join(" or ", places)}."
             );
         try
         {

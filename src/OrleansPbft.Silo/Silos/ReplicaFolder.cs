@@ -13,15 +13,24 @@ using PublicKey = OrleansPbft.Cryptography.PublicKey;
 namespace OrleansPbft.Silo.Silos;
 
 /// <summary>The folder of one member, after a check: its keys, and the cluster file. <c>pbft keys member</c> makes one.</summary>
+/// <remarks>The folder may be read-only, such as a mounted secret. Its cluster file then falls behind that of the journal.</remarks>
 internal sealed class ReplicaFolder
 {
+    private readonly string? _token;
     private volatile Credentials _credentials;
 
-    private ReplicaFolder(string path, ClusterFile file, Member first, KeyPair identity, KeyPair clientKeys)
+    private ReplicaFolder(
+        string path,
+        ClusterFile file,
+        Member first,
+        Credentials identity,
+        KeyPair clientKeys,
+        string? token
+    )
     {
-        (Path, File, Member, ClientKeys) = (path, file, first.Name, clientKeys);
+        (Path, File, Member, ClientKeys, _token) = (path, file, first.Name, clientKeys, token);
         Address = (file.Current.Find(Member) ?? first).Address;
-        _credentials = new(identity, TlsCertificate.Create(identity));
+        _credentials = identity;
     }
 
     /// <summary>Where it is.</summary>
@@ -41,6 +50,9 @@ internal sealed class ReplicaFolder
 
     /// <summary>The key that is to replace <see cref="Identity"/>; null if there is none.</summary>
     public PublicKey? NextIdentity => KeyFile.PublicKeyIn(ConfigFolder.NextOf(PathOf(ConfigFolder.IdentityKey)));
+
+    /// <summary>Why the identity key that <see cref="Identity"/> has replaced is still in the folder; null if it is not.</summary>
+    public string? RetiredIdentityProblem => _credentials.NotErased;
 
     /// <summary>The key that signs operations of the HTTP API.</summary>
     public KeyPair ClientKeys { get; }
@@ -78,16 +90,17 @@ internal sealed class ReplicaFolder
         var file = Try(ConfigFolder.Cluster, static file => ClusterFile.Load(file));
         var member = Try(ConfigFolder.Member, MemberFile.Load)?.ToMember();
         var wanted = member is null ? null : file?.Current.Find(member.Name)?.IdentityKey;
-        var identity = Try(ConfigFolder.IdentityKey, key => KeyFile.LoadCurrent(key, wanted));
+        var identity = Try(ConfigFolder.IdentityKey, key => Credentials.Load(key, wanted));
         var clientKeys = Try(ConfigFolder.ClientKey, KeyFile.Load);
+        var token = Try(ConfigFolder.Token, LoadToken);
         if (problems.Count > before)
             return null;
         if (
             wanted is null
-            || wanted == identity!.PublicKey
+            || wanted == identity!.Key.PublicKey
             || file!.Configurations.Any(one => one.Find(member!.Name)?.IdentityKey == member.IdentityKey)
         )
-            return new(path, file!, member!, identity!, clientKeys!);
+            return new(path, file!, member!, identity!, clientKeys!, token);
         problems.Add(
             $"The keys in {path} are not those of {member!.Name} in its {ConfigFolder.Cluster}. That file is from another cluster."
         );
@@ -113,11 +126,12 @@ internal sealed class ReplicaFolder
     {
         if (configuration.Find(Member)?.IdentityKey is not { } wanted || wanted == Identity.PublicKey)
             return;
-        var key = KeyFile.LoadCurrent(PathOf(ConfigFolder.IdentityKey), wanted);
-        _credentials = new(key, TlsCertificate.Create(key)); // connections under way may still use the old ones
+        // The old ones are not disposed of, because connections under way may still use them.
+        _credentials = Credentials.Load(PathOf(ConfigFolder.IdentityKey), wanted);
     }
 
     private const string UrlsKey = "Urls";
+    private const string TokenKey = $"{PbftOptions.Section}:{HttpOptions.Section}:{nameof(HttpOptions.Token)}";
 
     /// <summary>Resolves a path relative to the folder, because a silo can be started from anywhere.</summary>
     public string PathOf(string path) => System.IO.Path.GetFullPath(path, System.IO.Path.GetFullPath(Path));
@@ -148,6 +162,7 @@ internal sealed class ReplicaFolder
             [
                 new(KeyOf(nameof(PbftOptions.Durability)), nameof(Durability.Sync)),
                 new(KeyOf(nameof(PbftOptions.JournalDirectory)), ConfigFolder.Journals),
+                .. _token is null ? [] : new KeyValuePair<string, string?>[] { new(TokenKey, _token) },
             ],
         };
         var place = 1 + sources.ToList().FindLastIndex(static source => source is JsonConfigurationSource);
@@ -191,5 +206,30 @@ internal sealed class ReplicaFolder
         static string Text(int value) => value.ToString(CultureInfo.InvariantCulture);
     }
 
-    private sealed record Credentials(KeyPair Key, X509Certificate2 Certificate);
+    /// <summary>An empty file is refused, because it would leave the HTTP API without the token that was meant.</summary>
+    private static string? LoadToken(string path) =>
+        !System.IO.File.Exists(path) ? null
+        : SecretFile.ReadText(path).Trim() is { Length: > 0 } token ? token
+        : throw new InvalidDataException($"{path} is empty. Delete it, or put a token there: openssl rand -hex 24");
+
+    private sealed record Credentials(KeyPair Key, string? NotErased)
+    {
+        public X509Certificate2 Certificate { get; } = TlsCertificate.Create(Key);
+
+        /// <summary>Loads the identity key. In a read-only folder, a new key is used where it is.</summary>
+        public static Credentials Load(string path, PublicKey? wanted)
+        {
+            var next = ConfigFolder.NextOf(path);
+            try
+            {
+                return new(KeyFile.LoadCurrent(path, wanted), NotErased: null);
+            }
+            catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
+            {
+                if (wanted is null || KeyFile.PublicKeyIn(next) != wanted)
+                    throw;
+                return new(KeyFile.Load(next), failure.Message);
+            }
+        }
+    }
 }

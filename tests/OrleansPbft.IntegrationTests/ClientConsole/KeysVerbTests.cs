@@ -214,7 +214,7 @@ public sealed class KeysVerbTests : IDisposable
             return;
         await InitAsync();
         var path = Path.Combine(Out, "replica-1", "identity.pem");
-        File.SetUnixFileMode(path, OwnerOnly | UnixFileMode.GroupRead);
+        File.SetUnixFileMode(path, OwnerOnly | UnixFileMode.OtherRead);
 
         var run = await ConsoleRun.OfAsync("keys", "show", path);
 

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Security.Cryptography;
 using OrleansPbft.Core;
 
@@ -84,12 +85,38 @@ public sealed class KeyTests : IDisposable
         KeyFile.Save(path, pair);
         Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(path));
 
-        foreach (var mode in new[] { UnixFileMode.GroupRead, UnixFileMode.OtherRead, UnixFileMode.OtherWrite })
+        foreach (var mode in new[] { UnixFileMode.GroupWrite, UnixFileMode.OtherRead, UnixFileMode.OtherWrite })
         {
-            File.SetUnixFileMode(path, UnixFileMode.UserRead | mode);
+            File.SetUnixFileMode(path, UnixFileMode.UserRead | UnixFileMode.GroupRead | mode);
             var refusal = Assert.Throws<CryptographicException>(() => KeyFile.Load(path));
             Assert.Contains($"chmod 600 {path}", refusal.Message, StringComparison.Ordinal);
         }
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void The_group_may_read_a_key_file_only_if_root_owns_it(bool isOwnedByRoot)
+    {
+        if (!OperatingSystem.IsLinux())
+            return;
+        Assert.SkipWhen(isOwnedByRoot && !Environment.IsPrivilegedProcess, "Only root can make a file that root owns.");
+        using var pair = KeyPair.Create();
+        var (path, link) = (Path.Combine(_directory, "data.pem"), Path.Combine(_directory, "client.pem"));
+        KeyFile.Save(path, pair);
+        File.SetUnixFileMode(path, UnixFileMode.UserRead | UnixFileMode.GroupRead);
+        File.CreateSymbolicLink(link, path); // as in a Kubernetes secret
+        if (Environment.IsPrivilegedProcess)
+        {
+            using var chown = Process.Start("chown", [isOwnedByRoot ? "0:1654" : "1654:0", path]);
+            chown.WaitForExit();
+            Assert.Equal(0, chown.ExitCode);
+        }
+
+        if (isOwnedByRoot)
+            Assert.Equal(pair.PublicKey, KeyFile.PublicKeyIn(link));
+        else
+            Assert.Throws<CryptographicException>(() => KeyFile.Load(link));
     }
 
     [Fact]
