@@ -67,9 +67,17 @@ internal static class Announcement
                 );
         }
 
+        foreach (var address in services.GetServices<IHostedService>().OfType<MonitoringServer>().Single().Urls)
+        {
+            text.Append(
+                CultureInfo.InvariantCulture,
+                $"  monitoring   {address}{MonitoringServer.MetricsPath}  {address}{HttpApi.LivePath}  {address}{HttpApi.ReadyPath}\n"
+            );
+        }
+
         if (settings.Http.Token.Length == 0 && settings.Urls.Exists(static url => !url.IsLoopback))
         {
-            text.AppendLine("  writes       over HTTP only from this machine, because Pbft:Http:Token is not set");
+            text.AppendLine("  access       to the HTTP API only from this machine, because Pbft:Http:Token is not set");
         }
 
         // The console tries port 5080 by itself.

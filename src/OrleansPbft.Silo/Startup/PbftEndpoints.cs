@@ -24,7 +24,7 @@ public static class PbftEndpoints
     private static readonly TimeSpan VisitFor = TimeSpan.FromSeconds(3);
 
     /// <summary>
-    /// Serves the replicas that <c>AddPbft</c> added. The settings in <c>Pbft:Http</c> say who may change something.
+    /// Serves the replicas that <c>AddPbft</c> added. The settings in <c>Pbft:Http</c> say who may use them.
     /// </summary>
     /// <param name="builder">The silo.</param>
     /// <param name="urls">
@@ -75,20 +75,7 @@ public static class PbftEndpoints
             .Services.AddSingleton(settings)
             .AddSingleton(settings.Http)
             .AddSingleton(new OperatorAccess { Token = settings.Http.Token, Hosts = settings.Http.HostNames });
-        builder
-            .Services.AddPbftClientPort()
-            .AddOptions<ClientPortOptions>()
-            .Configure<IOptions<PbftOptions>>(
-                (port, pbft) =>
-                {
-                    // If the cluster allows larger requests, its port does too, unless a setting says otherwise.
-                    port.MaxMessageBytes = Math.Max(
-                        port.MaxMessageBytes,
-                        LinkFrame.BytesOf(pbft.Value.Protocol.MaxRequestBytes)
-                    );
-                    settings.BindClientPort(port);
-                }
-            );
+        builder.Services.AddPbftClientPort().Configure<ClientPortOptions>(settings.BindClientPort);
         builder.AddHttpApi(settings.Http, federation is not null);
     }
 
@@ -98,7 +85,7 @@ public static class PbftEndpoints
         if (federation is not null)
             app.UseFederation();
         app.Use(RequestGuard.InvokeAsync);
-        app.MapPbftClientPort();
+        app.MapPbftClientPort().AllowAnonymous(); // clients sign their own requests
         app.MapHttpApi();
         app.MapDashboard();
         var cluster = app.Services.GetRequiredService<PbftCluster>();
