@@ -15,8 +15,6 @@ spec:
     metadata:
       annotations:
         kubectl.kubernetes.io/default-container: silo
-        prometheus.io/scrape: "true"
-        prometheus.io/port: "9464"
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
