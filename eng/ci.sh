@@ -22,8 +22,10 @@ run_tests() { dotnet test --logger trx --results-directory "$results" "$@"; }
 
 check_format() { dotnet tool restore && dotnet csharpier check .; }
 
+# Installs what the tests need, and the Debian packages that are given.
 install_programs() {
   local missing=() as_root=()
+  for package in "$@"; do dpkg -s "$package" >/dev/null 2>&1 || missing+=("$package"); done
   [ -n "${PBFT_CHROMIUM:-}" ] || [ -x /usr/bin/chromium ] || missing+=(chromium)
   command -v npm >/dev/null || missing+=(nodejs npm)
   for program in unzip curl redis-server; do command -v "$program" >/dev/null || missing+=("$program"); done

@@ -1,4 +1,5 @@
 using OrleansPbft.Cryptography;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
@@ -92,7 +93,9 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
             program: first
         );
         await cluster.StartAllAsync();
-        await using var load = new TransferLoad(cluster);
+        var history = new History();
+        await using var load = new TransferLoad(cluster, history, timeout: SafetyNet.Limit / 2);
+        load.Start();
         await load.GoesOnAsync();
         await cluster[0].SaidAsync("of epoch 1"); // which names the program
         await load.GoesOnAsync();
@@ -142,8 +145,10 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
             StringComparison.Ordinal
         );
         await load.EndAsync();
+        Assert.DoesNotContain(history.Operations, static one => one.Outcome != Outcome.Ok);
+        Assert.Empty(TransferLoad.Check(history.Operations));
         await cluster.SettledAsync();
-        output.WriteLine($"{load.Payments} payments, {(await cluster.StatusAsync()).Epoch} epochs");
+        output.WriteLine($"{load.Writes} payments, {(await cluster.StatusAsync()).Epoch} epochs");
 
         async Task ChangeAsync(int proposer, params string[] proposal)
         {

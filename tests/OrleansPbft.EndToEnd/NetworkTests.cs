@@ -115,7 +115,9 @@ public sealed class NetworkTests(NetworkTests.ProxiedFederation fixture) : IClas
         try
         {
             await load.GoesOnAsync(60);
-            await Task.Delay(LongForm.Pause, TestContext.Current.CancellationToken); // only in the long form
+            // CONTRIBUTING.md says how to make the pause longer.
+            var seconds = int.Parse(Environment.GetEnvironmentVariable("PBFT_PAUSE_SECONDS") ?? "0");
+            await Task.Delay(TimeSpan.FromSeconds(seconds), TestContext.Current.CancellationToken);
             await load.GoesOnAsync();
         }
         finally

@@ -55,6 +55,8 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
 
     public int Id { get; }
 
+    public bool HasExited => _process.HasExited;
+
     public string Output
     {
         get
@@ -78,21 +80,30 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
         string program,
         IEnumerable<string> arguments,
         params ReadOnlySpan<(string Name, string Value)> environment
+    ) => StartThrough([], program, arguments, environment);
+
+    /// <summary>Starts a program through a command that replaces itself with it, such as <c>env</c>.</summary>
+    public static ProgramProcess StartThrough(
+        string[] launcher,
+        string program,
+        IEnumerable<string> arguments,
+        params ReadOnlySpan<(string Name, string Value)> environment
     )
     {
-        var path = Path.IsPathRooted(program) ? program : PathOf(program);
-        var start = new ProcessStartInfo(
-            Environment.ProcessPath is { } host && Path.GetFileNameWithoutExtension(host) == "dotnet" ? host : "dotnet"
-        )
+        string[] command =
+        [
+            .. launcher,
+            Environment.ProcessPath is { } host && Path.GetFileNameWithoutExtension(host) == "dotnet" ? host : "dotnet",
+            Path.IsPathRooted(program) ? program : PathOf(program),
+            .. arguments,
+        ];
+        var start = new ProcessStartInfo(command[0], command[1..])
         {
             RedirectStandardInput = true,
             RedirectStandardOutput = true,
             RedirectStandardError = true,
             WorkingDirectory = Path.GetTempPath(), // a program must not depend on the folder where it is started
         };
-        start.ArgumentList.Add(path);
-        foreach (var argument in arguments)
-            start.ArgumentList.Add(argument);
         foreach (var (name, value) in ShortLived.Concat([.. environment]))
             start.Environment[name] = value;
         return new(Process.Start(start)!);

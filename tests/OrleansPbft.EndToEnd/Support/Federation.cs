@@ -56,6 +56,9 @@ internal sealed class Federation : IAsyncDisposable
     /// <summary>The environment variables of every silo and of the console.</summary>
     public (string Name, string Value)[] Environment { get; init; } = [];
 
+    /// <summary>The command through which a member's silo is started; empty to start it directly.</summary>
+    public Func<int, string[]> Launcher { get; set; } = static _ => [];
+
     /// <summary>The network between all processes; null if they reach each other directly.</summary>
     public Network? Network { get; private set; }
 
@@ -176,9 +179,14 @@ internal sealed class Federation : IAsyncDisposable
                 .Select(i => Begin(i)),
         ]);
 
+    /// <summary>Starts the silo of a replica, and does not wait for it.</summary>
+    public ProgramProcess Begin(int replica, params string[] settings) =>
+        _silos[replica] = BeginAnother(replica, settings);
+
     /// <summary>Starts one more process as the silo of a replica. It may refuse to serve.</summary>
     public ProgramProcess BeginAnother(int replica, params string[] settings) =>
-        ProgramProcess.Start(
+        ProgramProcess.StartThrough(
+            Launcher(replica),
             Program,
             [
                 "--config",
@@ -253,7 +261,7 @@ internal sealed class Federation : IAsyncDisposable
     }
 
     /// <summary>Makes the keys of one more member. Returns its public file.</summary>
-    public async Task<string> PrepareMemberAsync(int member)
+    public async Task<string> PrepareMemberAsync(int member, string host = "127.0.0.1")
     {
         var folder = PathOf($"replica-{member}");
         var (exitCode, output) = await RunAsync(
@@ -262,7 +270,7 @@ internal sealed class Federation : IAsyncDisposable
             "--name",
             $"replica-{member}",
             "--address",
-            $"127.0.0.1:{Text(_port + member)}",
+            $"{host}:{Text(_port + member)}",
             "--http-port",
             Text(_port + MaxMembers + member),
             "--out",
@@ -316,6 +324,12 @@ internal sealed class Federation : IAsyncDisposable
                 new(File.Current),
                 new() { OtherSilos = Silos[1..], MaxReconnectAfter = TimeSpan.FromSeconds(1) }
             );
+
+    /// <summary>The cluster, up to the newest epoch that a running silo has entered.</summary>
+    public ClusterFile Newest() =>
+        _silos.Keys.Aggregate(File, (newest, member) =>
+            newest.Newest(ClusterFile.Load(PathOf($"replica-{member}", ConfigFolder.Cluster)))
+        );
 
     /// <summary>The status of every replica, in the newest epoch that a running silo has entered.</summary>
     public Task<StatusDocument> StatusAsync() =>
@@ -388,14 +402,6 @@ internal sealed class Federation : IAsyncDisposable
             await Network.DisposeAsync();
         Directory.Delete(Path.GetDirectoryName(Folder)!, recursive: true);
     }
-
-    private ClusterFile Newest() =>
-        _silos.Keys.Aggregate(File, (newest, member) =>
-            newest.Newest(ClusterFile.Load(PathOf($"replica-{member}", ConfigFolder.Cluster)))
-        );
-
-    private ProgramProcess Begin(int replica, params string[] settings) =>
-        _silos[replica] = BeginAnother(replica, settings);
 
     /// <summary>
     /// Waits until silos serve. The load is light meanwhile: it would take most of the processor time that they need to

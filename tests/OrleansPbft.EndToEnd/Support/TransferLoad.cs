@@ -1,16 +1,16 @@
-using System.Diagnostics;
+using System.Collections.Concurrent;
 using System.Text.Json;
 using OrleansPbft.Client;
-using OrleansPbft.Cryptography;
-using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>
-/// Steady transfers between a few accounts. Each caller pays from its own account, which counts its payments, so a call
-/// that is lost or runs twice shows in the next answer. Every tenth call reads the sum. No call may fail.
-/// </summary>
-internal sealed class TransferLoad : IAsyncDisposable
+/// <summary>The bank workload: transfers between a few replicated grains, and reads of their sum.</summary>
+/// <remarks>
+/// A transfer also increments a counter in the same transaction, and returns its value. A client takes a new counter
+/// after each indeterminate transfer. So the history says exactly how often each transfer may have been executed.
+/// </remarks>
+internal sealed class TransferLoad(Federation cluster, History history, TimeSpan timeout)
+    : Workload(cluster, history, timeout)
 {
     /// <summary>The first version of the application. Accounts may be overdrawn, so their sum is 0.</summary>
     public const string FirstVersion = """
@@ -20,7 +20,7 @@ internal sealed class TransferLoad : IAsyncDisposable
 
         public interface IAccount : IReplicatedGrain, IGrainWithStringKey
         {
-            Task<long> Pay(string to, long cents);
+            Task<long> Pay(string to, long cents, string counter);
             Task<long> Add(long cents);
             Task<long> Sum(int accounts);
             Task<int> Version();
@@ -29,7 +29,6 @@ internal sealed class TransferLoad : IAsyncDisposable
         [GenerateSerializer]
         public sealed class AccountState
         {
-            [Id(0)] public long Payments { get; set; }
             [Id(1)] public long Cents { get; set; }
         }
 
@@ -39,11 +38,11 @@ internal sealed class TransferLoad : IAsyncDisposable
 
             public Task<long> Add(long cents) => Task.FromResult(State.Cents += cents);
 
-            public async Task<long> Pay(string to, long cents)
+            public async Task<long> Pay(string to, long cents, string counter)
             {
                 await Add(-cents);
                 await GrainFactory.GetGrain<IAccount>(to).Add(cents);
-                return ++State.Payments;
+                return await GrainFactory.GetGrain<IAccount>(counter).Add(1);
             }
 
             public async Task<long> Sum(int accounts)
@@ -56,25 +55,11 @@ internal sealed class TransferLoad : IAsyncDisposable
         }
         """;
 
-    private const int Callers = 4;
-    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(200); // up to eight silos share the machine
+    private const int SumEvery = 10;
 
-    private readonly Federation _cluster;
-    private readonly KeyPair _keys;
-    private readonly ClusterConnection _connection;
-    private readonly CancellationTokenSource _end = new();
-    private readonly Task[] _callers;
-    private readonly Lock _gate = new();
-    private TimeSpan _slowest; // under _gate
-    private long _payments;
-
-    public TransferLoad(Federation cluster)
-    {
-        _cluster = cluster;
-        _keys = KeyFile.Load(cluster.PathOf("client", ConfigFolder.ClientKey));
-        _connection = cluster.Connect(_keys);
-        _callers = [.. Enumerable.Range(0, Callers).Select(i => Task.Run(() => RunAsync(i)))];
-    }
+    private readonly int[] _calls = new int[Processes];
+    private readonly int[] _indeterminate = new int[Processes];
+    private readonly ConcurrentDictionary<string, bool> _counters = [];
 
     /// <summary>The second version keeps euros. It migrates each state when it is next used.</summary>
     public static string SecondVersion { get; } =
@@ -91,73 +76,70 @@ internal sealed class TransferLoad : IAsyncDisposable
                 StringComparison.Ordinal
             );
 
-    /// <summary>How many payments were acknowledged so far.</summary>
-    public long Payments => Interlocked.Read(ref _payments);
+    protected override TimeSpan Pause { get; } = TimeSpan.FromMilliseconds(200);
 
-    /// <summary>Waits for more payments. Returns how long the slowest call took since the last time.</summary>
-    public async Task<TimeSpan> GoesOnAsync()
+    /// <summary>Finds sums that are not 0, and transfers that were lost or executed twice.</summary>
+    public static IEnumerable<string> Check(Operation[] history)
     {
-        var goal = Payments + 20;
-        await Poll.UntilNoneAsync(async () =>
+        foreach (var sum in history.Where(static one => one is { Function: Function.Sum, Output: long and not 0 }))
+            yield return $"Bank: the accounts do not add up to 0: {sum}";
+
+        var counters = history
+            .Where(static one => one.Function is Function.Transfer or Function.Balance)
+            .GroupBy(static one => one.Input is Transfer transfer ? transfer.Counter : one.Input);
+        foreach (var operations in counters)
         {
-            if (Array.Find(_callers, static caller => caller.IsFaulted) is { } failed)
-                Assert.Fail($"{failed.Exception!.InnerException}\n{_cluster.Logs()}");
-            return Payments >= goal ? null : $"{Payments} payments, not {goal}";
-        });
-        lock (_gate)
-        {
-            (var slowest, _slowest) = (_slowest, default);
-            return slowest;
+            var (least, most) = (0L, 0L);
+            foreach (var operation in operations)
+            {
+                if (operation is { Function: Function.Transfer, Outcome: not Outcome.Fail })
+                    (least, most) = (operation.Outcome == Outcome.Ok ? least + 1 : least, most + 1);
+                if (operation.Output is long count && (count < least || count > most))
+                {
+                    yield return $"Bank: {least} to {most} transfers were executed, and not {count}: {operation}";
+                    break;
+                }
+            }
         }
     }
 
-    /// <summary>Lets the callers finish, and throws what they have found.</summary>
-    public async Task EndAsync()
+    protected override async Task StepAsync(Caller caller)
     {
-        await _end.CancelAsync();
-        await Task.WhenAll(_callers).InTime();
-    }
-
-    public async ValueTask DisposeAsync()
-    {
-        await _end.CancelAsync();
-        await _connection.DisposeAsync();
-        // Their results were checked before, or the test has failed already.
-        await ((Task)Task.WhenAll(_callers)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        _keys.Dispose();
-        _end.Dispose();
-    }
-
-    private async Task RunAsync(int account)
-    {
-        await using var client = _connection.CreateClient(_keys, new() { RequestTimeout = SafetyNet.Limit / 2 });
-        var grains = new GrainClient(client);
-        for (var payments = 1; !_end.IsCancellationRequested; payments++)
+        var own = caller.Process;
+        if (++_calls[own] % SumEvery == 0)
         {
-            Assert.Equal(payments, await CallAsync($"{account}", "Pay", $"{(account + 1) % Callers}", account + 1));
-            Interlocked.Increment(ref _payments);
-            if (payments % 10 == 0)
-                Assert.Equal(0, await CallAsync("auditor", "Sum", Callers));
-            await Task.Delay(Pause);
+            await SumAsync(caller);
+            return;
         }
 
-        async Task<long> CallAsync(string key, string method, params object[] arguments)
-        {
-            var began = Stopwatch.GetTimestamp();
-            var answer = await grains.AskAsync(
-                new(
-                    "Account",
-                    key,
-                    method,
-                    [.. arguments.Select(static one => JsonSerializer.SerializeToElement(one))]
-                ),
-                isReadOnly: false,
-                CancellationToken.None
-            );
-            var took = Stopwatch.GetElapsedTime(began);
-            lock (_gate)
-                _slowest = took > _slowest ? took : _slowest;
-            return answer.Value.GetInt64();
-        }
+        var transfer = new Transfer($"{own}", $"{(own + 1) % Processes}", own + 1, $"counter-{own}-{_indeterminate[own]}");
+        _counters[transfer.Counter] = true;
+        var operation = await caller.InvokeAsync(Function.Transfer, transfer, client =>
+            CallAsync(client, transfer.From, "Pay", transfer.To, transfer.Cents, transfer.Counter)
+        );
+        if (operation.Outcome == Outcome.Info)
+            _indeterminate[own]++;
     }
+
+    protected override IEnumerable<Task<Operation>> FinalReads(Caller caller)
+    {
+        foreach (var counter in _counters.Keys)
+            yield return caller.InvokeAsync(Function.Balance, counter, client => CallAsync(client, counter, "Add", 0));
+        yield return SumAsync(caller);
+    }
+
+    private static Task<Operation> SumAsync(Caller caller) =>
+        caller.InvokeAsync(Function.Sum, Processes, static client => CallAsync(client, "auditor", "Sum", Processes));
+
+    private static async Task<object> CallAsync(PbftClient client, string key, string method, params object[] arguments)
+    {
+        var answer = await new GrainClient(client).AskAsync(
+            new("Account", key, method, [.. arguments.Select(static one => JsonSerializer.SerializeToElement(one))]),
+            isReadOnly: false,
+            CancellationToken.None
+        );
+        return answer.Value.GetInt64();
+    }
+
+    internal sealed record Transfer(string From, string To, long Cents, string Counter);
 }

@@ -1,0 +1,112 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
+
+namespace OrleansPbft.EndToEnd.Jepsen;
+
+/// <summary>
+/// A test after the model of Jepsen: workloads call a real federation while a nemesis breaks it, and checkers then
+/// examine the history. <c>eng/nightly faults</c> runs it, and docs/internals/testing.md describes it.
+/// </summary>
+[Trait("Category", "Nightly")]
+public sealed class JepsenTests(ITestOutputHelper output)
+{
+    private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(5);
+
+    private static readonly JsonSerializerOptions Json = new(JsonSerializerDefaults.Web)
+    {
+        Converters = { new JsonStringEnumConverter() },
+        DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
+    };
+
+    private readonly JepsenOptions _options = JepsenOptions.FromEnvironment();
+    private readonly History _history = new();
+
+    [Fact]
+    public async Task A_federation_stays_correct_under_a_nemesis_and_its_probes_tell_the_truth()
+    {
+        if (Testbed.FindMissing() is { } missing)
+        {
+            Assert.SkipUnless(Environment.GetEnvironmentVariable("PBFT_REQUIRE_NEMESIS") == "1", missing);
+            Assert.Fail(missing);
+        }
+
+        Directory.CreateDirectory(_options.Artifacts);
+        Report($"seed {_options.Seed}, {_options.Duration.TotalMinutes} minutes, artifacts in {_options.Artifacts}");
+        await using var testbed = new Testbed(_history, _options.Artifacts);
+        await testbed.StartAsync(_options.Mutant);
+        await using var registers = new RegisterLoad(testbed.Federation, _history, CallTimeout, _options.Seed);
+        await using var bank = new TransferLoad(testbed.Federation, _history, CallTimeout);
+        var nemesis = new Nemesis(testbed, _history, [registers, bank], Report);
+
+        // If the run fails, the checkers and the artifacts may explain why.
+        var failure = await Record.ExceptionAsync(() => RunAsync(testbed, nemesis, [registers, bank]));
+        await Task.WhenAll(registers.StopAsync(), bank.StopAsync());
+
+        var (operations, probes, faults) = (_history.Operations, testbed.Probes, nemesis.Spans);
+        await SaveAsync(operations, probes, faults);
+        var probeChecker = new ProbeChecker(probes, faults, operations);
+        List<string> problems = [.. RegisterLoad.Check(operations), .. TransferLoad.Check(operations), .. probeChecker.Check()];
+        Dictionary<string, long> occurred = new(probeChecker.Seen.Select(static one => KeyValuePair.Create($"{one.Key}", (long)one.Value)))
+        {
+            ["ByzantineActs"] = nemesis.ByzantineActs,
+            ["SupervisorRestarts"] = testbed.Restarts,
+            ["IndeterminateCalls"] = operations.Count(static one => one.Outcome == Outcome.Info),
+        };
+        Report($"operations: {Counts(operations.CountBy(static one => one.Outcome))}");
+        Report($"faults: {Counts(faults.CountBy(static one => one.Fault.Kind))}");
+        Report($"situations: {Counts(occurred)}");
+        if (failure is not null)
+            problems.Add(failure.ToString());
+        else if (_options.Kinds.Length == Enum.GetValues<FaultKind>().Length)
+            problems.AddRange(occurred.Where(static one => one.Value == 0).Select(static one => $"Coverage: {one.Key} never occurred."));
+        Report(problems is [] ? "valid" : $"invalid\n{string.Join('\n', problems)}");
+        Assert.True(problems is [], $"{string.Join('\n', problems)}\nSee {_options.Artifacts}");
+    }
+
+    private static string Counts<TKey, TCount>(IEnumerable<KeyValuePair<TKey, TCount>> counts) =>
+        string.Join(", ", counts.OrderBy(static one => one.Key).Select(static one => $"{one.Value} {one.Key}"));
+
+    private async Task RunAsync(Testbed testbed, Nemesis nemesis, Workload[] workloads)
+    {
+        foreach (var workload in workloads)
+            workload.Start();
+        await nemesis.RecoverAsync();
+        var generator = new Generator(_options.Seed, _options.Kinds);
+        var end = _history.Now + _options.Duration;
+        var rounds = generator.Rounds().TakeWhile((_, index) => index < generator.OpeningRounds || _history.Now < end);
+        foreach (var (index, round) in rounds.Index())
+        {
+            Report($"round {index + 1}: members {string.Join(' ', round.Members)}, {workloads.Sum(static one => one.Writes)} writes so far");
+            await nemesis.RunAsync(round);
+        }
+
+        await Task.WhenAll(workloads.Select(static workload => workload.EndAsync()));
+        await testbed.Federation.SettledAsync();
+        await testbed.RethrowAsync();
+    }
+
+    private async Task SaveAsync(Operation[] operations, Probe[] probes, FaultSpan[] faults)
+    {
+        await SaveLinesAsync("history.jsonl", operations);
+        await SaveLinesAsync("probes.jsonl", probes);
+        await SaveLinesAsync("nemesis.jsonl", faults.Select(static one => new { one.Began, one.Ended, one.Fault }));
+        var plot = new LatencyPlot($"Latency of a federation under faults, seed {_options.Seed}", operations, probes, faults);
+        await File.WriteAllTextAsync(PathOf("latency.svg"), plot.Draw(), CancellationToken.None);
+
+        Task SaveLinesAsync<T>(string name, IEnumerable<T> items) =>
+            File.WriteAllLinesAsync(PathOf(name), items.Select(static item => JsonSerializer.Serialize(item, Json)), CancellationToken.None);
+    }
+
+    private string PathOf(string name) => Path.Combine(_options.Artifacts, name);
+
+    /// <summary>Shows progress, with the time of the silos' logs and that of the history.</summary>
+    private void Report(string text)
+    {
+        var line = $"{DateTime.Now:HH:mm:ss} {_history.Now:hh\\:mm\\:ss} {text}";
+        lock (_history)
+        {
+            output.WriteLine(line);
+            File.AppendAllLines(PathOf("jepsen.log"), [line]);
+        }
+    }
+}

@@ -1,0 +1,214 @@
+using System.Collections.Concurrent;
+using System.Text.Json;
+using System.Text.RegularExpressions;
+using OrleansPbft.Cryptography;
+
+namespace OrleansPbft.EndToEnd.Jepsen;
+
+/// <summary>Inflicts the faults of each round, heals them, and waits until the cluster has recovered.</summary>
+internal sealed partial class Nemesis(Testbed testbed, History history, Workload[] workloads, Action<string> report)
+{
+    /// <summary>How long the cluster may take to recover. That is far more than a busy machine needs.</summary>
+    private static readonly TimeSpan RecoveryLimit = TimeSpan.FromMinutes(3);
+
+    private static readonly TimeSpan Rest = TimeSpan.FromSeconds(5);
+
+    private readonly ConcurrentQueue<FaultSpan> _spans = [];
+
+    public FaultSpan[] Spans => _spans.ToArray();
+
+    /// <summary>How often Byzantine replicas did what no correct one does.</summary>
+    public long ByzantineActs { get; private set; }
+
+    public async Task RunAsync(Round round)
+    {
+        var epoch = testbed.Federation.Newest().Current.Epoch;
+        int? liar = round.Liar is { } member ? testbed.ReplicaOf(member) : null;
+        foreach (var newcomer in round.Faults.Select(static fault => fault.Newcomer).OfType<int>())
+            await testbed.AddNewcomerAsync(newcomer);
+
+        if (Array.Find(round.Faults, static fault => fault.Kind == FaultKind.Byzantine) is { } byzantine)
+        {
+            // The correct replicas must recover while the Byzantine one goes on.
+            await InflictAsync(round, byzantine, async () =>
+            {
+                await Task.WhenAll(round.Faults.Except([byzantine]).Select(OverlapAsync).Append(SleepAsync(byzantine.Duration)));
+                await RecoverAsync(except: byzantine.Targets);
+            });
+        }
+        else
+        {
+            await Task.WhenAll(round.Faults.Select(OverlapAsync));
+        }
+
+        await RecoverAsync();
+        await SleepAsync(Rest);
+        await CheckLogsAsync(liar);
+
+        async Task OverlapAsync(Fault fault)
+        {
+            await SleepAsync(fault.Delay);
+            await InflictAsync(round, fault, () => fault.Kind.ChangesMembers() ? ChangeMembersAsync(round, fault, epoch) : SleepAsync(fault.Duration));
+        }
+    }
+
+    /// <summary>Waits until the members say that they are ready, and each workload's writes succeed.</summary>
+    public async Task RecoverAsync(params int[] except)
+    {
+        var began = history.Now;
+        await Poll.UntilNoneAsync(
+            async () =>
+            {
+                await testbed.RethrowAsync();
+                var members = testbed.Nodes.Select(static node => node.Member).Except(except);
+                return members
+                    .Where(member => testbed.NewestProbeOf(member) is not { Readiness: Readiness.Ready } probe || probe.Sent < began)
+                    .Select(member => $"Recovery: silo {member} is not ready: {testbed.NewestProbeOf(member)}")
+                    .FirstOrDefault();
+            },
+            RecoveryLimit
+        );
+        foreach (var workload in workloads)
+            await workload.GoesOnAsync(RecoveryLimit);
+        report($"recovered after {(history.Now - began).TotalSeconds:F1} s");
+    }
+
+    private static Task SleepAsync(TimeSpan time) => Task.Delay(time, TestContext.Current.CancellationToken);
+
+    private async Task InflictAsync(Round round, Fault fault, Func<Task> meanwhile)
+    {
+        var heal = await InjectAsync(fault);
+        var began = history.Now;
+        report($"  start {fault}");
+        try
+        {
+            await meanwhile();
+        }
+        finally
+        {
+            _spans.Enqueue(new(began, history.Now, fault, round));
+        }
+
+        await heal();
+        report($"  stop  {fault}");
+    }
+
+    /// <summary>Begins a fault, and returns how to heal it.</summary>
+    private async Task<Func<Task>> InjectAsync(Fault fault)
+    {
+        switch (fault.Kind)
+        {
+            case var kind when kind.IsPartition():
+                await testbed.Network.CutAsync(fault.Cuts);
+                return testbed.Network.HealAsync;
+            case FaultKind.Kill:
+                await EachAsync(static node => node.KillAsync());
+                return () => EachAsync(static node => node.StartAsync());
+            case FaultKind.PowerFailure:
+                await EachAsync(static node => node.KillAsync());
+                await EachAsync(static async node => node.Disk.Fail());
+                return () => EachAsync(RebootAsync);
+            case FaultKind.Pause:
+                await EachAsync(static node => node.SignalAsync(ProgramProcess.Stop));
+                return () => EachAsync(static node => node.SignalAsync(ProgramProcess.Continue));
+            case FaultKind.ClockStep:
+                await EachAsync(async node => node.SetClock(fault.ClockOffset));
+                return () => EachAsync(static async node => node.SetClock(TimeSpan.Zero));
+            case FaultKind.FailingDisk:
+                await EachAsync(static async node => node.Disk.Fail());
+                return () => EachAsync(RebootAsync);
+            case FaultKind.HangingDisk:
+                await EachAsync(static node => node.Disk.FreezeAsync());
+                return () => EachAsync(static node => node.Disk.ThawAsync());
+            case FaultKind.LostDisk:
+                await EachAsync(static node => node.KillAsync());
+                await EachAsync(static node => node.Disk.ReplaceAsync());
+                return () => EachAsync(static node => node.StartAsync());
+            case FaultKind.Byzantine:
+                await testbed.SetFaultAsync(fault.Targets[0], fault.Mode!.Replace("<client>", ClientId(), StringComparison.Ordinal));
+                return async () => ByzantineActs += await testbed.ClearFaultAsync(fault.Targets[0]);
+            default: // a change of members, which stays
+                return static () => Task.CompletedTask;
+        }
+
+        // A clock step may outlast a member that leaves.
+        Task EachAsync(Func<Node, Task> action) =>
+            Task.WhenAll(testbed.Nodes.Where(node => fault.Targets.Contains(node.Member)).Select(action));
+
+        static async Task RebootAsync(Node node)
+        {
+            await node.KillAsync();
+            await node.Disk.RepairAsync();
+            await node.StartAsync();
+        }
+    }
+
+    private string ClientId()
+    {
+        using var key = KeyFile.Load(testbed.Federation.PathOf("client", ConfigFolder.ClientKey));
+        return key.PublicKey.ClientId.ToString();
+    }
+
+    /// <summary>Proposes and approves a change with the console. Other faults may let each step fail, so it retries.</summary>
+    private async Task ChangeMembersAsync(Round round, Fault change, long epoch)
+    {
+        var federation = testbed.Federation;
+        string[] leaving = [.. change.Targets.Select(static member => $"replica-{member}")];
+        string[] joining = change.Newcomer is { } newcomer ? [federation.PathOf($"replica-{newcomer}", ConfigFolder.Member)] : [];
+        var verb = leaving is [] ? "add" : joining is [] ? "remove" : "replace";
+        string[] staying = [.. round.Members.Except(change.Targets).Select(static member => $"replica-{member}")];
+        await Poll.UntilNoneAsync(
+            async () =>
+            {
+                var (exitCode, output) = await AdministerAsync(staying[0], "proposals");
+                if (exitCode != 0)
+                    return $"Recovery: {change} cannot read the proposals: {output}";
+                var listed = JsonElement.Parse(output);
+                if (listed.GetProperty("epoch").GetInt64() > epoch)
+                    return null;
+                if (listed.GetProperty("proposals").EnumerateArray().ToArray() is not [var proposal])
+                    return $"Recovery: {change} is not proposed: {await AdministerAsync(staying[0], ["members", verb, .. leaving, .. joining])}";
+                var approvals = proposal.GetProperty("approvals").Deserialize<string[]>()!;
+                foreach (var member in staying.Except(approvals).Take(round.Quorum - approvals.Length))
+                    await AdministerAsync(member, "proposals", "approve", proposal.GetProperty("id").GetString()!);
+                await SleepAsync(TimeSpan.FromSeconds(1));
+                return $"Recovery: {change} is not decided: {proposal}";
+            },
+            RecoveryLimit
+        );
+
+        foreach (var member in change.Targets)
+        {
+            await Poll.UntilNoneAsync(
+                async () =>
+                    federation[member].Output.Contains("This silo is safe to stop", StringComparison.Ordinal)
+                        ? null
+                        : $"Recovery: silo {member} does not say that it is safe to stop.",
+                RecoveryLimit
+            );
+            await testbed.RemoveAsync(member);
+        }
+
+        Task<(int ExitCode, string Output)> AdministerAsync(string member, params string[] arguments) =>
+            Federation.RunAsync([.. arguments, "--config", federation.PathOf(member), "--json"]);
+    }
+
+    /// <summary>No replica may diverge, and only the liar may be accused. Both can happen unseen by clients.</summary>
+    private async Task CheckLogsAsync(int? liar)
+    {
+        foreach (var node in testbed.Nodes)
+        {
+            foreach (var line in await node.ReadLogAsync())
+            {
+                var isWronglyAccused = Accusation().Match(line) is { Success: true } match && match.Groups[1].Value != $"{liar}";
+                Assert.False(
+                    isWronglyAccused || line.Contains("but a quorum certified another", StringComparison.Ordinal),
+                    $"Logs: silo {node.Member} says: {line}"
+                );
+            }
+        }
+    }
+
+    [GeneratedRegex(@"has evidence of a faulty replica: \w+ by r([0-9]+)")]
+    private static partial Regex Accusation();
+}

@@ -1,0 +1,193 @@
+using System.Collections.Concurrent;
+using System.Net;
+using System.Net.Http.Json;
+using System.Text.Json;
+
+namespace OrleansPbft.EndToEnd.Jepsen;
+
+/// <summary>A federation whose members each have a <see cref="Node"/>. All of them are supervised and probed.</summary>
+/// <param name="history">The clock of the probes.</param>
+/// <param name="artifacts">The folder for the silos' logs.</param>
+internal sealed class Testbed(History history, string artifacts) : IAsyncDisposable
+{
+    private const int PeerPort = 7000;
+    private const int HttpPort = 5080;
+
+    private static readonly TimeSpan ProbeInterval = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(5);
+
+    private readonly DirectoryInfo _builds = Directory.CreateTempSubdirectory("orleanspbft-builds-");
+    private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
+    private readonly ConcurrentDictionary<int, Machine> _machines = [];
+    private readonly ConcurrentDictionary<int, Probe> _newestProbes = [];
+    private readonly ConcurrentQueue<Probe> _probes = [];
+    private int _restarts;
+
+    public Federation Federation { get; private set; } = null!;
+
+    public BridgedNetwork Network { get; } = new();
+
+    public Probe[] Probes => _probes.ToArray();
+
+    public Node[] Nodes => [.. _machines.Values.Select(static one => one.Node)];
+
+    /// <summary>How often supervisors have restarted silos.</summary>
+    public int Restarts => _restarts;
+
+    public Node this[int member] => _machines[member].Node;
+
+    /// <summary>Says what this machine lacks to run a testbed; null if nothing.</summary>
+    public static string? FindMissing()
+    {
+        if (!OperatingSystem.IsLinux() || !Environment.IsPrivilegedProcess)
+            return "This test needs Linux and root, for network namespaces and loop devices.";
+        string[] programs = ["ip", "nft", "nsenter", "mkfs.ext4", "fsfreeze"];
+        var path = Environment.GetEnvironmentVariable("PATH")!.Split(':');
+        return Node.FakeTime is not null && programs.All(name => path.Any(folder => File.Exists($"{folder}/{name}")))
+            ? null
+            : "This test needs Debian's packages iproute2, nftables, libfaketime, e2fsprogs and util-linux.";
+    }
+
+    /// <summary>Builds the bank's silo, and starts the founders.</summary>
+    /// <param name="mutant">A folder with assemblies that replace the product's; null for none.</param>
+    public async Task StartAsync(string? mutant)
+    {
+        var program = await SiloBuild.BuildAsync(_builds, "bank", TransferLoad.FirstVersion, "1.0.0");
+        foreach (var assembly in mutant is null ? [] : Directory.GetFiles(mutant, "OrleansPbft.*.dll"))
+            File.Copy(assembly, Path.Combine(Path.GetDirectoryName(program)!, Path.GetFileName(assembly)), overwrite: true);
+
+        var token = $"{Guid.NewGuid():N}";
+        _http.DefaultRequestHeaders.Authorization = new("Bearer", token);
+        var founders = Enumerable.Range(0, Federation.Replicas).ToArray();
+        await Network.CreateAsync();
+        Federation = await Federation.CreateAsync(
+            keys:
+            [
+                "--service",
+                "Grains,KeyValueStore",
+                .. founders.SelectMany(member => (string[])["--address", $"{Network.AddressOf(member)}:{PeerPort}"]),
+            ],
+            settings: [$"--Urls=http://0.0.0.0:{HttpPort}", $"--Pbft:Http:Token={token}", "--Pbft:FaultInjection:Enabled=true"],
+            program: program
+        );
+        Federation.Launcher = member => [.. Network.Enter(member), .. this[member].WithClock];
+        foreach (var member in founders)
+            await AddAsync(member);
+        foreach (var member in founders)
+            await Federation[member].SaidAsync("of epoch 1"); // which names the program
+    }
+
+    /// <summary>Makes the keys of a future member, and starts its silo.</summary>
+    public async Task AddNewcomerAsync(int member)
+    {
+        await Federation.PrepareMemberAsync(member, Network.AddressOf(member));
+        await AddAsync(member);
+    }
+
+    /// <summary>Ends the silo of a former member, and takes its machine away.</summary>
+    public async Task RemoveAsync(int member)
+    {
+        await RethrowAsync();
+        _machines.TryRemove(member, out var machine);
+        await machine!.DisposeAsync();
+        await Network.UnplugAsync(member);
+    }
+
+    /// <summary>The newest answer of a member's readiness probe; null before the first.</summary>
+    public Probe? NewestProbeOf(int member) => _newestProbes.GetValueOrDefault(member);
+
+    /// <summary>Throws what a supervisor has found.</summary>
+    public Task RethrowAsync() =>
+        Task.WhenAll(_machines.Values.SelectMany(static one => one.Loops).Where(static loop => loop.IsFaulted));
+
+    /// <summary>The id of a member's replica in the newest epoch.</summary>
+    public int ReplicaOf(int member) => Federation.Newest().Current.ReplicaOf($"replica-{member}")!.Value.Index;
+
+    /// <summary>Gives a replica one of the product's fault modes.</summary>
+    public async Task SetFaultAsync(int member, string mode)
+    {
+        using var response = await _http.PostAsJsonAsync(FaultUriOf(member), new { mode });
+        response.EnsureSuccessStatusCode();
+    }
+
+    /// <summary>Ends a replica's fault mode. Returns how often it did what no correct replica does.</summary>
+    public async Task<long> ClearFaultAsync(int member)
+    {
+        var fault = await _http.GetFromJsonAsync<JsonElement>(FaultUriOf(member));
+        using var response = await _http.DeleteAsync(FaultUriOf(member));
+        response.EnsureSuccessStatusCode();
+        return fault.GetProperty("acts").GetInt64();
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await using var network = Network;
+        await Task.WhenAll(_machines.Values.Select(static machine => machine.DisposeAsync().AsTask()));
+        if (Federation is not null)
+            await Federation.DisposeAsync();
+        _http.Dispose();
+        _builds.Delete(recursive: true);
+    }
+
+    private Uri UriOf(int member, string path) => new($"http://{Network.AddressOf(member)}:{HttpPort}{path}");
+
+    private Uri FaultUriOf(int member) => UriOf(member, $"/v1/replicas/{ReplicaOf(member)}/fault");
+
+    private async Task AddAsync(int member)
+    {
+        await Network.AddAsync(member);
+        var node = new Node(member, Federation, Path.Combine(artifacts, $"silo-{member}.log"));
+        _machines[member] = new(node, () => node.SuperviseAsync(onRestart: () => Interlocked.Increment(ref _restarts)), () => ProbeAsync(member));
+        await node.Disk.CreateAsync();
+        await node.StartAsync();
+    }
+
+    private async Task ProbeAsync(int member)
+    {
+        var sent = history.Now;
+        using var late = new CancellationTokenSource(ProbeTimeout);
+        (Readiness Readiness, string Detail) answer;
+        try
+        {
+            using var response = await _http.GetAsync(UriOf(member, "/health/ready"), late.Token);
+            answer = response.StatusCode == HttpStatusCode.OK
+                ? (Readiness.Ready, "")
+                : (Readiness.NotReady, await response.Content.ReadAsStringAsync(CancellationToken.None));
+        }
+        catch (Exception failure) when (failure is HttpRequestException or OperationCanceledException)
+        {
+            answer = (Readiness.NoAnswer, failure.Message);
+        }
+
+        _probes.Enqueue(_newestProbes[member] = new(sent, history.Now, member, answer.Readiness, answer.Detail));
+    }
+
+    /// <summary>A node, and the loops that watch it for as long as it exists.</summary>
+    private sealed class Machine : IAsyncDisposable
+    {
+        private volatile bool _isOver;
+
+        public Machine(Node node, params Func<Task>[] steps) => (Node, Loops) = (node, [.. steps.Select(RepeatAsync)]);
+
+        public Node Node { get; }
+
+        public Task[] Loops { get; }
+
+        public async ValueTask DisposeAsync()
+        {
+            _isOver = true;
+            await Node.DisposeAsync();
+            // RethrowAsync has reported what they found, or the test has failed already.
+            await Task.WhenAll(Loops).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        private async Task RepeatAsync(Func<Task> step)
+        {
+            while (!_isOver)
+            {
+                await step();
+                await Task.Delay(ProbeInterval);
+            }
+        }
+    }
+}
