@@ -87,13 +87,13 @@ internal sealed class ReplicaPort
     }
 
     /// <summary>Accepts no more links, and closes all that are open.</summary>
-    public void Stop()
+    public void Stop(LinkEnd reason)
     {
         _isStopping = true;
         lock (_gate)
         {
             foreach (var peer in _peers)
-                peer.Link?.BeginClose(LinkEnd.Shutdown);
+                peer.Link?.BeginClose(reason);
         }
     }
 
@@ -239,7 +239,7 @@ internal sealed class ReplicaPort
             );
         }
 
-        if (context.Request.Query["epoch"].ToString() != _self.Membership.Epoch.ToString(CultureInfo.InvariantCulture))
+        if (EpochParameter.Read(context) != _self.Membership.Epoch)
             return (LinkRefusal.Epoch, $"This silo is in epoch {_self.Membership.Epoch}.");
 
         if (

@@ -4,6 +4,9 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>Members, keys, options and code change while clients go on, as administrators do it with the console.</summary>
+/// <remarks>They run alone, because up to eight silos leave other tests no processor time.</remarks>
+[Collection(nameof(MembershipTests))]
+[CollectionDefinition(nameof(MembershipTests), DisableParallelization = true)]
 public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
 {
     private const int UpgradeExitCode = 3;
