@@ -39,7 +39,7 @@ public sealed class HealthTests : IDisposable
         );
 
         await DiagnosedAsync(federation, Degraded, "clock", "The clock of replica 3 is 5 min ahead");
-        Assert.Equal([true, true, true, false], await ReadyAsync(federation, 0, 1, 2, 3));
+        Assert.Equal<bool>((IEnumerable<bool>)[true, true, true, false], await ReadyAsync(federation, 0, 1, 2, 3));
         Assert.Contains(
             "No more replica may fail. Safe to stop, one at a time: 3.",
             (await federation.AskAsync("status")).Output,
@@ -49,7 +49,7 @@ public sealed class HealthTests : IDisposable
 
         await federation.KillAsync(2);
         await DiagnosedAsync(federation, 1, "unreachable", "Replica 2 does not answer");
-        Assert.Equal([false, false, false], await ReadyAsync(federation, 0, 1, 3));
+        Assert.Equal<bool>((IEnumerable<bool>)[false, false, false], await ReadyAsync(federation, 0, 1, 3));
 
         await federation.KillAsync(3);
         await federation.StartAllAsync();

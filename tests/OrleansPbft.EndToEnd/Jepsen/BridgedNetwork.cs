@@ -28,7 +28,9 @@ internal sealed class BridgedNetwork : IAsyncDisposable
             ip address add {{_subnet}}.{{Hosts + 1}}/24 dev {{_name}}
             """
         );
-        await FilterAsync("add table bridge nemesis; add chain bridge nemesis cuts { type filter hook forward priority 0; }");
+        await FilterAsync(
+            "add table bridge nemesis; add chain bridge nemesis cuts { type filter hook forward priority 0; }"
+        );
     }
 
     public async Task AddAsync(int member)
@@ -75,5 +77,6 @@ internal sealed class BridgedNetwork : IAsyncDisposable
         _namespaces.Push(name);
     }
 
-    private Task FilterAsync(string commands) => Shell.RunAsync($"nsenter --net=/run/netns/{_name} nft \"$1\"", commands);
+    private Task FilterAsync(string commands) =>
+        Shell.RunAsync($"nsenter --net=/run/netns/{_name} nft \"$1\"", commands);
 }

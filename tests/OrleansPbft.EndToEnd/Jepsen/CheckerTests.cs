@@ -20,9 +20,25 @@ public sealed class CheckerTests
     {
         Operation[] history =
         [
-            Call(0, Function.Write, new WorkloadOperation(WorkloadOperationKind.Put, "k", "a"), new ModelResult(KeyValueOutcome.Written, 1)),
-            Call(2, Function.Write, new WorkloadOperation(WorkloadOperationKind.Put, "k", "b"), new ModelResult(KeyValueOutcome.Written, 2), outcome),
-            Call(4, Function.Read, new WorkloadOperation(WorkloadOperationKind.Get, "k"), new ModelResult(KeyValueOutcome.Found, read == "a" ? 1 : 2, read)),
+            Call(
+                0,
+                Function.Write,
+                new WorkloadOperation(WorkloadOperationKind.Put, "k", "a"),
+                new ModelResult(KeyValueOutcome.Written, 1)
+            ),
+            Call(
+                2,
+                Function.Write,
+                new WorkloadOperation(WorkloadOperationKind.Put, "k", "b"),
+                new ModelResult(KeyValueOutcome.Written, 2),
+                outcome
+            ),
+            Call(
+                4,
+                Function.Read,
+                new WorkloadOperation(WorkloadOperationKind.Get, "k"),
+                new ModelResult(KeyValueOutcome.Found, read == "a" ? 1 : 2, read)
+            ),
         ];
 
         Assert.Equal(isValid, !RegisterLoad.Check(history).Any());
@@ -35,11 +51,17 @@ public sealed class CheckerTests
     public void A_transfer_is_executed_only_as_often_as_its_outcome_allows(string outcome, long[] valid)
     {
         var transfer = new TransferLoad.Transfer("0", "1", 5, "counter");
-        Operation[] transfers = [Call(0, Function.Transfer, transfer, 1L), Call(2, Function.Transfer, transfer, 2L, outcome)];
+        Operation[] transfers =
+        [
+            Call(0, Function.Transfer, transfer, 1L),
+            Call(2, Function.Transfer, transfer, 2L, outcome),
+        ];
 
         Assert.Equal(
             valid,
-            new long[] { 0, 1, 2, 3 }.Where(count => !TransferLoad.Check([.. transfers, Call(4, Function.Balance, "counter", count)]).Any())
+            new long[] { 0, 1, 2, 3 }.Where(count =>
+                !TransferLoad.Check([.. transfers, Call(4, Function.Balance, "counter", count)]).Any()
+            )
         );
     }
 
@@ -66,7 +88,9 @@ public sealed class CheckerTests
     {
         Assert.Empty(CheckReadyAt(30, Lasting(FaultKind.Kill, 1), Lasting(FaultKind.Byzantine, 2)));
         Assert.Empty(CheckReadyAt(30, Lasting(FaultKind.ClockStep, 0) with { ClockOffset = TimeSpan.FromSeconds(10) }));
-        Assert.Empty(CheckReadyAt(30, Lasting(FaultKind.Byzantine, 0), Lasting(FaultKind.OneWay, 0) with { Cuts = AroundZero }));
+        Assert.Empty(
+            CheckReadyAt(30, Lasting(FaultKind.Byzantine, 0), Lasting(FaultKind.OneWay, 0) with { Cuts = AroundZero })
+        );
     }
 
     [Theory]
@@ -75,14 +99,29 @@ public sealed class CheckerTests
     [InlineData(2, 39, true)]
     public void Writes_must_succeed_while_a_quorum_is_ready(int ready, int writeAt, bool isValid)
     {
-        Probe[] probes = [.. Enumerable.Range(0, 40).SelectMany(second => Enumerable.Range(0, ready).Select(member => Ready(second, member)))];
+        Probe[] probes =
+        [
+            .. Enumerable
+                .Range(0, 40)
+                .SelectMany(second => Enumerable.Range(0, ready).Select(member => Ready(second, member))),
+        ];
 
-        var checker = new ProbeChecker(probes, SpansOf(Lasting(FaultKind.Kill, 3)), [Call(writeAt, Function.Write, "", ""), Call(40, Function.Read, "", "")]);
+        var checker = new ProbeChecker(
+            probes,
+            SpansOf(Lasting(FaultKind.Kill, 3)),
+            [Call(writeAt, Function.Write, "", ""), Call(40, Function.Read, "", "")]
+        );
 
         Assert.Equal(isValid, !checker.Check().Any());
     }
 
-    private static Operation Call(int second, Function function, object input, object output, string outcome = nameof(Outcome.Ok)) =>
+    private static Operation Call(
+        int second,
+        Function function,
+        object input,
+        object output,
+        string outcome = nameof(Outcome.Ok)
+    ) =>
         new(
             TimeSpan.FromSeconds(second),
             TimeSpan.FromSeconds(second + 1),
@@ -93,10 +132,18 @@ public sealed class CheckerTests
             outcome == nameof(Outcome.Ok) ? output : "timeout"
         );
 
-    private static Fault Lasting(FaultKind kind, int member) => new(kind, [member], TimeSpan.Zero, TimeSpan.FromSeconds(40));
+    private static Fault Lasting(FaultKind kind, int member) =>
+        new(kind, [member], TimeSpan.Zero, TimeSpan.FromSeconds(40));
 
     private static FaultSpan[] SpansOf(params Fault[] faults) =>
-        [.. faults.Select(fault => new FaultSpan(TimeSpan.Zero, fault.Duration, fault, new([0, 1, 2, 3], null, faults)))];
+        [
+            .. faults.Select(fault => new FaultSpan(
+                TimeSpan.Zero,
+                fault.Duration,
+                fault,
+                new([0, 1, 2, 3], null, faults)
+            )),
+        ];
 
     private static Probe Ready(int second, int member) =>
         new(TimeSpan.FromSeconds(second), TimeSpan.FromSeconds(second), member, Readiness.Ready, "");

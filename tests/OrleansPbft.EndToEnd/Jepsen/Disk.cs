@@ -23,7 +23,11 @@ internal sealed partial class Disk(string directory) : IAsyncDisposable
     public void Fail()
     {
         HasFailed = true;
-        using var file = File.OpenHandle(Path.Combine(directory, "lost+found", "nemesis"), FileMode.Create, FileAccess.Write);
+        using var file = File.OpenHandle(
+            Path.Combine(directory, "lost+found", "nemesis"),
+            FileMode.Create,
+            FileAccess.Write
+        );
         if (Control(file, Shutdown, WithoutFlush) != 0)
             throw new Win32Exception(Marshal.GetLastPInvokeError());
     }

@@ -76,12 +76,15 @@ internal sealed record FaultSpan(TimeSpan Began, TimeSpan Ended, Fault Fault, Ro
 
 internal static class FaultKinds
 {
-    public static bool IsPartition(this FaultKind kind) => kind is FaultKind.Isolate or FaultKind.OneWay or FaultKind.Bridge or FaultKind.Split or FaultKind.Ring;
+    public static bool IsPartition(this FaultKind kind) =>
+        kind is FaultKind.Isolate or FaultKind.OneWay or FaultKind.Bridge or FaultKind.Split or FaultKind.Ring;
 
-    public static bool ChangesMembers(this FaultKind kind) => kind is FaultKind.AddMember or FaultKind.RemoveMember or FaultKind.ReplaceMember;
+    public static bool ChangesMembers(this FaultKind kind) =>
+        kind is FaultKind.AddMember or FaultKind.RemoveMember or FaultKind.ReplaceMember;
 
     /// <summary>True if it makes a member lie or lack the state. The cluster tolerates one such member.</summary>
-    public static bool CountsAsFaulty(this FaultKind kind) => kind is FaultKind.LostDisk or FaultKind.Byzantine || kind.ChangesMembers();
+    public static bool CountsAsFaulty(this FaultKind kind) =>
+        kind is FaultKind.LostDisk or FaultKind.Byzantine || kind.ChangesMembers();
 
     /// <summary>True if it needs its target's process for itself.</summary>
     public static bool OccupiesNode(this FaultKind kind) => !kind.IsPartition() && kind != FaultKind.ClockStep;

@@ -41,7 +41,15 @@ internal sealed class Generator(int seed, FaultKind[] kinds)
         foreach (var kind in Opening.Where(kinds.Contains))
         {
             var fault = Draw(kind, []) with { Delay = TimeSpan.Zero, Duration = TimeSpan.FromSeconds(LongestSeconds) };
-            yield return Commit([kind == FaultKind.ClockStep ? fault with { Targets = fault.Targets[..1], ClockOffset = TimeSpan.FromHours(1) } : fault]);
+            yield return Commit([
+                kind == FaultKind.ClockStep
+                    ? fault with
+                    {
+                        Targets = fault.Targets[..1],
+                        ClockOffset = TimeSpan.FromHours(1),
+                    }
+                    : fault,
+            ]);
         }
 
         while (true)
@@ -79,9 +87,14 @@ internal sealed class Generator(int seed, FaultKind[] kinds)
 
     private IEnumerable<int> Candidates(FaultKind kind, List<Fault> others) =>
         _members
-            .Where(member => !kind.OccupiesNode() || !others.Exists(other => other.Kind.OccupiesNode() && other.Targets.Contains(member)))
+            .Where(member =>
+                !kind.OccupiesNode()
+                || !others.Exists(other => other.Kind.OccupiesNode() && other.Targets.Contains(member))
+            )
             .Where(member => kind is not (FaultKind.Byzantine or FaultKind.LostDisk) || member == (_liar ?? member))
-            .Where(member => kind != FaultKind.LostDisk || _lostDisks.Count(one => one == member) < ConfigurationService.MaxRenewals);
+            .Where(member =>
+                kind != FaultKind.LostDisk || _lostDisks.Count(one => one == member) < ConfigurationService.MaxRenewals
+            );
 
     private Fault Draw(FaultKind kind, List<Fault> others)
     {
@@ -124,8 +137,11 @@ internal sealed class Generator(int seed, FaultKind[] kinds)
     /// <summary>Leaves each member only its two neighbours.</summary>
     private static Link[] Ring(int[] all) =>
         [
-            .. all.SelectMany((member, place) =>
-                Enumerable.Range(2, all.Length - 3).Select(step => new Link(member, all[(place + step) % all.Length]))
+            .. all.SelectMany(
+                (member, place) =>
+                    Enumerable
+                        .Range(2, all.Length - 3)
+                        .Select(step => new Link(member, all[(place + step) % all.Length]))
             ),
         ];
 
@@ -145,7 +161,9 @@ internal sealed class Generator(int seed, FaultKind[] kinds)
     {
         _liar = Array.Find(faults, static fault => fault.Kind == FaultKind.Byzantine)?.Targets[0] ?? _liar;
         var round = new Round([.. _members], _liar, faults);
-        foreach (var fault in faults.Where(static fault => fault.Kind == FaultKind.LostDisk || fault.Kind.ChangesMembers()))
+        foreach (
+            var fault in faults.Where(static fault => fault.Kind == FaultKind.LostDisk || fault.Kind.ChangesMembers())
+        )
         {
             _liar = null; // the epoch ends
             if (fault.Kind == FaultKind.LostDisk)

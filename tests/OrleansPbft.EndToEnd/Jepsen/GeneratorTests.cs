@@ -21,7 +21,8 @@ public sealed class GeneratorTests
         Assert.Equal(Describe(1), Describe(1));
         Assert.NotEqual(Describe(1), Describe(2));
 
-        static string Describe(int seed) => string.Join('\n', FaultsOf(HourOf(seed)).Select(static one => $"{one} {one.Duration}"));
+        static string Describe(int seed) =>
+            string.Join('\n', FaultsOf(HourOf(seed)).Select(static one => $"{one} {one.Duration}"));
     }
 
     [Fact]
@@ -46,12 +47,17 @@ public sealed class GeneratorTests
     [Fact]
     public void No_member_loses_more_disks_than_it_may_replace_keys()
     {
-        var losses = FaultsOf(new Generator(1, [FaultKind.LostDisk]).Rounds().Take(20)).CountBy(static one => one.Targets[0]);
+        var losses = FaultsOf(new Generator(1, [FaultKind.LostDisk]).Rounds().Take(20))
+            .CountBy(static one => one.Targets[0]);
 
-        Assert.Equal(Enumerable.Repeat(ConfigurationService.MaxRenewals, Federation.Replicas), losses.Select(static one => one.Value));
+        Assert.Equal(
+            Enumerable.Repeat(ConfigurationService.MaxRenewals, Federation.Replicas),
+            losses.Select(static one => one.Value)
+        );
     }
 
     private static IEnumerable<Round> HourOf(int seed) => new Generator(seed, Kinds).Rounds().Take(RoundsInAnHour);
 
-    private static IEnumerable<Fault> FaultsOf(IEnumerable<Round> rounds) => rounds.SelectMany(static round => round.Faults);
+    private static IEnumerable<Fault> FaultsOf(IEnumerable<Round> rounds) =>
+        rounds.SelectMany(static round => round.Faults);
 }

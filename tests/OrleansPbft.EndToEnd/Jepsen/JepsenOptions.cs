@@ -36,5 +36,7 @@ internal sealed record JepsenOptions(TimeSpan Duration, int Seed, FaultKind[] Ki
     private static FaultKind KindOf(string name) =>
         Enum.GetNames<FaultKind>().Contains(name, StringComparer.OrdinalIgnoreCase)
             ? Enum.Parse<FaultKind>(name, ignoreCase: true)
-            : throw new FormatException($"PBFT_FAULTS has '{name}'. The faults are {string.Join(',', Enum.GetNames<FaultKind>())}.");
+            : throw new FormatException(
+                $"PBFT_FAULTS has '{name}'. The faults are {string.Join(',', Enum.GetNames<FaultKind>())}."
+            );
 }

@@ -45,8 +45,15 @@ public sealed class JepsenTests(ITestOutputHelper output)
         var (operations, probes, faults) = (_history.Operations, testbed.Probes, nemesis.Spans);
         await SaveAsync(operations, probes, faults);
         var probeChecker = new ProbeChecker(probes, faults, operations);
-        List<string> problems = [.. RegisterLoad.Check(operations), .. TransferLoad.Check(operations), .. probeChecker.Check()];
-        Dictionary<string, long> occurred = new(probeChecker.Seen.Select(static one => KeyValuePair.Create($"{one.Key}", (long)one.Value)))
+        List<string> problems =
+        [
+            .. RegisterLoad.Check(operations),
+            .. TransferLoad.Check(operations),
+            .. probeChecker.Check(),
+        ];
+        Dictionary<string, long> occurred = new(
+            probeChecker.Seen.Select(static one => KeyValuePair.Create($"{one.Key}", (long)one.Value))
+        )
         {
             ["ByzantineActs"] = nemesis.ByzantineActs,
             ["SupervisorRestarts"] = testbed.Restarts,
@@ -58,7 +65,11 @@ public sealed class JepsenTests(ITestOutputHelper output)
         if (failure is not null)
             problems.Add(failure.ToString());
         else if (_options.Kinds.Length == Enum.GetValues<FaultKind>().Length)
-            problems.AddRange(occurred.Where(static one => one.Value == 0).Select(static one => $"Coverage: {one.Key} never occurred."));
+            problems.AddRange(
+                occurred
+                    .Where(static one => one.Value == 0)
+                    .Select(static one => $"Coverage: {one.Key} never occurred.")
+            );
         Report(problems is [] ? "valid" : $"invalid\n{string.Join('\n', problems)}");
         Assert.True(problems is [], $"{string.Join('\n', problems)}\nSee {_options.Artifacts}");
     }
@@ -76,7 +87,9 @@ public sealed class JepsenTests(ITestOutputHelper output)
         var rounds = generator.Rounds().TakeWhile((_, index) => index < generator.OpeningRounds || _history.Now < end);
         foreach (var (index, round) in rounds.Index())
         {
-            Report($"round {index + 1}: members {string.Join(' ', round.Members)}, {workloads.Sum(static one => one.Writes)} writes so far");
+            Report(
+                $"round {index + 1}: members {string.Join(' ', round.Members)}, {workloads.Sum(static one => one.Writes)} writes so far"
+            );
             await nemesis.RunAsync(round);
         }
 
@@ -89,12 +102,29 @@ public sealed class JepsenTests(ITestOutputHelper output)
     {
         await SaveLinesAsync("history.jsonl", operations);
         await SaveLinesAsync("probes.jsonl", probes);
-        await SaveLinesAsync("nemesis.jsonl", faults.Select(static one => new { one.Began, one.Ended, one.Fault }));
-        var plot = new LatencyPlot($"Latency of a federation under faults, seed {_options.Seed}", operations, probes, faults);
+        await SaveLinesAsync(
+            "nemesis.jsonl",
+            faults.Select(static one => new
+            {
+                one.Began,
+                one.Ended,
+                one.Fault,
+            })
+        );
+        var plot = new LatencyPlot(
+            $"Latency of a federation under faults, seed {_options.Seed}",
+            operations,
+            probes,
+            faults
+        );
         await File.WriteAllTextAsync(PathOf("latency.svg"), plot.Draw(), CancellationToken.None);
 
         Task SaveLinesAsync<T>(string name, IEnumerable<T> items) =>
-            File.WriteAllLinesAsync(PathOf(name), items.Select(static item => JsonSerializer.Serialize(item, Json)), CancellationToken.None);
+            File.WriteAllLinesAsync(
+                PathOf(name),
+                items.Select(static item => JsonSerializer.Serialize(item, Json)),
+                CancellationToken.None
+            );
     }
 
     private string PathOf(string name) => Path.Combine(_options.Artifacts, name);

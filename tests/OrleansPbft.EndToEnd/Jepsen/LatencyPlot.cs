@@ -34,12 +34,18 @@ internal sealed class LatencyPlot(string title, Operation[] history, Probe[] pro
     private static readonly int LanesBottom = LanesTop + (Kinds.Length * Lane);
 
     private readonly StringBuilder _svg = new();
-    private readonly PlotScale _minutes = new(0, probes.Select(static one => one.Received.TotalMinutes).Append(1).Max(), IsLogarithmic: false);
+    private readonly PlotScale _minutes = new(
+        0,
+        probes.Select(static one => one.Received.TotalMinutes).Append(1).Max(),
+        IsLogarithmic: false
+    );
 
     public string Draw()
     {
         var height = LanesBottom + 44;
-        Line($"<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 {Width} {height}' width='{Width}' height='{height}'>");
+        Line(
+            $"<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 {Width} {height}' width='{Width}' height='{height}'>"
+        );
         Line($"<title>{title}</title>{Styles}<rect width='{Width}' height='{height}' fill='white'/>");
         Line($"<text class='head' x='{Left}' y='28'>{title}</text>");
         DrawFaults();
@@ -50,7 +56,8 @@ internal sealed class LatencyPlot(string title, Operation[] history, Probe[] pro
         return _svg.ToString();
     }
 
-    private static double YOf(double milliseconds) => Bottom - (Math.Min(1, Milliseconds.PlaceOf(milliseconds)) * (Bottom - Top));
+    private static double YOf(double milliseconds) =>
+        Bottom - (Math.Min(1, Milliseconds.PlaceOf(milliseconds)) * (Bottom - Top));
 
     private double XOf(TimeSpan time) => Left + (_minutes.PlaceOf(time.TotalMinutes) * (Right - Left));
 
@@ -86,7 +93,9 @@ internal sealed class LatencyPlot(string title, Operation[] history, Probe[] pro
         }
 
         void Row(double y, string label) =>
-            Line($"<path class='grid' d='M{Left} {y:0.#}H{Right}'/><text class='end' x='{Left - 8}' y='{y + 4:0.#}'>{label}</text>");
+            Line(
+                $"<path class='grid' d='M{Left} {y:0.#}H{Right}'/><text class='end' x='{Left - 8}' y='{y + 4:0.#}'>{label}</text>"
+            );
     }
 
     /// <summary>Dots snap to a grid, and those that touch become one line. So the file's size has a limit.</summary>
@@ -96,7 +105,9 @@ internal sealed class LatencyPlot(string title, Operation[] history, Probe[] pro
         {
             var operations = history.Where(one => one.Outcome == outcome).ToArray();
             var dots = operations
-                .Select(one => (X: Snap(XOf(one.Invoked)), Y: Snap(YOf((one.Completed - one.Invoked).TotalMilliseconds))))
+                .Select(one =>
+                    (X: Snap(XOf(one.Invoked)), Y: Snap(YOf((one.Completed - one.Invoked).TotalMilliseconds)))
+                )
                 .ToHashSet();
             var path = new StringBuilder();
             foreach (var (x, y) in dots.Where(dot => !dots.Contains((dot.X, dot.Y - Dot))).Order())
@@ -107,9 +118,19 @@ internal sealed class LatencyPlot(string title, Operation[] history, Probe[] pro
                 path.Append(CultureInfo.InvariantCulture, $"M{x} {y}v{length}");
             }
 
-            var (key, name) = (Left + (place * 170), outcome switch { Outcome.Ok => "ok", Outcome.Fail => "failed", _ => "indeterminate" });
+            var (key, name) = (
+                Left + (place * 170),
+                outcome switch
+                {
+                    Outcome.Ok => "ok",
+                    Outcome.Fail => "failed",
+                    _ => "indeterminate",
+                }
+            );
             Line($"<path class='{outcome}' stroke-width='{Dot}' d='{path}'/>");
-            Line($"<path class='{outcome}' stroke-width='8' d='M{key} 50h8'/><text x='{key + 14}' y='54'>{operations.Length:N0} {name}</text>");
+            Line(
+                $"<path class='{outcome}' stroke-width='8' d='M{key} 50h8'/><text x='{key + 14}' y='54'>{operations.Length:N0} {name}</text>"
+            );
         }
 
         static int Snap(double place) => (int)(place / Dot) * Dot;
@@ -121,7 +142,10 @@ internal sealed class LatencyPlot(string title, Operation[] history, Probe[] pro
         foreach (var probe in probes)
         {
             if (probe.Readiness == Readiness.Ready ? ready.Add(probe.Member) : ready.Remove(probe.Member))
-                path.Append(CultureInfo.InvariantCulture, $"H{XOf(probe.Received):0.#}V{ReadyBottom - (ready.Count * ReadyStep)}");
+                path.Append(
+                    CultureInfo.InvariantCulture,
+                    $"H{XOf(probe.Received):0.#}V{ReadyBottom - (ready.Count * ReadyStep)}"
+                );
         }
 
         Line($"<path class='ready' stroke-width='1.5' d='M{Left} {ReadyBottom}{path}H{Right}'/>");

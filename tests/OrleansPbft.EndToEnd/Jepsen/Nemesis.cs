@@ -8,9 +8,6 @@ namespace OrleansPbft.EndToEnd.Jepsen;
 /// <summary>Inflicts the faults of each round, heals them, and waits until the cluster has recovered.</summary>
 internal sealed partial class Nemesis(Testbed testbed, History history, Workload[] workloads, Action<string> report)
 {
-    /// <summary>How long the cluster may take to recover. That is far more than a busy machine needs.</summary>
-    private static readonly TimeSpan RecoveryLimit = TimeSpan.FromMinutes(3);
-
     private static readonly TimeSpan Rest = TimeSpan.FromSeconds(5);
 
     private readonly ConcurrentQueue<FaultSpan> _spans = [];
@@ -32,7 +29,9 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
             // The correct replicas must recover while the Byzantine one goes on.
             await InflictAsync(round, byzantine, async () =>
             {
-                await Task.WhenAll(round.Faults.Except([byzantine]).Select(OverlapAsync).Append(SleepAsync(byzantine.Duration)));
+                await Task.WhenAll(
+                    round.Faults.Except([byzantine]).Select(OverlapAsync).Append(SleepAsync(byzantine.Duration))
+                );
                 await RecoverAsync(except: byzantine.Targets);
             });
         }
@@ -48,7 +47,9 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
         async Task OverlapAsync(Fault fault)
         {
             await SleepAsync(fault.Delay);
-            await InflictAsync(round, fault, () => fault.Kind.ChangesMembers() ? ChangeMembersAsync(round, fault, epoch) : SleepAsync(fault.Duration));
+            await InflictAsync(round, fault, () =>
+                fault.Kind.ChangesMembers() ? ChangeMembersAsync(round, fault, epoch) : SleepAsync(fault.Duration)
+            );
         }
     }
 
@@ -62,14 +63,16 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
                 await testbed.RethrowAsync();
                 var members = testbed.Nodes.Select(static node => node.Member).Except(except);
                 return members
-                    .Where(member => testbed.NewestProbeOf(member) is not { Readiness: Readiness.Ready } probe || probe.Sent < began)
+                    .Where(member =>
+                        testbed.NewestProbeOf(member) is not { Readiness: Readiness.Ready } probe || probe.Sent < began
+                    )
                     .Select(member => $"Recovery: silo {member} is not ready: {testbed.NewestProbeOf(member)}")
                     .FirstOrDefault();
             },
-            RecoveryLimit
+            Testbed.RecoveryLimit
         );
         foreach (var workload in workloads)
-            await workload.GoesOnAsync(RecoveryLimit);
+            await workload.GoesOnAsync(Testbed.RecoveryLimit);
         report($"recovered after {(history.Now - began).TotalSeconds:F1} s");
     }
 
@@ -125,7 +128,10 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
                 await EachAsync(static node => node.Disk.ReplaceAsync());
                 return () => EachAsync(static node => node.StartAsync());
             case FaultKind.Byzantine:
-                await testbed.SetFaultAsync(fault.Targets[0], fault.Mode!.Replace("<client>", ClientId(), StringComparison.Ordinal));
+                await testbed.SetFaultAsync(
+                    fault.Targets[0],
+                    fault.Mode!.Replace("<client>", ClientId(), StringComparison.Ordinal)
+                );
                 return async () => ByzantineActs += await testbed.ClearFaultAsync(fault.Targets[0]);
             default: // a change of members, which stays
                 return static () => Task.CompletedTask;
@@ -154,8 +160,13 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
     {
         var federation = testbed.Federation;
         string[] leaving = [.. change.Targets.Select(static member => $"replica-{member}")];
-        string[] joining = change.Newcomer is { } newcomer ? [federation.PathOf($"replica-{newcomer}", ConfigFolder.Member)] : [];
-        var verb = leaving is [] ? "add" : joining is [] ? "remove" : "replace";
+        string[] joining = change.Newcomer is { } newcomer
+            ? [federation.PathOf($"replica-{newcomer}", ConfigFolder.Member)]
+            : [];
+        var verb =
+            leaving is [] ? "add"
+            : joining is [] ? "remove"
+            : "replace";
         string[] staying = [.. round.Members.Except(change.Targets).Select(static member => $"replica-{member}")];
         await Poll.UntilNoneAsync(
             async () =>
@@ -174,18 +185,12 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
                 await SleepAsync(TimeSpan.FromSeconds(1));
                 return $"Recovery: {change} is not decided: {proposal}";
             },
-            RecoveryLimit
+            Testbed.RecoveryLimit
         );
 
         foreach (var member in change.Targets)
         {
-            await Poll.UntilNoneAsync(
-                async () =>
-                    federation[member].Output.Contains("This silo is safe to stop", StringComparison.Ordinal)
-                        ? null
-                        : $"Recovery: silo {member} does not say that it is safe to stop.",
-                RecoveryLimit
-            );
+            await testbed.SaidAsync(member, "This silo is safe to stop");
             await testbed.RemoveAsync(member);
         }
 
@@ -200,7 +205,8 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
         {
             foreach (var line in await node.ReadLogAsync())
             {
-                var isWronglyAccused = Accusation().Match(line) is { Success: true } match && match.Groups[1].Value != $"{liar}";
+                var isWronglyAccused =
+                    Accusation().Match(line) is { Success: true } match && match.Groups[1].Value != $"{liar}";
                 Assert.False(
                     isWronglyAccused || line.Contains("but a quorum certified another", StringComparison.Ordinal),
                     $"Logs: silo {node.Member} says: {line}"

@@ -25,7 +25,10 @@ internal sealed class Node : IAsyncDisposable
 
     /// <summary>Where Debian installs libfaketime; null if it is not there.</summary>
     public static string? FakeTime =>
-        Directory.GetDirectories("/usr/lib").Select(static one => $"{one}/faketime/libfaketimeMT.so.1").FirstOrDefault(File.Exists);
+        Directory
+            .GetDirectories("/usr/lib")
+            .Select(static one => $"{one}/faketime/libfaketimeMT.so.1")
+            .FirstOrDefault(File.Exists);
 
     public int Member { get; }
 

@@ -31,7 +31,8 @@ internal sealed class ProbeChecker(Probe[] probes, FaultSpan[] faults, Operation
 
     private static readonly TimeSpan MaxTimestampSkew = TimeSpan.FromSeconds(30);
 
-    private readonly Dictionary<Situation, int> _seen = Enum.GetValues<Situation>().ToDictionary(static one => one, static _ => 0);
+    private readonly Dictionary<Situation, int> _seen = Enum.GetValues<Situation>()
+        .ToDictionary(static one => one, static _ => 0);
 
     /// <summary>How often <see cref="Check"/> has met each situation.</summary>
     public IReadOnlyDictionary<Situation, int> Seen => _seen;
@@ -50,21 +51,32 @@ internal sealed class ProbeChecker(Probe[] probes, FaultSpan[] faults, Operation
         }
 
         var periods = ReadyPeriods().ToArray();
-        TimeSpan[] writes = [.. history.Where(static one => one.IsAcknowledgedWrite()).Select(static one => one.Completed).Order()];
+        TimeSpan[] writes =
+        [
+            .. history.Where(static one => one.IsAcknowledgedWrite()).Select(static one => one.Completed).Order(),
+        ];
         // Clients call from before the first fault until after the last one.
-        var (first, last) = (faults.Select(static one => one.Began).DefaultIfEmpty().Min(), history.Select(static one => one.Invoked).DefaultIfEmpty().Max());
+        var (first, last) = (
+            faults.Select(static one => one.Began).DefaultIfEmpty().Min(),
+            history.Select(static one => one.Invoked).DefaultIfEmpty().Max()
+        );
         for (var from = first; from + Stall <= last; from += TimeSpan.FromSeconds(1))
         {
             var round = faults.Where(one => one.Began <= from).MaxBy(static one => one.Began)!.Round;
             var byzantine = TargetsOf(FaultKind.Byzantine, from, from + Stall);
-            var ready = periods.Count(one => one.From <= from && one.To >= from + Stall && !byzantine.Contains(one.Member));
+            var ready = periods.Count(one =>
+                one.From <= from && one.To >= from + Stall && !byzantine.Contains(one.Member)
+            );
             if (ready < round.Quorum)
                 continue;
             _seen[Situation.ReadyQuorum]++;
             var place = Array.BinarySearch(writes, from);
             var next = place < 0 ? ~place : place;
             if (next == writes.Length || writes[next] > from + Stall)
-                lies.TryAdd(Situation.ReadyQuorum, $"Probes: a quorum was ready from {from} for {Stall.TotalSeconds} s, and no write succeeded.");
+                lies.TryAdd(
+                    Situation.ReadyQuorum,
+                    $"Probes: a quorum was ready from {from} for {Stall.TotalSeconds} s, and no write succeeded."
+                );
         }
 
         return lies.Values;
@@ -86,9 +98,16 @@ internal sealed class ProbeChecker(Probe[] probes, FaultSpan[] faults, Operation
 
         Fault[] lasting = [.. spans.Select(static span => span.Fault)];
         var cuts = lasting.SelectMany(static fault => fault.Cuts).ToArray();
-        var skewed = lasting.Where(static fault => fault.ClockOffset.Duration() > MaxTimestampSkew).SelectMany(static fault => fault.Targets).ToArray();
-        var down = lasting.Where(static fault => fault.Kind is FaultKind.Kill or FaultKind.PowerFailure or FaultKind.Pause).SelectMany(static fault => fault.Targets);
-        var reachable = round.Members.Where(peer => !cuts.Contains(new(member, peer)) && !cuts.Contains(new(peer, member))).ToArray();
+        var skewed = lasting
+            .Where(static fault => fault.ClockOffset.Duration() > MaxTimestampSkew)
+            .SelectMany(static fault => fault.Targets)
+            .ToArray();
+        var down = lasting
+            .Where(static fault => fault.Kind is FaultKind.Kill or FaultKind.PowerFailure or FaultKind.Pause)
+            .SelectMany(static fault => fault.Targets);
+        var reachable = round
+            .Members.Where(peer => !cuts.Contains(new(member, peer)) && !cuts.Contains(new(peer, member)))
+            .ToArray();
         if (reachable.Length == 1)
             return Situation.CutOff;
         if (skewed.Contains(member))
@@ -98,7 +117,11 @@ internal sealed class ProbeChecker(Probe[] probes, FaultSpan[] faults, Operation
 
     /// <summary>The members that had a fault at any time of a period.</summary>
     private int[] TargetsOf(FaultKind kind, TimeSpan from, TimeSpan to) =>
-        [.. faults.Where(one => one.Fault.Kind == kind && one.Began <= to && one.Ended >= from).SelectMany(static one => one.Fault.Targets)];
+        [
+            .. faults
+                .Where(one => one.Fault.Kind == kind && one.Began <= to && one.Ended >= from)
+                .SelectMany(static one => one.Fault.Targets),
+        ];
 
     /// <summary>The periods in which a member answered every probe with ready.</summary>
     private IEnumerable<(int Member, TimeSpan From, TimeSpan To)> ReadyPeriods()

@@ -29,9 +29,16 @@ internal sealed class RegisterLoad(Federation cluster, History history, TimeSpan
         var checker = new LinearizabilityChecker(new());
         foreach (var operation in history)
         {
-            if (operation is not { Input: WorkloadOperation input } || (operation.Outcome != Outcome.Ok && !IsIndeterminateWrite(operation)))
+            if (
+                operation is not { Input: WorkloadOperation input }
+                || (operation.Outcome != Outcome.Ok && !IsIndeterminateWrite(operation))
+            )
                 continue;
-            var call = new ClientCall($"process {operation.Process} at {operation.Invoked}", operation.Invoked.Ticks, [input]);
+            var call = new ClientCall(
+                $"process {operation.Process} at {operation.Invoked}",
+                operation.Invoked.Ticks,
+                [input]
+            );
             if (operation.Output is ModelResult result)
                 call.Complete(operation.Completed.Ticks, [result]);
             checker.Add(call);

@@ -10,6 +10,9 @@ namespace OrleansPbft.EndToEnd.Jepsen;
 /// <param name="artifacts">The folder for the silos' logs.</param>
 internal sealed class Testbed(History history, string artifacts) : IAsyncDisposable
 {
+    /// <summary>How long the cluster may take to start or recover. That is far more than a busy machine needs.</summary>
+    public static readonly TimeSpan RecoveryLimit = TimeSpan.FromMinutes(3);
+
     private const int PeerPort = 7000;
     private const int HttpPort = 5080;
 
@@ -54,7 +57,11 @@ internal sealed class Testbed(History history, string artifacts) : IAsyncDisposa
     {
         var program = await SiloBuild.BuildAsync(_builds, "bank", TransferLoad.FirstVersion, "1.0.0");
         foreach (var assembly in mutant is null ? [] : Directory.GetFiles(mutant, "OrleansPbft.*.dll"))
-            File.Copy(assembly, Path.Combine(Path.GetDirectoryName(program)!, Path.GetFileName(assembly)), overwrite: true);
+            File.Copy(
+                assembly,
+                Path.Combine(Path.GetDirectoryName(program)!, Path.GetFileName(assembly)),
+                overwrite: true
+            );
 
         var token = $"{Guid.NewGuid():N}";
         _http.DefaultRequestHeaders.Authorization = new("Bearer", token);
@@ -67,14 +74,19 @@ internal sealed class Testbed(History history, string artifacts) : IAsyncDisposa
                 "Grains,KeyValueStore",
                 .. founders.SelectMany(member => (string[])["--address", $"{Network.AddressOf(member)}:{PeerPort}"]),
             ],
-            settings: [$"--Urls=http://0.0.0.0:{HttpPort}", $"--Pbft:Http:Token={token}", "--Pbft:FaultInjection:Enabled=true"],
+            settings:
+            [
+                $"--Urls=http://0.0.0.0:{HttpPort}",
+                $"--Pbft:Http:Token={token}",
+                "--Pbft:FaultInjection:Enabled=true",
+            ],
             program: program
         );
         Federation.Launcher = member => [.. Network.Enter(member), .. this[member].WithClock];
         foreach (var member in founders)
             await AddAsync(member);
         foreach (var member in founders)
-            await Federation[member].SaidAsync("of epoch 1"); // which names the program
+            await SaidAsync(member, "of epoch 1"); // which names the program
     }
 
     /// <summary>Makes the keys of a future member, and starts its silo.</summary>
@@ -92,6 +104,19 @@ internal sealed class Testbed(History history, string artifacts) : IAsyncDisposa
         await machine!.DisposeAsync();
         await Network.UnplugAsync(member);
     }
+
+    /// <summary>Waits until a member's running silo has logged something.</summary>
+    public Task SaidAsync(int member, string text) =>
+        Poll.UntilNoneAsync(
+            async () =>
+            {
+                await RethrowAsync();
+                return Federation[member].Output.Contains(text, StringComparison.Ordinal)
+                    ? null
+                    : $"Recovery: silo {member} does not say '{text}'.";
+            },
+            RecoveryLimit
+        );
 
     /// <summary>The newest answer of a member's readiness probe; null before the first.</summary>
     public Probe? NewestProbeOf(int member) => _newestProbes.GetValueOrDefault(member);
@@ -137,7 +162,11 @@ internal sealed class Testbed(History history, string artifacts) : IAsyncDisposa
     {
         await Network.AddAsync(member);
         var node = new Node(member, Federation, Path.Combine(artifacts, $"silo-{member}.log"));
-        _machines[member] = new(node, () => node.SuperviseAsync(onRestart: () => Interlocked.Increment(ref _restarts)), () => ProbeAsync(member));
+        _machines[member] = new(
+            node,
+            () => node.SuperviseAsync(onRestart: () => Interlocked.Increment(ref _restarts)),
+            () => ProbeAsync(member)
+        );
         await node.Disk.CreateAsync();
         await node.StartAsync();
     }
@@ -150,9 +179,10 @@ internal sealed class Testbed(History history, string artifacts) : IAsyncDisposa
         try
         {
             using var response = await _http.GetAsync(UriOf(member, "/health/ready"), late.Token);
-            answer = response.StatusCode == HttpStatusCode.OK
-                ? (Readiness.Ready, "")
-                : (Readiness.NotReady, await response.Content.ReadAsStringAsync(CancellationToken.None));
+            answer =
+                response.StatusCode == HttpStatusCode.OK
+                    ? (Readiness.Ready, "")
+                    : (Readiness.NotReady, await response.Content.ReadAsStringAsync(CancellationToken.None));
         }
         catch (Exception failure) when (failure is HttpRequestException or OperationCanceledException)
         {

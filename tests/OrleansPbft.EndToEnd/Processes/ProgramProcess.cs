@@ -172,10 +172,11 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
     public void Signal(int signal) => Assert.Equal(0, Send(_process.Id, signal));
 
     /// <summary>Waits until it ends.</summary>
+    /// <param name="limit">How long to wait; <see cref="SafetyNet.Limit"/> if not given.</param>
     /// <returns>Its exit code.</returns>
-    public async Task<int> ExitAsync()
+    public async Task<int> ExitAsync(TimeSpan? limit = null)
     {
-        await _process.WaitForExitAsync().InTime();
+        await _process.WaitForExitAsync().WaitAsync(limit ?? SafetyNet.Limit, TestContext.Current.CancellationToken);
         await _reading.InTime();
         return _process.ExitCode;
     }

@@ -41,7 +41,7 @@ internal static class SiloBuild
             "dotnet",
             ["build", folder, "-c", configuration, "--no-dependencies", "-nodeReuse:false"]
         );
-        Assert.True(await build.ExitAsync() == 0, build.Output);
+        Assert.True(await build.ExitAsync(limit: TimeSpan.FromMinutes(10)) == 0, build.Output);
         return Path.Combine(folder, "bin", configuration, "net10.0", "Purses.dll");
     }
 

@@ -112,7 +112,12 @@ internal sealed class TransferLoad(Federation cluster, History history, TimeSpan
             return;
         }
 
-        var transfer = new Transfer($"{own}", $"{(own + 1) % Processes}", own + 1, $"counter-{own}-{_indeterminate[own]}");
+        var transfer = new Transfer(
+            $"{own}",
+            $"{(own + 1) % Processes}",
+            own + 1,
+            $"counter-{own}-{_indeterminate[own]}"
+        );
         _counters[transfer.Counter] = true;
         var operation = await caller.InvokeAsync(Function.Transfer, transfer, client =>
             CallAsync(client, transfer.From, "Pay", transfer.To, transfer.Cents, transfer.Counter)

@@ -131,7 +131,15 @@ internal abstract class Workload : IAsyncDisposable
                 end = (failure.MayHaveExecuted ? Outcome.Info : Outcome.Fail, failure.Code);
             }
 
-            var operation = new Operation(invoked, workload._history.Now, process, function, input, end.Outcome, end.Output);
+            var operation = new Operation(
+                invoked,
+                workload._history.Now,
+                process,
+                function,
+                input,
+                end.Outcome,
+                end.Output
+            );
             workload.Record(operation);
             return operation;
         }
