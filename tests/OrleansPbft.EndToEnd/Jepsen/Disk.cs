@@ -4,11 +4,15 @@ using System.Runtime.InteropServices;
 namespace OrleansPbft.EndToEnd.Jepsen;
 
 /// <summary>An ext4 file system on a loop device, mounted over a member's journal directory.</summary>
+/// <remarks>
+/// Each mount gets a new image file. A container that started meanwhile has a copy of the old mount, and the kernel would
+/// then hand out the old file system again.
+/// </remarks>
 internal sealed partial class Disk(string directory) : IAsyncDisposable
 {
     private const nuint Shutdown = 0x8004587D; // EXT4_IOC_SHUTDOWN
     private const uint WithoutFlush = 2; // EXT4_GOING_FLAGS_NOLOGFLUSH
-    private const string Format = """truncate -s 512M "$1.ext4"; mkfs.ext4 -q -F -d "$1" "$1.ext4"; """;
+    private const string Format = """rm -f "$1.ext4"; truncate -s 512M "$1.ext4"; mkfs.ext4 -q -F -d "$1" "$1.ext4"; """;
 
     private bool _isMounted;
     private bool _isFrozen;
@@ -36,7 +40,7 @@ internal sealed partial class Disk(string directory) : IAsyncDisposable
     public async Task RepairAsync()
     {
         await UnmountAsync();
-        await MountAsync();
+        await MountAsync(first: """cp --sparse=always "$1.ext4" "$1.copy"; mv "$1.copy" "$1.ext4" """);
     }
 
     /// <summary>Puts an empty disk in its place. No process may use it.</summary>
@@ -66,7 +70,7 @@ internal sealed partial class Disk(string directory) : IAsyncDisposable
         File.Delete($"{directory}.ext4");
     }
 
-    private async Task MountAsync(string first = "")
+    private async Task MountAsync(string first)
     {
         await Shell.RunAsync(first + "\n" + """mount -o loop "$1.ext4" "$1" """, directory);
         (_isMounted, HasFailed) = (true, false);

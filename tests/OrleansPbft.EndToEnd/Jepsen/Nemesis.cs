@@ -194,8 +194,15 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
             await testbed.RemoveAsync(member);
         }
 
-        Task<(int ExitCode, string Output)> AdministerAsync(string member, params string[] arguments) =>
-            Federation.RunAsync([.. arguments, "--config", federation.PathOf(member), "--json"]);
+        async Task<(int ExitCode, string Output)> AdministerAsync(string member, params string[] arguments)
+        {
+            await using var console = ProgramProcess.Start(
+                "Client",
+                [.. arguments, "--config", federation.PathOf(member), "--timeout", "30", "--json"]
+            );
+            var exitCode = await console.ExitAsync(Testbed.RecoveryLimit);
+            return (exitCode, exitCode == 0 ? console.Output : console.Output + console.Errors);
+        }
     }
 
     /// <summary>No replica may diverge, and only the liar may be accused. Both can happen unseen by clients.</summary>

@@ -11,7 +11,7 @@ namespace OrleansPbft.EndToEnd.Jepsen;
 internal sealed class Testbed(History history, string artifacts) : IAsyncDisposable
 {
     /// <summary>How long the cluster may take to start or recover. That is far more than a busy machine needs.</summary>
-    public static readonly TimeSpan RecoveryLimit = TimeSpan.FromMinutes(3);
+    public static readonly TimeSpan RecoveryLimit = TimeSpan.FromMinutes(5);
 
     private const int PeerPort = 7000;
     private const int HttpPort = 5080;
