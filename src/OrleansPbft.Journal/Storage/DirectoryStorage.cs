@@ -7,11 +7,18 @@ namespace OrleansPbft.Journal.Storage;
 internal sealed class DirectoryStorage(string path) : IJournalStorage
 {
     private const int NoSpaceLeft = 28; // ENOSPC
-    private const int ReadOnlyFileSystem = 30; // EROFS
     private const int QuotaExceeded = 122; // EDQUOT on Linux
     private const int QuotaExceededMac = 69; // EDQUOT on macOS
+    private const int WouldBlock = 11; // EWOULDBLOCK on Linux
+    private const int WouldBlockMac = 35; // EWOULDBLOCK on macOS
+    private const int SharingViolationWindows = unchecked((int)0x80070020);
     private const int DiskFullWindows = unchecked((int)0x80070070);
     private const int HandleDiskFullWindows = unchecked((int)0x80070027);
+
+    private static readonly int SharingViolation =
+        OperatingSystem.IsWindows() ? SharingViolationWindows
+        : OperatingSystem.IsLinux() ? WouldBlock
+        : WouldBlockMac;
 
     /// <inheritdoc/>
     public string Name { get; } = Path.GetFullPath(path);
@@ -87,11 +94,7 @@ internal sealed class DirectoryStorage(string path) : IJournalStorage
                 bufferSize: 0
             );
         }
-        catch (IOException failure)
-            when (failure.GetType() == typeof(IOException)
-                && failure.HResult != ReadOnlyFileSystem
-                && File.Exists(PathOf(name))
-            )
+        catch (IOException failure) when (failure.HResult == SharingViolation)
         {
             return null; // a sharing violation has no exception type of its own
         }

@@ -13,6 +13,18 @@ public sealed class DirectoryStorageTests : IDisposable
     public void Dispose() => _temporary.Delete(recursive: true);
 
     [Fact]
+    public void A_lock_that_cannot_be_opened_is_an_error_and_not_taken_for_another_owner()
+    {
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "Windows needs privileges for symbolic links.");
+        var storage = new DirectoryStorage(Path);
+        using var held = storage.TryLock("held");
+        File.CreateSymbolicLink(System.IO.Path.Combine(Path, "loop"), "loop"); // fails like EIO, with a plain IOException
+
+        Assert.Null(storage.TryLock("held"));
+        Assert.Throws<IOException>(() => storage.TryLock("loop"));
+    }
+
+    [Fact]
     public async Task Flushed_records_are_there_when_the_journal_is_opened_again()
     {
         var cluster = new TestCluster(replicas: 1).Start();
