@@ -12,7 +12,8 @@ internal sealed partial class Disk(string directory) : IAsyncDisposable
 {
     private const nuint Shutdown = 0x8004587D; // EXT4_IOC_SHUTDOWN
     private const uint WithoutFlush = 2; // EXT4_GOING_FLAGS_NOLOGFLUSH
-    private const string Format = """rm -f "$1.ext4"; truncate -s 512M "$1.ext4"; mkfs.ext4 -q -F -d "$1" "$1.ext4"; """;
+    private const string Format =
+        """rm -f "$1.ext4"; truncate -s 512M "$1.ext4"; mkfs.ext4 -q -F -d "$1" "$1.ext4"; """;
 
     private bool _isMounted;
     private bool _isFrozen;

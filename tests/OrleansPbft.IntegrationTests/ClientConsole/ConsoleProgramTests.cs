@@ -123,7 +123,11 @@ public sealed class ConsoleProgramTests
                 ],
             verb => Assert.Contains($"\n  {verb} ", output, StringComparison.Ordinal)
         );
-        Assert.Contains("3 not found, 4 conflict, 5 no quorum in time, 6 busy, 7 degraded", output, StringComparison.Ordinal);
+        Assert.Contains(
+            "3 not found, 4 conflict, 5 no quorum in time, 6 busy, 7 degraded",
+            output,
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
