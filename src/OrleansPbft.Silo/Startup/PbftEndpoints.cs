@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Options;
 using OrleansPbft.Client;
-using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Links;
 using OrleansPbft.Silo.Api;
