@@ -1,6 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
-using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Silo.Tests.Support;
 using OrleansPbft.Tests;
