@@ -8,7 +8,7 @@ namespace OrleansPbft.EndToEnd;
 /// <summary>
 /// Processes with wrong keys are refused. Both sides log why, and the others continue.
 /// </summary>
-[Trait("Category", "Long")]
+[Trait("Category", "Nightly")]
 public sealed class CredentialTests
 {
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
@@ -32,7 +32,6 @@ public sealed class CredentialTests
     }
 
     [Fact]
-    [Trait("Category", "Nightly")]
     public async Task A_copy_of_a_member_is_reported_and_counts_as_one_faulty_replica()
     {
         await using var federation = await Federation.CreateAsync(settings: Federation.Quick);

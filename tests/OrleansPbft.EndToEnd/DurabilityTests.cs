@@ -7,7 +7,7 @@ namespace OrleansPbft.EndToEnd;
 /// A silo that keeps its state is killed. When it starts again, everything it acknowledged is there. Another silo can
 /// not use its journals.
 /// </summary>
-[Trait("Category", "Long")]
+[Trait("Category", "Nightly")]
 public sealed class DurabilityTests : IDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("orleanspbft-durability-");

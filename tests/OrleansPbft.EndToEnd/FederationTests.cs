@@ -8,7 +8,7 @@ namespace OrleansPbft.EndToEnd;
 /// <summary>
 /// Shape S3 with real processes: one silo for each organisation, and clients that trust no single silo.
 /// </summary>
-[Trait("Category", "Long")]
+[Trait("Category", "Nightly")]
 public sealed class FederationTests
 {
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;

@@ -3,7 +3,7 @@ using System.Diagnostics;
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>A silo whose disk was wiped has forgotten what it said, so it votes again only under a new key.</summary>
-[Trait("Category", "Long")]
+[Trait("Category", "Nightly")]
 public sealed class LostDiskTests(ITestOutputHelper output)
 {
     [Fact]
@@ -11,12 +11,10 @@ public sealed class LostDiskTests(ITestOutputHelper output)
         LoseDisksAsync(isOneOrleansCluster: false);
 
     [Fact]
-    [Trait("Category", "Nightly")]
     public Task Two_silos_of_an_idle_Orleans_cluster_lose_their_disks_in_turn_and_vote_again() =>
         LoseDisksAsync(isOneOrleansCluster: true);
 
     [Fact]
-    [Trait("Category", "Nightly")]
     public async Task Three_empty_disks_begin_no_second_history()
     {
         await using var federation = await Federation.CreateAsync(settings: Federation.Quick);

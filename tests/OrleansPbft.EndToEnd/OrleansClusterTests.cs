@@ -11,7 +11,7 @@ namespace OrleansPbft.EndToEnd;
 /// Four silo processes are one Orleans cluster, with a replica on each (shape S2). Any of them may be killed, and no
 /// client notices more than a delay.
 /// </summary>
-[Trait("Category", "Long")]
+[Trait("Category", "Nightly")]
 public sealed class OrleansClusterTests
 {
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
@@ -21,7 +21,6 @@ public sealed class OrleansClusterTests
     /// doubled.
     /// </summary>
     [Fact]
-    [Trait("Category", "Nightly")]
     public async Task Killed_silos_come_back_and_nothing_is_lost_or_doubled()
     {
         await using var silos = await Federation.CreateAsync(

@@ -4,7 +4,7 @@ using OrleansPbft.Cryptography;
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>A backup is made while everything runs, and a cluster that has lost three disks goes on as a new one.</summary>
-[Trait("Category", "Long")]
+[Trait("Category", "Nightly")]
 public sealed class RecoveryTests
 {
     [Fact]

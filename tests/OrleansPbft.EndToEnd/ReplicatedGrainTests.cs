@@ -12,7 +12,7 @@ public sealed class ReplicatedGrainTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task A_register_of_four_companies_survives_any_of_them(bool isOneOrleansCluster)
     {
         await using var register = await Federation.CreateAsync(
@@ -71,7 +71,7 @@ public sealed class ReplicatedGrainTests
     }
 
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public async Task A_subscriber_gets_each_event_once_across_a_view_change_and_a_restart_of_all_replicas()
     {
         await using var register = await Federation.CreateAsync(

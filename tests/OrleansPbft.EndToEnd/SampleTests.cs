@@ -19,7 +19,7 @@ public sealed class SampleTests
     }
 
     [Fact]
-    [Trait("Category", "Long")] // it uses fixed ports
+    [Trait("Category", "Nightly")] // it uses fixed ports
     public async Task A_warehouse_of_four_silos_keeps_its_stock_whichever_silo_ends()
     {
         var folder = Directory.CreateTempSubdirectory("orleanspbft-warehouse-");

@@ -9,7 +9,7 @@ namespace OrleansPbft.EndToEnd;
 /// What real processes export, checked with a receiver that OpenTelemetry wrote. The processes also work without a
 /// receiver.
 /// </summary>
-[Trait("Category", "Long")]
+[Trait("Category", "Nightly")]
 public sealed class TelemetryTests
 {
     private static readonly string[] AllReplicas = ["0", "1", "2", "3"];
@@ -87,7 +87,6 @@ public sealed class TelemetryTests
     /// replicas, linked to the request.
     /// </summary>
     [Fact]
-    [Trait("Category", "Nightly")]
     public async Task A_view_change_has_its_own_trace_with_a_link_to_the_delayed_request()
     {
         await using var receiver = await OtlpReceiver.StartAsync();
@@ -197,7 +196,6 @@ public sealed class TelemetryTests
     [InlineData("http/protobuf", false)]
     [InlineData("grpc", true)]
     [InlineData("http/protobuf", true)]
-    [Trait("Category", "Nightly")]
     public async Task A_silo_works_and_stops_normally_if_its_collector_does_not_answer(string protocol, bool accepts)
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);
