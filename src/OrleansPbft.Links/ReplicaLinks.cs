@@ -51,9 +51,6 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     /// <summary>This silo's replica and its peers; null while it runs none.</summary>
     public LinkIdentity? Identity => _current?.Self;
 
-    /// <summary>How many peers this replica can send to now.</summary>
-    public int Open => Linked.Count;
-
     /// <summary>The peers that this replica can send to now.</summary>
     public ReplicaSet Linked =>
         Links.Where(static link => link.IsOpen).Aggregate(ReplicaSet.Empty, static (all, link) => all.With(link.Peer));

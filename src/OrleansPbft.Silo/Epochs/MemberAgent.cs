@@ -141,7 +141,7 @@ internal sealed class MemberAgent(
                     (ConfigurationService service) => service.HasEnded ? null : service.RecordOf(Member)
                 )
                     is { } record
-                && record.Program != program.Digest.ToHex()
+                && record.Program != host.ProgramDigest
             )
                 await _client.Value.SubmitAsync(DeclareProgram.Of(current, Member, program, folder.Identity), stop);
         }

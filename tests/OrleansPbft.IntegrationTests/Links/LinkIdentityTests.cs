@@ -36,7 +36,7 @@ public sealed class LinkIdentityTests : IDisposable
 
         Assert.Contains("(Key)", await zero.Log.LineAsync("Refused a link from replica 1"), StringComparison.Ordinal);
         await impostor.Log.LineAsync("does not accept this silo's key: its cluster.json has another one for replica 1");
-        Assert.Equal((0, 0), (zero.Links.Open, impostor.Links.Open));
+        Assert.Equal((0, 0), (zero.Links.Linked.Count, impostor.Links.Linked.Count));
         zero.Links.Send(new(1), new byte[] { 1 });
         Assert.False(impostor.TryNext(out _));
     }
@@ -102,7 +102,7 @@ public sealed class LinkIdentityTests : IDisposable
         await using var one = await LinkedSilo.StartAsync(_cluster.IdentityOf(1));
         await one.Log.LineAsync("is in another epoch than this silo");
         await zero.Log.LineAsync("is in another epoch than this silo");
-        Assert.Equal((0, 0), (zero.Links.Open, one.Links.Open));
+        Assert.Equal((0, 0), (zero.Links.Linked.Count, one.Links.Linked.Count));
 
         one.Links.Connect(_cluster.IdentityOf(1, membership: next), one);
 

@@ -30,7 +30,7 @@ public sealed class ReplicaLinkTests : IDisposable
         }
 
         Assert.Equal(R1, (await zero.NextAsync()).From);
-        Assert.Equal(1, zero.Links.Open);
+        Assert.Equal(1, zero.Links.Linked.Count);
         var status = zero.Links.GetStatus().Single(static link => link.Peer == 1);
         Assert.Equal((true, true, null), (status.IsSending, status.IsReceiving, status.Problem));
         Assert.Throws<ArgumentException>(() => zero.Links.Send(R0, new byte[1]));
