@@ -93,16 +93,28 @@ internal sealed class ClusterStart(StartOptions options, ParseResult parse, Cons
             cancelled
         );
         launch.Save(Cluster.LaunchFile);
+        var running = Array.FindAll(SiloStatus.ReadAll(Cluster, configuration), static one =>
+            one is { IsRunning: true, Replica: not null }
+        );
+        var withReplica = stopped.Where(static silo => !silo.ReadLog().Any(HasNoReplica)).ToArray();
+        if (running.Length >= configuration.Membership.Cluster.Quorum)
+        {
+            var started = running.Where(one => withReplica.Contains(one.Folder));
+            if (await _launcher.WaitUntilReadyAsync([.. started], cancelled) is [_, ..] unready)
+                Notify(
+                    $"Not ready yet: {string.Join(", ", unready.Select(static one => one.Folder.Name))}. 'doctor' says why."
+                );
+        }
+
         foreach (var silo in stopped)
         {
-            if (
-                silo.ReadLog().FirstOrDefault(static line => line.Contains(NoReplica, StringComparison.Ordinal)) is
-                { } line
-            )
+            if (silo.ReadLog().FirstOrDefault(HasNoReplica) is { } line)
                 Notify($"{silo.Name}: {line[line.IndexOf(NoReplica, StringComparison.Ordinal)..]}");
         }
 
         return stopped;
+
+        static bool HasNoReplica(string line) => line.Contains(NoReplica, StringComparison.Ordinal);
     }
 
     private void Notify(string notice)

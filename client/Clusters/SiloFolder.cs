@@ -1,4 +1,5 @@
 using System.Globalization;
+using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.ClientConsole.Clusters;
 

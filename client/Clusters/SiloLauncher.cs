@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Net;
 using System.Text.RegularExpressions;
 
 namespace OrleansPbft.ClientConsole.Clusters;
@@ -10,6 +11,7 @@ internal sealed partial class SiloLauncher(ConsoleIo io)
     public static readonly TimeSpan StartTimeout = TimeSpan.FromMinutes(10);
 
     private const int LinesShown = 20;
+    private static readonly TimeSpan ReadyTimeout = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
     /// <summary>Starts silos, and waits until all serve. If one does not, or the user gives up, it stops all of them.</summary>
@@ -33,6 +35,38 @@ internal sealed partial class SiloLauncher(ConsoleIo io)
         {
             foreach (var supervisor in supervisors.Values)
                 supervisor.Dispose();
+        }
+    }
+
+    /// <summary>Gives silos that serve some time to find their quorum.</summary>
+    /// <returns>Those whose readiness probe still fails. A user's silo may have no such probe, and is not waited for then.</returns>
+    public async Task<List<SiloStatus>> WaitUntilReadyAsync(List<SiloStatus> silos, CancellationToken cancelled)
+    {
+        using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { Timeout = ReadyTimeout };
+        var began = io.Time.GetTimestamp();
+        while (silos is [var first, ..] && io.Time.GetElapsedTime(began) < ReadyTimeout)
+        {
+            if (await SaysUnreadyAsync(first))
+                await ShowAndWaitAsync("waiting for", silos.Select(static silo => silo.Folder), cancelled);
+            else
+                silos.RemoveAt(0);
+        }
+
+        return silos;
+
+        async Task<bool> SaysUnreadyAsync(SiloStatus silo)
+        {
+            if (silo.Endpoint is null)
+                return false;
+            try
+            {
+                using var answer = await http.GetAsync(new Uri($"{silo.Endpoint}/health/ready"), cancelled);
+                return answer.StatusCode == HttpStatusCode.ServiceUnavailable;
+            }
+            catch (HttpRequestException)
+            {
+                return false; // its settings have given it another address
+            }
         }
     }
 

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Runtime.InteropServices;
+using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.ClientConsole.Clusters;
 

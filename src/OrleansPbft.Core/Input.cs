@@ -140,7 +140,7 @@ internal readonly struct Input
     public Status Status => (Status)_subject!;
 
     /// <summary>The peer's health; only of kind <see cref="InputKind.Health"/>.</summary>
-    public PeerHealth Health => (PeerHealth)_subject!;
+    public HealthMessage Health => (HealthMessage)_subject!;
 
     /// <summary>The suspicion; only of kind <see cref="InputKind.Suspect"/>.</summary>
     public Suspect Suspect => (Suspect)_subject!;
@@ -203,7 +203,7 @@ internal readonly struct Input
     public static Input Of(Status status) => new(InputKind.Status, status);
 
     /// <summary>A peer's health.</summary>
-    public static Input Of(PeerHealth health) => new(InputKind.Health, health);
+    public static Input Of(HealthMessage health) => new(InputKind.Health, health);
 
     /// <summary>A suspicion.</summary>
     public static Input Of(Suspect suspect) => new(InputKind.Suspect, suspect);

@@ -100,7 +100,7 @@ internal sealed class MemberDirectory : IDisposable
     public static IDisposable? LockForReading(DirectoryStorage storage) =>
         !storage.List().Contains(FileNames.Lock)
             ? null
-            : storage.TryLock(FileNames.Lock, FileAccess.Read)
+            : FileLock.TryAcquire(Path.Combine(storage.Name, FileNames.Lock), FileAccess.Read)
                 ?? throw new JournalInUseException(storage.Name, JournalDirectory.ReadOwner(storage));
 
     /// <summary>Makes the directory of a new member.</summary>

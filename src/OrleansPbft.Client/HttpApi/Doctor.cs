@@ -18,12 +18,14 @@ internal sealed record Finding(string Code, int? Replica, string Cause, string R
 internal static class Doctor
 {
     private const double SlowFlushSeconds = 0.1;
-    private const double HungFlushSeconds = 5;
     private const long MinFreeBytes = 256L << 20;
     private const long AmpleFreeBytes = 10L << 30;
 
     /// <summary>The share of the tolerated skew from which a clock is reported: 5 s of 30.</summary>
     private const double SkewWarning = 1.0 / 6;
+
+    /// <summary>How long a flush may last before its replica is not ready.</summary>
+    public static readonly TimeSpan HungFlush = TimeSpan.FromSeconds(5);
 
     /// <summary>Examines all replicas, or the one of a federation that was asked, with what it has heard of the others.</summary>
     /// <returns>The errors, and then the warnings. None if all is well.</returns>
@@ -102,12 +104,12 @@ internal static class Doctor
             );
         }
 
-        if (disk.FlushWaitSeconds > HungFlushSeconds || disk.FlushSeconds > SlowFlushSeconds)
+        if (disk.FlushWaitSeconds > HungFlush.TotalSeconds || disk.FlushSeconds > SlowFlushSeconds)
         {
             yield return new(
                 "disk-slow",
                 replica,
-                disk.FlushWaitSeconds > HungFlushSeconds
+                disk.FlushWaitSeconds > HungFlush.TotalSeconds
                     ? $"Replica {replica} has waited for its disk for {Duration(disk.FlushWaitSeconds)}, and does not vote meanwhile."
                     : Invariant(
                         $"The disk of replica {replica} takes {disk.FlushSeconds * 1000:N0} ms for a flush. Each of its votes waits for one, and all clients wait while it is the primary."
@@ -275,7 +277,7 @@ internal static class Doctor
 
     private static bool IsSending(ReplicaStatusDocument replica) =>
         replica is { Fault: null, HaltedBecause: null, Health: { } health }
-        && !(health.Disk?.FlushWaitSeconds > HungFlushSeconds);
+        && !(health.Disk?.FlushWaitSeconds > HungFlush.TotalSeconds);
 
     private static Finding? ExamineClock(int replica, double offset, ReplicaHealthDocument health) =>
         Math.Abs(offset) <= health.MaxClockSkewSeconds * SkewWarning

@@ -361,7 +361,7 @@ internal static class MessageEncoding
         )
             return RejectReason.Malformed;
         input = Input.Of(
-            new PeerHealth(new(view), new(lastExecuted), frame.Replica)
+            new HealthMessage(new(view), new(lastExecuted), frame.Replica)
             {
                 At = new(at),
                 Hears = new((ulong)hears),

@@ -48,7 +48,7 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
 
     /// <summary>Takes note of a turn of the replica's loop.</summary>
     /// <returns>The HEALTH to send to all peers; null if none is due.</returns>
-    public PeerHealth? OnProgress(in ReplicaProgress own)
+    public HealthMessage? OnProgress(in ReplicaProgress own)
     {
         var now = clock.Now;
         lock (_gate)
@@ -70,7 +70,7 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
     }
 
     /// <summary>Takes a peer's HEALTH, and compares it with where this replica stands as it arrives.</summary>
-    public void OnHeard(PeerHealth health, View view, SequenceNumber lastExecuted)
+    public void OnHeard(HealthMessage health, View view, SequenceNumber lastExecuted)
     {
         var (now, peer) = (clock.Now, health.Sender);
         if (peer == self || !_cluster.Contains(peer))
@@ -198,5 +198,5 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
     /// <param name="At">When that arrived.</param>
     /// <param name="InSyncAt">When it was last in this replica's view, and near it; null for not since it is heard.</param>
     /// <param name="ClockAhead">How many seconds its clock was ahead of this one.</param>
-    private sealed record Heard(PeerHealth Health, Instant At, Instant? InSyncAt, double ClockAhead);
+    private sealed record Heard(HealthMessage Health, Instant At, Instant? InSyncAt, double ClockAhead);
 }

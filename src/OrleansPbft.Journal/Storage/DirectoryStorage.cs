@@ -9,16 +9,8 @@ internal sealed class DirectoryStorage(string path) : IJournalStorage
     private const int NoSpaceLeft = 28; // ENOSPC
     private const int QuotaExceeded = 122; // EDQUOT on Linux
     private const int QuotaExceededMac = 69; // EDQUOT on macOS
-    private const int WouldBlock = 11; // EWOULDBLOCK on Linux
-    private const int WouldBlockMac = 35; // EWOULDBLOCK on macOS
-    private const int SharingViolationWindows = unchecked((int)0x80070020);
     private const int DiskFullWindows = unchecked((int)0x80070070);
     private const int HandleDiskFullWindows = unchecked((int)0x80070027);
-
-    private static readonly int SharingViolation =
-        OperatingSystem.IsWindows() ? SharingViolationWindows
-        : OperatingSystem.IsLinux() ? WouldBlock
-        : WouldBlockMac;
 
     /// <inheritdoc/>
     public string Name { get; } = Path.GetFullPath(path);
@@ -78,26 +70,7 @@ internal sealed class DirectoryStorage(string path) : IJournalStorage
     public IDisposable? TryLock(string name)
     {
         MakeDirectory();
-        return TryLock(name, FileAccess.ReadWrite);
-    }
-
-    /// <summary>Takes a lock. With <see cref="FileAccess.Read"/> its file must exist, and nothing is written.</summary>
-    public IDisposable? TryLock(string name, FileAccess access)
-    {
-        try
-        {
-            return new FileStream(
-                PathOf(name),
-                access == FileAccess.Read ? FileMode.Open : FileMode.OpenOrCreate,
-                access,
-                FileShare.None,
-                bufferSize: 0
-            );
-        }
-        catch (IOException failure) when (failure.HResult == SharingViolation)
-        {
-            return null; // a sharing violation has no exception type of its own
-        }
+        return FileLock.TryAcquire(PathOf(name));
     }
 
     /// <summary>Returns true when an operation failed because there was no room.</summary>

@@ -19,40 +19,36 @@ internal sealed class EpochWatcher(
     IServiceProvider services,
     TimeProvider time,
     ILogger<EpochWatcher> log
-) : BackgroundService
+) : PeriodicService(Interval, time)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
     private readonly ReplicaLinks? _links = services.GetService<ReplicaLinks>();
+    private readonly Dictionary<string, Task> _asking = [];
+    private (PbftCluster? Cluster, ReplicaSet Unlinked) _before;
 
-    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    protected override ValueTask OnTickAsync(CancellationToken stop)
     {
-        Dictionary<string, Task> asking = [];
-        (PbftCluster? Cluster, ReplicaSet Unlinked) before = default;
-        using var timer = new PeriodicTimer(Interval, time);
-        await using var stopping = stoppingToken.Register(timer.Dispose); // after a failed start, the host would log a cancellation
-        do
+        var cluster = epochs.Cluster;
+        var unlinked = cluster.Options.Cluster.All.Except(_links?.Linked ?? default);
+        var hasNoLinks = _links?.Identity is null;
+        foreach (var (index, member) in cluster.Configuration!.Members.Index())
         {
-            var cluster = epochs.Cluster;
-            var unlinked = cluster.Options.Cluster.All.Except(_links?.Linked ?? default);
-            var hasNoLinks = _links?.Identity is null;
-            foreach (var (index, member) in cluster.Configuration!.Members.Index())
-            {
-                if (
-                    member.Name != folder.Member
-                    && unlinked.Contains(new(index))
-                    && (hasNoLinks || (before.Cluster == cluster && before.Unlinked.Contains(new(index))))
-                    && asking.GetValueOrDefault(member.Name)?.IsCompleted != false
-                )
-                    asking[member.Name] = AskAsync(
-                        _links is null ? OfSilo(cluster, new(index)) : EpochSources.OfMember(member.Address),
-                        cluster.File!,
-                        stoppingToken
-                    );
-            }
+            if (
+                member.Name != folder.Member
+                && unlinked.Contains(new(index))
+                && (hasNoLinks || (_before.Cluster == cluster && _before.Unlinked.Contains(new(index))))
+                && _asking.GetValueOrDefault(member.Name)?.IsCompleted != false
+            )
+                _asking[member.Name] = AskAsync(
+                    _links is null ? OfSilo(cluster, new(index)) : EpochSources.OfMember(member.Address),
+                    cluster.File!,
+                    stop
+                );
+        }
 
-            before = (cluster, unlinked);
-        } while (await timer.WaitForNextTickAsync(CancellationToken.None));
+        _before = (cluster, unlinked);
+        return default;
     }
 
     private async Task AskAsync(EpochSource source, ClusterFile known, CancellationToken stop)
@@ -82,7 +78,7 @@ internal sealed class EpochWatcher(
                     replica,
                     async grain => await grain.GetEpochs(from),
                     Interval,
-                    time,
+                    Time,
                     cancelled
                 );
             return page is null ? [] : EpochCertificate.DecodePage(page);

@@ -22,7 +22,7 @@ internal sealed class MemberAgent(
     IHostApplicationLifetime lifetime,
     TimeProvider time,
     ILogger<MemberAgent> log
-) : BackgroundService
+) : PeriodicService(Interval, time)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan AfterRefusal = TimeSpan.FromSeconds(2);
@@ -93,31 +93,26 @@ internal sealed class MemberAgent(
         );
     }
 
-    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    protected override async ValueTask OnTickAsync(CancellationToken stop)
     {
-        using var timer = new PeriodicTimer(Interval, time);
-        await using var stopping = stoppingToken.Register(timer.Dispose); // after a failed start, the host would log a cancellation
-        while (await timer.WaitForNextTickAsync(CancellationToken.None))
+        try
         {
-            try
-            {
-                await SpeakAsync(epochs.Cluster, stoppingToken);
-            }
-            catch (Exception failure)
-                when (failure
-                        is PbftException
-                            or IOException
-                            or InvalidDataException
-                            or CryptographicException
-                            or UnauthorizedAccessException
-                )
-            {
-                // Other refusals are usual, such as when the others have just decided without this silo.
-                var matters = host.Standing == MemberStanding.Renewing || failure is not PbftException;
-                if (IsNews("", failure.Message))
-                    log.NotSaid(matters ? LogLevel.Warning : LogLevel.Debug, failure.Message);
-                await Task.Delay(AfterRefusal, time, stoppingToken);
-            }
+            await SpeakAsync(epochs.Cluster, stop);
+        }
+        catch (Exception failure)
+            when (failure
+                    is PbftException
+                        or IOException
+                        or InvalidDataException
+                        or CryptographicException
+                        or UnauthorizedAccessException
+            )
+        {
+            // Other refusals are usual, such as when the others have just decided without this silo.
+            var matters = host.Standing == MemberStanding.Renewing || failure is not PbftException;
+            if (IsNews("", failure.Message))
+                log.NotSaid(matters ? LogLevel.Warning : LogLevel.Debug, failure.Message);
+            await Task.Delay(AfterRefusal, Time, stop);
         }
     }
 
@@ -127,7 +122,7 @@ internal sealed class MemberAgent(
         if (host.Standing == MemberStanding.Renewing)
         {
             await RenewVotingKeyAsync(stop);
-            await Task.Delay(AfterRefusal, time, stop); // until this silo has heard of the epoch
+            await Task.Delay(AfterRefusal, Time, stop); // until this silo has heard of the epoch
         }
         else if (host.Standing == MemberStanding.Removed)
         {
@@ -159,7 +154,7 @@ internal sealed class MemberAgent(
                 open.Where(one => current.Next(one.Changes).DescribeDifference(host.OwnProgram) is null),
                 stop
             );
-            await Task.Delay(AfterRefusal, time, stop);
+            await Task.Delay(AfterRefusal, Time, stop);
         }
     }
 

@@ -11,7 +11,7 @@ internal sealed class HealthMonitor(
     MachineHosts machines,
     TimeProvider time,
     ILogger<HealthMonitor> log
-) : BackgroundService
+) : PeriodicService(HealthTracker.Interval, time)
 {
     private static readonly TimeSpan RepeatAfter = TimeSpan.FromMinutes(10);
 
@@ -44,31 +44,27 @@ internal sealed class HealthMonitor(
     /// <summary>Gives the replicas of a local cluster a few seconds to hear each other, so that it is ready when it says that it serves.</summary>
     public async Task WaitForLocalClusterAsync()
     {
-        var began = time.GetTimestamp();
+        var began = Time.GetTimestamp();
         while (
             machines.Cluster.IsLocal
             && machines.All.Any(static one => !one.Replica.Readiness.IsReady)
-            && time.GetElapsedTime(began) < HealthTracker.Timeout
+            && Time.GetElapsedTime(began) < HealthTracker.Timeout
         )
-            await Task.Delay(TimeSpan.FromMilliseconds(10), time);
+            await Task.Delay(TimeSpan.FromMilliseconds(10), Time);
     }
 
-    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    protected override ValueTask OnTickAsync(CancellationToken stop)
     {
-        using var timer = new PeriodicTimer(HealthTracker.Interval, time);
-        await using var stopping = stoppingToken.Register(timer.Dispose); // after a failed start, the host would log a cancellation
-        while (await timer.WaitForNextTickAsync(CancellationToken.None))
+        if (machines.All.Length == 1 && CheckLiveness().Status != HealthStatus.Healthy)
+            OnHalted?.Invoke();
+        LogReadiness();
+        if (machines.All is [{ Replica: var replica }, ..])
         {
-            if (machines.All.Length == 1 && CheckLiveness().Status != HealthStatus.Healthy)
-                OnHalted?.Invoke();
-            LogReadiness();
-            foreach (
-                var finding in machines
-                    .All.Take(1)
-                    .SelectMany(static one => Doctor.ExamineMachine(one.Replica.Id.Index, one.Replica.GetHealth()))
-            )
+            foreach (var finding in Doctor.ExamineMachine(replica.Id.Index, replica.GetHealth()))
                 Warn(finding);
         }
+
+        return default;
     }
 
     private void LogReadiness()
@@ -78,10 +74,10 @@ internal sealed class HealthMonitor(
         {
             if (_hasWarnedUnready)
                 log.Ready(readiness.Description!);
-            (_readyAt, _hasWarnedUnready) = (time.GetTimestamp(), false);
+            (_readyAt, _hasWarnedUnready) = (Time.GetTimestamp(), false);
         }
         // Not at once, because each start and each new epoch takes a moment.
-        else if (!_hasWarnedUnready && time.GetElapsedTime(_readyAt) > HealthTracker.Timeout)
+        else if (!_hasWarnedUnready && Time.GetElapsedTime(_readyAt) > HealthTracker.Timeout)
         {
             log.Unready(readiness.Description!);
             _hasWarnedUnready = true;
@@ -90,9 +86,9 @@ internal sealed class HealthMonitor(
 
     private void Warn(Finding finding)
     {
-        if (_warnedAt.TryGetValue(finding.Code, out var last) && time.GetElapsedTime(last) < RepeatAfter)
+        if (_warnedAt.TryGetValue(finding.Code, out var last) && Time.GetElapsedTime(last) < RepeatAfter)
             return;
-        _warnedAt[finding.Code] = time.GetTimestamp();
+        _warnedAt[finding.Code] = Time.GetTimestamp();
         log.NeedsAttention(finding.Cause, finding.Remedy);
     }
 }

@@ -47,8 +47,9 @@ internal sealed class MachineHosts : IDisposable
             () => _running.Machines.Select(static one => one.Replica.Gauges),
             () => _running.Machines.Select(static one => (one.Leader.Id.Index, one.Leader.GetStatus().Queued))
         );
-        metrics.ObserveHealth(() =>
-            _running.Machines.Select(static one => (one.Replica.Id.Index, one.Replica.GetHealth()))
+        metrics.ObserveHealth(
+            () => _running.Machines.Select(static one => (one.Replica.Id.Index, one.Replica.Readiness)),
+            () => _running.Machines.Select(static one => (one.Replica.Id.Index, one.Replica.DiskHealth))
         );
         if (!cluster.IsLocal)
             return;
@@ -89,24 +90,22 @@ internal sealed class MachineHosts : IDisposable
     public async Task ActivateAsync()
     {
         var (cluster, machines) = _running;
-        try
+        var keys = machines.Select(one => cluster.GrainKeyOf(one.Replica.Id));
+        Task activated;
+        do
         {
-            await Task.WhenAll(
-                machines
-                    .Select(one => cluster.GrainKeyOf(one.Replica.Id))
-                    .SelectMany(key =>
-                        new Task[]
-                        {
+            activated = Task.WhenAll(
+                keys.SelectMany(key =>
+                    (Task[])
+                        [
                             _grains.GetGrain<ILeaderGrain>(key).GetStatus(),
                             _grains.GetGrain<IReplicaGrain>(key).GetStatus(),
-                        }
-                    )
+                        ]
+                )
             );
-        }
-        catch (TimeoutException)
-        {
-            await ActivateAsync(); // Orleans has logged it
-        }
+            await activated.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        } while (activated.Exception?.InnerException is TimeoutException); // Orleans has logged it
+        await activated;
     }
 
     /// <summary>Stops all machines for good, and erases their session keys. Completes when their loops have stopped.</summary>

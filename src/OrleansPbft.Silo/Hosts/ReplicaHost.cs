@@ -103,19 +103,17 @@ internal sealed class ReplicaHost : MachineHost
         _health.Describe(
             Halted is { } halted ? $"has halted: {halted.TrimEnd('.')}"
             : Silent is not null ? "has a full disk"
-            : _loop.FlushWait is var wait && wait > HealthTracker.Timeout
+            : _loop.FlushWait is var wait && wait > Doctor.HungFlush
                 ? $"has waited for its disk for {wait.TotalSeconds:0} s"
             : LacksProgram ? "waits until a quorum of the members runs the same build"
             : _hasStarted ? null
             : "is executing its journal"
         );
 
-    public ReplicaHealthDocument GetHealth() =>
-        Readiness with
-        {
-            Disk = Disk?.Describe(_loop.FlushWait),
-            Divergence = _divergence,
-        };
+    /// <summary>The health of its disk; null if it keeps no journal. This asks the file system.</summary>
+    public DiskHealthDocument? DiskHealth => Disk?.Describe(_loop.FlushWait);
+
+    public ReplicaHealthDocument GetHealth() => Readiness with { Disk = DiskHealth, Divergence = _divergence };
 
     /// <summary>Gets the status of this replica.</summary>
     public ReplicaStatusDocument GetStatus()

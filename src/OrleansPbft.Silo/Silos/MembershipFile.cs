@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Silo.Silos;
 
@@ -149,26 +150,14 @@ internal sealed class MembershipFile(string path, string clusterId) : IMembershi
         var since = Stopwatch.GetTimestamp();
         while (true)
         {
-            FileStream? held = null;
-            try
+            using (var held = FileLock.TryAcquire(path + ".lock"))
             {
-                held = new(path + ".lock", FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
-            }
-            catch (IOException taken) when (taken is not (DirectoryNotFoundException or FileNotFoundException))
-            {
-                if (Stopwatch.GetElapsedTime(since) > LockTimeout)
-                    throw new TimeoutException(
-                        $"Another process has held {path}.lock for {LockTimeout.TotalSeconds} s.",
-                        taken
-                    );
-            }
-
-            if (held is not null)
-            {
-                await using (held)
+                if (held is not null)
                     return act();
             }
 
+            if (Stopwatch.GetElapsedTime(since) > LockTimeout)
+                throw new TimeoutException($"Another process has held {path}.lock for {LockTimeout.TotalSeconds} s.");
             await Task.Delay(2);
         }
     }

@@ -12,7 +12,7 @@ public sealed class HealthTrackerTests
     private readonly ManualTime _time = new();
     private Node[] _nodes = [];
     private Func<int, int, bool> _passes = static (_, _) => true;
-    private Func<PeerHealth, PeerHealth> _alters = static health => health;
+    private Func<HealthMessage, HealthMessage> _alters = static health => health;
 
     private bool[] Ready => [.. _nodes.Select(static node => node.Health.IsReady)];
 
@@ -219,7 +219,7 @@ public sealed class HealthTrackerTests
     private void Exchange()
     {
         while (
-            _nodes.Select(static node => node.Tracker.OnProgress(node.Progress)).OfType<PeerHealth>().ToArray()
+            _nodes.Select(static node => node.Tracker.OnProgress(node.Progress)).OfType<HealthMessage>().ToArray()
                 is [_, ..] sent
         )
         {

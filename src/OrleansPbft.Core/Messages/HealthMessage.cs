@@ -5,7 +5,7 @@ namespace OrleansPbft.Core;
 /// <param name="View">The view that it is in or changes to.</param>
 /// <param name="LastExecuted">e, the last sequence number it executed.</param>
 /// <param name="Sender">i.</param>
-internal sealed record PeerHealth(View View, SequenceNumber LastExecuted, ReplicaId Sender) : IPeerMessage
+internal sealed record HealthMessage(View View, SequenceNumber LastExecuted, ReplicaId Sender) : IPeerMessage
 {
     /// <summary>t, by the wall clock of i.</summary>
     public Instant At { get; init; }
