@@ -20,8 +20,14 @@ internal sealed class ClusterStart(StartOptions options, ParseResult parse, Cons
     public async Task<SiloFolder[]> RunAsync(string[] names, CancellationToken cancelled)
     {
         var launch = await options.LaunchOfAsync(parse, Cluster, io, cancelled);
-        if (!Cluster.HasKeys)
-            return await FoundAsync(names, launch, cancelled);
+        var started = await (Cluster.HasKeys ? ResumeAsync(names, launch, cancelled) : FoundAsync(names, launch, cancelled));
+        // They serve, and may have acknowledged writes. Nothing is taken back from here on.
+        await AwaitReadinessAsync(started, cancelled);
+        return started;
+    }
+
+    private async Task<SiloFolder[]> ResumeAsync(string[] names, LaunchSettings launch, CancellationToken cancelled)
+    {
         if (options.KeyOptionsIn(parse) is [_, ..] ignored)
             Notify(
                 $"{Cluster.Root} has keys already. Ignored: {string.Join(", ", ignored)}. Name another folder for new keys."
@@ -55,6 +61,8 @@ internal sealed class ClusterStart(StartOptions options, ParseResult parse, Cons
                 file.Delete();
             if (!existed)
                 root.Delete();
+            if (failure is OperationCanceledException)
+                Notify("No silo was started, and the new keys are deleted.");
             if (failure is not StartFailedException { Lines: var lines })
                 throw;
             throw new StartFailedException([
@@ -93,10 +101,16 @@ internal sealed class ClusterStart(StartOptions options, ParseResult parse, Cons
             cancelled
         );
         launch.Save(Cluster.LaunchFile);
+        return stopped;
+    }
+
+    private async Task AwaitReadinessAsync(SiloFolder[] silos, CancellationToken cancelled)
+    {
+        var configuration = Cluster.ReadConfiguration();
         var running = Array.FindAll(SiloStatus.ReadAll(Cluster, configuration), static one =>
             one is { IsRunning: true, Replica: not null }
         );
-        var withReplica = stopped.Where(static silo => !silo.ReadLog().Any(HasNoReplica)).ToArray();
+        var withReplica = silos.Where(static silo => !silo.ReadLog().Any(HasNoReplica)).ToArray();
         if (running.Length >= configuration.Membership.Cluster.Quorum)
         {
             var started = running.Where(one => withReplica.Contains(one.Folder));
@@ -106,13 +120,11 @@ internal sealed class ClusterStart(StartOptions options, ParseResult parse, Cons
                 );
         }
 
-        foreach (var silo in stopped)
+        foreach (var silo in silos)
         {
             if (silo.ReadLog().FirstOrDefault(HasNoReplica) is { } line)
                 Notify($"{silo.Name}: {line[line.IndexOf(NoReplica, StringComparison.Ordinal)..]}");
         }
-
-        return stopped;
 
         static bool HasNoReplica(string line) => line.Contains(NoReplica, StringComparison.Ordinal);
     }

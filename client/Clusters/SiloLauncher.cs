@@ -67,6 +67,10 @@ internal sealed partial class SiloLauncher(ConsoleIo io)
             {
                 return false; // its settings have given it another address
             }
+            catch (OperationCanceledException) when (!cancelled.IsCancellationRequested)
+            {
+                return true; // it hangs
+            }
         }
     }
 

@@ -81,9 +81,9 @@ internal static class Doctor
         {
             yield return new(
                 "agreed-time",
-                null,
-                $"The agreed time is {Duration(ahead)} ahead of the clocks, because they were once wrong together. It never goes back, so time stands still for grains until then.",
-                "Wait, or found the cluster again with 'pbft recover --reset-time' (docs/guides/backups.md)."
+                replica,
+                $"Replica {replica} says that the agreed time is {Duration(ahead)} ahead of the clocks, because they were once wrong together. It never goes back, so time stands still for grains until then.",
+                "If the other replicas say so too: wait, or found the cluster again with 'pbft recover --reset-time' (docs/guides/backups.md)."
             );
         }
 

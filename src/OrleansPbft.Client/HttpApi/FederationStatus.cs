@@ -74,6 +74,16 @@ internal static class FederationStatus
         };
     }
 
+    /// <summary>Reads the answer of a replica that may lie. Null if it is not that replica's status.</summary>
+    /// <exception cref="JsonException">It is no status.</exception>
+    internal static ReplicaStatusDocument? Read(byte[] json, ReplicaId replica) =>
+        JsonSerializer.Deserialize(json, StatusJson.Default.ReplicaStatusDocument) is { View: >= 0 and <= WireLimits.MaxNumber } status
+        && status.Id == replica.Index
+        && !status.Evidence.Contains(null)
+        && status.Health?.Peers.Contains(null) != true
+            ? status
+            : null;
+
     private static async Task<(ReplicaStatusDocument? Status, string? Problem)> AskAsync(
         ClusterConfiguration configuration,
         ReplicaId replica,
@@ -92,14 +102,7 @@ internal static class FederationStatus
                 new Uri($"https://{member.Address}/v1/replicas/{replica.Index}"),
                 cancellationToken
             );
-            var status = JsonSerializer.Deserialize(json, StatusJson.Default.ReplicaStatusDocument);
-            return
-                status is not null
-                && status.Id == replica.Index
-                && status.View is >= 0 and <= WireLimits.MaxNumber
-                && status.Health?.Peers.Contains(null) != true
-                ? (status, null)
-                : (null, $"{name} answers for another replica.");
+            return Read(json, replica) is { } status ? (status, null) : (null, $"{name} answers for another replica.");
         }
         catch (Exception e) when (e is HttpRequestException or JsonException)
         {

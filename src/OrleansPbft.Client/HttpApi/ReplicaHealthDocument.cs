@@ -30,7 +30,7 @@ public sealed record ReplicaHealthDocument
     public double AgreedTimeOffsetSeconds { get; init; }
 
     /// <summary>The other replicas, in the order of their ids.</summary>
-    public IReadOnlyList<PeerHealthDocument> Peers { get; init; } = [];
+    public IReadOnlyList<PeerHealthDocument> Peers { get => field ?? []; init; }
 
     /// <summary>The disk of its journal; null if it keeps none.</summary>
     public DiskHealthDocument? Disk { get; init; }

@@ -1,3 +1,4 @@
+using System.Collections.ObjectModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Text.Json;
 using System.Text.Json.Serialization;
@@ -64,9 +65,10 @@ public sealed record StatusDocument
     /// a federation was asked, this is what it has heard, and null if it does not run.
     /// </summary>
     public int? FaultTolerance =>
-        Replicas.Length == N
-            ? Replicas.Count(static one => one.Health?.IsReady == true) - Quorum
-            : Replicas.FirstOrDefault()?.Health?.FaultTolerance;
+        Replicas.Length < N ? Replicas.FirstOrDefault()?.Health?.FaultTolerance
+        : Ready.Count() < Quorum ? Ready.Count() - Quorum
+        // A quorum must confirm it. A replica may say that it is ready although nobody hears it.
+        : Math.Clamp(Ready.Select(static one => one.FaultTolerance).OrderDescending().ElementAt(Quorum - 1), 0, Ready.Count() - Quorum);
 
     /// <summary>The ids of the replicas here without which a quorum goes on. Stop only one of them, and then ask again.</summary>
     public IReadOnlyList<int> SafeToStop =>
@@ -74,11 +76,14 @@ public sealed record StatusDocument
             .. Replicas
                 .Where(one =>
                     Replicas.Length < N ? one.Health?.IsSafeToStop == true
-                    : one.Health is { IsReady: true } health ? health.IsSafeToStop && FaultTolerance > 0
+                    : one.Health is { IsReady: true } health ? health.IsSafeToStop && Ready.Count() > Quorum
                     : FaultTolerance >= 0
                 )
                 .Select(static one => one.Id),
         ];
+
+    private IEnumerable<ReplicaHealthDocument> Ready =>
+        Replicas.Select(static one => one.Health).OfType<ReplicaHealthDocument>().Where(static one => one.IsReady);
 
     /// <summary>Asks a silo for the status of its replicas.</summary>
     /// <param name="endpoint">The silo's address, such as http://127.0.0.1:5080.</param>
@@ -209,16 +214,16 @@ public sealed record ReplicaStatusDocument
     public long RefusedBusy { get; init; }
 
     /// <summary>How many envelopes were dropped before the protocol saw them, by reason.</summary>
-    public IReadOnlyDictionary<string, long> Rejected { get; init; } = new Dictionary<string, long>();
+    public IReadOnlyDictionary<string, long> Rejected { get => field ?? ReadOnlyDictionary<string, long>.Empty; init; }
 
     /// <summary>How many inputs the protocol ignored, by reason.</summary>
-    public IReadOnlyDictionary<string, long> Ignored { get; init; } = new Dictionary<string, long>();
+    public IReadOnlyDictionary<string, long> Ignored { get => field ?? ReadOnlyDictionary<string, long>.Empty; init; }
 
     /// <summary>How often it found evidence that a peer is faulty.</summary>
     public long Accusations { get; init; }
 
     /// <summary>The newest evidence, as sentences.</summary>
-    public IReadOnlyList<string> Evidence { get; init; } = [];
+    public IReadOnlyList<string> Evidence { get => field ?? []; init; }
 
     /// <summary>Why it does not vote, if the state is Halted, OutOfSpace, Inactive or Unreachable. Otherwise null.</summary>
     public string? HaltedBecause { get; init; }

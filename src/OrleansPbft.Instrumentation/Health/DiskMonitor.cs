@@ -9,6 +9,8 @@ internal sealed class DiskMonitor(string directory)
     private const int KeptFlushes = 9;
 
     private readonly Queue<TimeSpan> _flushes = new(KeptFlushes); // also the lock
+    private Task _measuring = Task.CompletedTask;
+    private (long? Available, long? Capacity) _space = Measure(directory);
 
     public void OnFlushed(TimeSpan took)
     {
@@ -20,25 +22,40 @@ internal sealed class DiskMonitor(string directory)
         }
     }
 
-    /// <summary>Describes the disk. This asks the file system, which may hang.</summary>
+    /// <summary>Describes the disk, with the space that was measured after the last call. The file system may hang, so this does not wait for it.</summary>
     public DiskHealthDocument Describe(TimeSpan flushWait)
     {
-        TimeSpan median;
         lock (_flushes)
-            median = _flushes.Order().ElementAtOrDefault((_flushes.Count - 1) / 2);
-        var disk = new DiskHealthDocument
         {
-            FlushSeconds = median.TotalSeconds,
-            FlushWaitSeconds = flushWait.TotalSeconds,
-        };
+            if (_measuring.IsCompleted)
+                _measuring = Task.Run(Refresh);
+            return new()
+            {
+                FlushSeconds = _flushes.Order().ElementAtOrDefault((_flushes.Count - 1) / 2).TotalSeconds,
+                FlushWaitSeconds = flushWait.TotalSeconds,
+                AvailableBytes = _space.Available,
+                CapacityBytes = _space.Capacity,
+            };
+        }
+    }
+
+    private static (long?, long?) Measure(string directory)
+    {
         try
         {
             var drive = new DriveInfo(Path.GetFullPath(directory));
-            return disk with { AvailableBytes = drive.AvailableFreeSpace, CapacityBytes = drive.TotalSize };
+            return (drive.AvailableFreeSpace, drive.TotalSize);
         }
         catch (Exception unknown) when (unknown is IOException or UnauthorizedAccessException or ArgumentException)
         {
-            return disk; // without the space, as for a share of Windows
+            return default; // as for a share of Windows
         }
+    }
+
+    private void Refresh()
+    {
+        var space = Measure(directory);
+        lock (_flushes)
+            _space = space;
     }
 }

@@ -122,13 +122,14 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
                     ? $"and its peers have executed nothing for {StallTimeout.TotalSeconds:0} s, although requests wait"
                 : null;
             var median = MedianClock(now);
+            var inSync = Select(peer => IsInSync(peer, now));
+            var isSafeToStop = Select(peer => inSync.Contains(peer) && HasQuorumIn(inSync, peer)).Count >= _cluster.Quorum;
             return new()
             {
                 IsReady = obstacle is null,
                 Detail = $"Replica {self.Index} {obstacle ?? $"is ready: {Count(available, now)}"}.",
-                FaultTolerance = available - _cluster.Quorum,
-                IsSafeToStop =
-                    Select(peer => peers.Contains(peer) && HearsQuorumOf(peers, peer)).Count >= _cluster.Quorum,
+                FaultTolerance = Math.Min(available - _cluster.Quorum, isSafeToStop ? int.MaxValue : 0),
+                IsSafeToStop = isSafeToStop,
                 ClockOffsetSeconds = 0 - median,
                 MaxClockSkewSeconds = options.MaxTimestampSkew.TotalSeconds,
                 AgreedTimeOffsetSeconds = Math.Max(0, SecondsBetween(clock.WallNow, _own.AgreedTime)),
@@ -160,8 +161,21 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
 
     private bool IsStalled(Instant now) => _own.HasPendingRequests && now.Since(_progressAt) > StallTimeout;
 
-    private bool HearsQuorumOf(ReplicaSet peers, ReplicaId peer) =>
-        peers.Count - peers.Except(_peers[peer.Index]!.Health.Hears.With(peer)).Count >= _cluster.Quorum;
+    private bool IsInSync(ReplicaId peer, Instant now) =>
+        Recent(peer, now) is { InSyncAt: { } at, Health.Condition: not (ReplicaCondition.Behind or ReplicaCondition.Diverged) }
+        && now.Since(at) <= Timeout;
+
+    /// <summary>True if a peer can vote with a quorum of these: they hear each other, and their clocks agree.</summary>
+    private bool HasQuorumIn(ReplicaSet peers, ReplicaId peer)
+    {
+        var one = _peers[peer.Index]!;
+        return Select(other => other == peer || (peers.Contains(other) && VotesWith(other, _peers[other.Index]!))).Count >= _cluster.Quorum;
+
+        bool VotesWith(ReplicaId id, Heard other) =>
+            one.Health.Hears.Contains(id)
+            && other.Health.Hears.Contains(peer)
+            && Math.Abs(one.ClockAhead - other.ClockAhead) <= options.MaxTimestampSkew.TotalSeconds;
+    }
 
     private string StateOf(ReplicaId peer, Instant now) =>
         Recent(peer, now) switch
@@ -172,8 +186,7 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
                 heard.Health.Condition.ToString(),
             { ClockAhead: var ahead } when Math.Abs(ahead) > options.MaxTimestampSkew.TotalSeconds =>
                 PeerHealthDocument.ClockSkew,
-            { InSyncAt: { } at } when now.Since(at) <= Timeout => PeerHealthDocument.Available,
-            _ => PeerHealthDocument.OutOfSync,
+            _ => IsInSync(peer, now) ? PeerHealthDocument.Available : PeerHealthDocument.OutOfSync,
         };
 
     private string Count(int available, Instant now)

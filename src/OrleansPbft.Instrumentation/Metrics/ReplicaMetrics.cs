@@ -180,48 +180,37 @@ internal sealed class ReplicaMetrics : IDisposable
 
     /// <summary>Adds the gauges of health, which are read on demand.</summary>
     /// <param name="replicas">Judges the replicas of this process.</param>
-    /// <param name="disks">The same for their disks. It may ask the file system.</param>
-    public void ObserveHealth(
-        Func<IEnumerable<(int Replica, ReplicaHealthDocument Health)>> replicas,
-        Func<IEnumerable<(int Replica, DiskHealthDocument? Health)>> disks
-    )
+    public void ObserveHealth(Func<IEnumerable<(int Replica, ReplicaHealthDocument Health)>> replicas)
     {
-        Gauge(
-            replicas,
-            "pbft.replica.ready",
-            "{replica}",
-            "1 while a replica can vote and has a quorum, else 0.",
-            static one => one.IsReady ? 1 : 0
+        Gauge("pbft.replica.ready", "{replica}", "1 while a replica can vote and has a quorum, else 0.", static one =>
+            one.IsReady ? 1 : 0
         );
         Gauge(
-            replicas,
             "pbft.fault_tolerance",
             "{replica}",
             "How many more replicas may fail. Negative without a quorum.",
             static one => one.FaultTolerance
         );
         Gauge(
-            replicas,
             "pbft.clock.offset",
             "s",
             "How far a replica's clock is ahead of the median of all. Negative if it is behind.",
             static one => one.ClockOffsetSeconds
         );
         Gauge(
-            replicas,
             "pbft.agreed_time.offset",
             "s",
             "How far the agreed time is ahead of a replica's clock, or 0.",
             static one => one.AgreedTimeOffsetSeconds
         );
-        Gauge(disks, "pbft.journal.disk.available", "By", "Free space on the journal's disk.", static one =>
-            one?.AvailableBytes
+        Gauge("pbft.journal.disk.available", "By", "Free space on the journal's disk.", static one =>
+            one.Disk?.AvailableBytes
         );
-        Gauge(disks, "pbft.journal.disk.capacity", "By", "The size of the journal's disk.", static one =>
-            one?.CapacityBytes
+        Gauge("pbft.journal.disk.capacity", "By", "The size of the journal's disk.", static one =>
+            one.Disk?.CapacityBytes
         );
-        Gauge(disks, "pbft.journal.flush.wait", "s", "How long the flush under way has lasted, or 0.", static one =>
-            one?.FlushWaitSeconds
+        Gauge("pbft.journal.flush.wait", "s", "How long the flush under way has lasted, or 0.", static one =>
+            one.Disk?.FlushWaitSeconds
         );
         Meter.CreateObservableGauge(
             "pbft.peer.available",
@@ -237,17 +226,11 @@ internal sealed class ReplicaMetrics : IDisposable
             "1 while a peer counts for a replica's quorum, else 0, by peer."
         );
 
-        void Gauge<T>(
-            Func<IEnumerable<(int Replica, T Health)>> source,
-            string name,
-            string unit,
-            string description,
-            Func<T, double?> read
-        ) =>
+        void Gauge(string name, string unit, string description, Func<ReplicaHealthDocument, double?> read) =>
             Meter.CreateObservableGauge(
                 name,
                 () =>
-                    from one in source()
+                    from one in replicas()
                     let value = read(one.Health)
                     where value is not null
                     select new Measurement<double>(value.Value, ReplicaTags[one.Replica]),

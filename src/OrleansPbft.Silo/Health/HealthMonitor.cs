@@ -24,7 +24,7 @@ internal sealed class HealthMonitor(
 
     /// <summary>Healthy if a replica of this silo can vote and has a quorum.</summary>
     public HealthCheckResult CheckReadiness() =>
-        machines.All.Select(static one => one.Replica.Readiness).MaxBy(static one => (one.IsReady, one.FaultTolerance))
+        machines.All.Select(static one => one.Replica.Health).MaxBy(static one => (one.IsReady, one.FaultTolerance))
             is { } best
             ? new(best.IsReady ? HealthStatus.Healthy : HealthStatus.Unhealthy, best.Detail)
             : HealthCheckResult.Unhealthy(
@@ -47,7 +47,7 @@ internal sealed class HealthMonitor(
         var began = Time.GetTimestamp();
         while (
             machines.Cluster.IsLocal
-            && machines.All.Any(static one => !one.Replica.Readiness.IsReady)
+            && machines.All.Any(static one => !one.Replica.Health.IsReady)
             && Time.GetElapsedTime(began) < HealthTracker.Timeout
         )
             await Task.Delay(TimeSpan.FromMilliseconds(10), Time);
@@ -60,7 +60,7 @@ internal sealed class HealthMonitor(
         LogReadiness();
         if (machines.All is [{ Replica: var replica }, ..])
         {
-            foreach (var finding in Doctor.ExamineMachine(replica.Id.Index, replica.GetHealth()))
+            foreach (var finding in Doctor.ExamineMachine(replica.Id.Index, replica.Health))
                 Warn(finding);
         }
 

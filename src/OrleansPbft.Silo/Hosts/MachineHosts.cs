@@ -47,10 +47,7 @@ internal sealed class MachineHosts : IDisposable
             () => _running.Machines.Select(static one => one.Replica.Gauges),
             () => _running.Machines.Select(static one => (one.Leader.Id.Index, one.Leader.GetStatus().Queued))
         );
-        metrics.ObserveHealth(
-            () => _running.Machines.Select(static one => (one.Replica.Id.Index, one.Replica.Readiness)),
-            () => _running.Machines.Select(static one => (one.Replica.Id.Index, one.Replica.DiskHealth))
-        );
+        metrics.ObserveHealth(() => _running.Machines.Select(static one => (one.Replica.Id.Index, one.Replica.Health)));
         if (!cluster.IsLocal)
             return;
         var clock = new HostClock(time);

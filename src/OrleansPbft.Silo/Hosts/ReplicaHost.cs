@@ -98,8 +98,8 @@ internal sealed class ReplicaHost : MachineHost
     /// <summary>True in the first epoch of a cluster whose members have yet to agree on their program.</summary>
     public bool LacksProgram { get; init; }
 
-    /// <summary>Its health, without the disk's. This never waits for the loop or the file system.</summary>
-    public ReplicaHealthDocument Readiness =>
+    /// <summary>Its health. This never waits for the loop or the file system.</summary>
+    public ReplicaHealthDocument Health =>
         _health.Describe(
             Halted is { } halted ? $"has halted: {halted.TrimEnd('.')}"
             : Silent is not null ? "has a full disk"
@@ -108,17 +108,12 @@ internal sealed class ReplicaHost : MachineHost
             : LacksProgram ? "waits until a quorum of the members runs the same build"
             : _hasStarted ? null
             : "is executing its journal"
-        );
-
-    /// <summary>The health of its disk; null if it keeps no journal. This asks the file system.</summary>
-    public DiskHealthDocument? DiskHealth => Disk?.Describe(_loop.FlushWait);
-
-    public ReplicaHealthDocument GetHealth() => Readiness with { Disk = DiskHealth, Divergence = _divergence };
+        ) with { Disk = Disk?.Describe(_loop.FlushWait), Divergence = _divergence };
 
     /// <summary>Gets the status of this replica.</summary>
     public ReplicaStatusDocument GetStatus()
     {
-        var health = GetHealth();
+        var health = Health;
         lock (_loop.Stepping)
         {
             // A halted machine may be inconsistent, so this shows its last known numbers.

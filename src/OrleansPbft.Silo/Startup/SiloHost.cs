@@ -52,7 +52,8 @@ internal static class SiloHost
             using var watchdog = new ShutdownWatchdog(); // it also covers the disposal of the application
             await using var app = Build(arguments, configure);
             watchdog.Watch(app, errors);
-            await StartAsync(app);
+            if (!await TryStartAsync(app))
+                return Done;
             var hasHalted = false;
             var health = app.Services.GetRequiredService<HealthMonitor>();
             health.OnHalted = () =>
@@ -238,11 +239,17 @@ internal static class SiloHost
             throw new OptionsValidationException(PbftOptions.Section, typeof(PbftOptions), problems);
     }
 
-    private static async Task StartAsync(WebApplication app)
+    /// <returns>False if the silo was asked to stop meanwhile.</returns>
+    private static async Task<bool> TryStartAsync(WebApplication app)
     {
         try
         {
             await app.StartAsync();
+            return true;
+        }
+        catch (OperationCanceledException) when (app.Lifetime.ApplicationStopping.IsCancellationRequested)
+        {
+            return false;
         }
         catch (AddressInUseException taken)
         {

@@ -1,3 +1,5 @@
+using System.Text.Json;
+using System.Text.Json.Nodes;
 using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Verbs;
 using static OrleansPbft.ClientConsole.Tests.StatusDocuments;
@@ -173,6 +175,45 @@ public sealed class DoctorTests
 
         AssertWarning(result, "clock", "The clock of replica 2 is 5 min ahead");
         Assert.EndsWith("This one is not safe to stop.", result.Text, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_replica_that_says_it_is_ready_does_not_count_unless_the_others_confirm_it()
+    {
+        var alone = Healthy(0).Health! with { FaultTolerance = 0, IsSafeToStop = false };
+
+        var status = Status([.. Enumerable.Range(0, 3).Select(id => Healthy(id) with { Health = alone }), Healthy(3)]);
+
+        Assert.Equal(0, status.FaultTolerance);
+        Assert.Equal([3], status.SafeToStop);
+    }
+
+    [Fact]
+    public void An_answer_that_lacks_any_property_or_has_null_there_is_refused_or_examined()
+    {
+        var whole = JsonSerializer.SerializeToNode(Healthy(3), StatusJson.Default.ReplicaStatusDocument)!;
+        var examined = 0;
+        foreach (var within in (Func<JsonNode, JsonObject>[])[static node => node.AsObject(), static node => node["health"]!.AsObject()])
+        {
+            foreach (var (name, _) in within(whole))
+            {
+                foreach (var change in (Action<JsonObject>[])[one => one.Remove(name), one => one[name] = null, one => one[name] = new JsonArray([null])])
+                {
+                    var answer = whole.DeepClone();
+                    change(within(answer));
+                    ReplicaStatusDocument? read = null;
+                    var refusal = Record.Exception(() => read = FederationStatus.Read(JsonSerializer.SerializeToUtf8Bytes(answer), new(3)));
+
+                    Assert.True(refusal is null or JsonException, $"{name}: {refusal}");
+                    if (read is null)
+                        continue;
+                    Assert.NotEmpty(Examine(_ => read).Text);
+                    examined++;
+                }
+            }
+        }
+
+        Assert.True(examined > 10);
     }
 
     private static ReplicaStatusDocument Healthy(int id) =>

@@ -71,9 +71,31 @@ public sealed class HealthTrackerTests
         Run(seconds: 7);
 
         Assert.Equal(
-            (true, 1, false),
+            (true, 0, false),
             (_nodes[0].Health.IsReady, _nodes[0].Health.FaultTolerance, _nodes[0].Health.IsSafeToStop)
         );
+    }
+
+    [Fact]
+    public void A_replica_whose_clock_lies_between_two_that_are_too_far_apart_is_not_safe_to_stop()
+    {
+        Start(4);
+        foreach (var (node, seconds) in _nodes.Zip([0, 10, 10, -25]))
+            node.Time.Offset = TimeSpan.FromSeconds(seconds);
+        Run(seconds: 2);
+
+        Assert.Equal((0, false), (_nodes[0].Health.FaultTolerance, _nodes[0].Health.IsSafeToStop));
+    }
+
+    [Fact]
+    public void Both_ends_of_a_broken_link_are_safe_to_stop_and_no_other()
+    {
+        Start(4);
+        _passes = static (from, to) => (from, to) is not (0, 1);
+        Run(seconds: 7);
+
+        Assert.Equal([true, true, false, false], _nodes.Select(static node => node.Health.IsSafeToStop));
+        Assert.All(_nodes, static node => Assert.Equal(0, node.Health.FaultTolerance));
     }
 
     [Fact]
