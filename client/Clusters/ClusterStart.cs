@@ -52,17 +52,16 @@ internal sealed class ClusterStart(StartOptions options, ParseResult parse, Cons
         {
             return await StartAsync(names, launch, cancelled);
         }
-        catch (Exception failure) when (failure is StartFailedException or UsageException or OperationCanceledException)
+        catch (Exception failure) when (failure is StartFailedException { HasEnded: true } or UsageException)
         {
-            // The keys fix ports and services, so they would make the next attempt fail too.
+            // The keys fix ports and services, so they would make the next attempt fail too. They stay after an
+            // interruption or a time-out, because the silos may have worked meanwhile.
             foreach (var folder in root.GetDirectories())
                 folder.Delete(recursive: true);
             foreach (var file in root.GetFiles())
                 file.Delete();
             if (!existed)
                 root.Delete();
-            if (failure is OperationCanceledException)
-                Notify("No silo was started, and the new keys are deleted.");
             if (failure is not StartFailedException { Lines: var lines })
                 throw;
             throw new StartFailedException([
@@ -75,7 +74,7 @@ internal sealed class ClusterStart(StartOptions options, ParseResult parse, Cons
     private static string AdviceFor(string failure) =>
         failure.Contains("address already in use", StringComparison.Ordinal)
         || failure.Contains("uses port", StringComparison.Ordinal)
-            ? " For other ports, add: --port 7100 --http-port 5180"
+            ? " For other ports, add: --port 7100 --http-port 5180. An address in a --setting is the same for all silos, so put that into each member's appsettings.json."
         : failure.Contains("Service ('", StringComparison.Ordinal) ? " Name the silo's services with --service."
         : "";
 

@@ -104,7 +104,7 @@ internal sealed partial class SiloLauncher(ConsoleIo io)
         while (true)
         {
             starting.RemoveAll(static silo =>
-                silo.ReadLog().Any(static line => line.StartsWith("Serving.", StringComparison.Ordinal))
+                silo.ReadLog().Any(static line => ServingLine().IsMatch(line))
             );
             foreach (var (silo, supervisor) in supervisors.Where(static one => one.Value.HasExited))
             {
@@ -112,13 +112,13 @@ internal sealed partial class SiloLauncher(ConsoleIo io)
                 var errors = supervisor.StartInfo.RedirectStandardError
                     ? await supervisor.StandardError.ReadToEndAsync(cancelled)
                     : "";
-                throw Failure(silo, "did not start", errors);
+                throw Failure(silo, "did not start", errors, hasEnded: true);
             }
 
             if (starting is [])
                 return;
             if (io.Time.GetElapsedTime(began) > StartTimeout)
-                throw Failure(starting[0], $"did not serve within {StartTimeout.TotalMinutes} minutes", "");
+                throw Failure(starting[0], $"did not serve within {StartTimeout.TotalMinutes} minutes", "", hasEnded: false);
             await ShowAndWaitAsync("starting", starting, cancelled);
         }
     }
@@ -129,7 +129,7 @@ internal sealed partial class SiloLauncher(ConsoleIo io)
         return Task.Delay(PollInterval, io.Time, cancelled);
     }
 
-    private static StartFailedException Failure(SiloFolder silo, string what, string errors)
+    private static StartFailedException Failure(SiloFolder silo, string what, string errors, bool hasEnded)
     {
         string[] all = [.. silo.ReadLog(), .. errors.Split('\n', StringSplitOptions.RemoveEmptyEntries)];
         // A silo that refuses to start says why in plain lines, which the entries of its logger would bury.
@@ -138,8 +138,12 @@ internal sealed partial class SiloLauncher(ConsoleIo io)
         return new([
             $"{silo.Name} {what}. From its log:",
             .. (hasReason ? plain : all).TakeLast(LinesShown).Select(static line => $"  {line}"),
-        ]);
+        ]) { HasEnded = hasEnded };
     }
+
+    /// <summary>What a dedicated silo says, or the host of any other .NET application.</summary>
+    [GeneratedRegex(@"^Serving\.|Application started\.")]
+    private static partial Regex ServingLine();
 
     [GeneratedRegex(@"^\d\d:\d\d:\d\d \w{4}: ")]
     private static partial Regex LoggerEntry();

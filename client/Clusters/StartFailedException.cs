@@ -5,4 +5,7 @@ namespace OrleansPbft.ClientConsole.Clusters;
 internal sealed class StartFailedException(string[] lines) : Exception(string.Join('\n', lines))
 {
     public string[] Lines => lines;
+
+    /// <summary>True if a silo has ended by itself.</summary>
+    public bool HasEnded { get; init; }
 }

@@ -148,7 +148,7 @@ internal abstract class MachineLoop
     /// <summary>
     /// Stops this machine for good, and reports it. After a broken invariant, nobody may hear what it would say.
     /// </summary>
-    protected void Halt(Exception reason)
+    public void Halt(Exception reason)
     {
         if (Interlocked.CompareExchange(ref _halted, $"{reason.GetType().Name}: {reason.Message}", null) is not null)
             return;

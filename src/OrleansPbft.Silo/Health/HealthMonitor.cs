@@ -35,7 +35,7 @@ internal sealed class HealthMonitor(
     public HealthCheckResult CheckLiveness()
     {
         var (cluster, all) = (machines.Cluster, machines.All);
-        string[] halted = [.. all.Select(static one => one.Replica.Halted ?? one.Leader.Halted).OfType<string>()];
+        string[] halted = [.. all.Select(static one => one.Replica.Halted).OfType<string>()];
         return halted.Length > (cluster.IsLocal ? all.Length - cluster.Options.Cluster.Quorum : 0)
             ? HealthCheckResult.Unhealthy($"A replica has halted, and needs a restart. {halted[0]}")
             : HealthCheckResult.Healthy("The process answers.");

@@ -157,7 +157,14 @@ internal abstract class MachineHost : ILoopObserver
         _log.MachineHalted(Id, GetType().Name, reason);
         _observer.OnHalted(reason);
         _halting.Cancel(); // ends a wait for the disk, for queue space or for the end of a fault
+        Halting?.Invoke(reason);
     }
+
+    /// <summary>Is called once, when the machine halts.</summary>
+    public event Action<Exception>? Halting;
+
+    /// <inheritdoc cref="MachineLoop.Halt"/>
+    public void Halt(Exception reason) => Loop.Halt(reason);
 
     public virtual void OnStepping(in Arrival arrival) => _observer.OnStepping(arrival);
 

@@ -227,6 +227,7 @@ internal sealed class MachineHosts : IDisposable
             LacksProgram = cluster.Configuration is { Program.IsEmpty: true },
             Disk = _options.Durability == Durability.None ? null : new(_options.JournalDirectory),
         };
+        leader.Halting += replica.Halt; // they share the journal, and status and probes ask only the replica
         return new(replica, leader, services, sessions);
     }
 

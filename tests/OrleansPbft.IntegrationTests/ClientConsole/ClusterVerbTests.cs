@@ -132,11 +132,10 @@ public sealed class ClusterVerbTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task An_interrupted_start_stops_its_silos()
+    public async Task An_interrupted_start_stops_its_silos_and_keeps_their_folders()
     {
-        await ConsoleRun.OfAsync("keys", "init", "--replicas", "1", "--out", Folder);
         using var interrupt = new CancellationTokenSource();
-        var start = ConsoleRun.OfAsync(["cluster", "start", Folder, .. Shell(Wait)], TextReader.Null, stop: interrupt);
+        var start = ConsoleRun.OfAsync(["cluster", "start", Folder, "--replicas", "1", .. Shell(Wait)], TextReader.Null, stop: interrupt);
         await UntilAsync(() => Silo(0).ReadProcessId() is not null);
 
         Assert.Contains("Another console is starting", (await RunAsync("start")).Errors, StringComparison.Ordinal);
@@ -144,6 +143,15 @@ public sealed class ClusterVerbTests : IAsyncDisposable
 
         Assert.Contains("Interrupted.", (await start).Errors, StringComparison.Ordinal);
         Assert.False(Silo(0).IsRunning);
+        Assert.True(File.Exists(Path.Combine(Silo(0).FullName, ConfigFolder.Member)));
+    }
+
+    [Fact]
+    public async Task An_application_that_hosts_a_silo_serves_once_it_has_started()
+    {
+        var start = await StartAsync("echo '      Application started. Press Ctrl+C to shut down.';" + Wait, "--replicas", "1");
+
+        Assert.Equal(ExitCode.Done, start.ExitCode);
     }
 
     [Fact]
@@ -191,6 +199,7 @@ public sealed class ClusterVerbTests : IAsyncDisposable
     [InlineData("start --http-port 65534", "--http-port must leave a port")]
     [InlineData("start --member erin", "has no member erin, but replica-0, replica-1, replica-2, replica-3.")]
     [InlineData("start --setting Durability", "'Durability' is not a setting.")]
+    [InlineData("start --setting Pbft:Http:Token=x", "could read the token")]
     [InlineData("start --orleans --access Listed", "Only a federation can serve listed clients.")]
     [InlineData("start --project nowhere", "There is no project nowhere.")]
     [InlineData("start --project . -- dotnet", "either --project or a command")]
