@@ -81,12 +81,12 @@ internal static class BackupFiles
         {
             json.WriteStartObject();
             json.WriteString("service", service);
-            WriteBytes(json, "key", entry.Key.AsSpan());
+            WriteBytes(json, "key", entry.Key.Span);
             json.WriteNumber("version", entry.Version);
             // The values of the key-value store are bytes, even if they look like JSON.
             if (
                 !service.StartsWith(nameof(Services.KeyValueStore), StringComparison.Ordinal)
-                && TryParse(entry.Value.AsSpan()) is { } value
+                && TryParse(entry.Value.Span) is { } value
             )
             {
                 json.WritePropertyName("json");
@@ -94,7 +94,7 @@ internal static class BackupFiles
             }
             else
             {
-                WriteBytes(json, "value", entry.Value.AsSpan());
+                WriteBytes(json, "value", entry.Value.Span);
             }
 
             json.WriteEndObject();
@@ -113,15 +113,15 @@ internal static class BackupFiles
         return new(path, options);
     }
 
-    private static BackupSummary Read(string path, ConsoleIo io, Action<string, StateEntry> onEntry)
+    private static BackupSummary Read(string path, ConsoleIo io, Action<string, StoreEntry> onEntry)
     {
         try
         {
             using var backup = BackupFile.Open(path);
             var (trees, entries) = (backup.State.Header.Trees, 0L);
-            foreach (var (tree, leaf) in backup.State.ReadLeaves())
+            foreach (var (tree, entry) in backup.State.ReadEntries())
             {
-                if (leaf is not StateEntry entry || trees[tree].Name == IConfigurationService.TreeName)
+                if (tree == 0 || trees[tree].Name == IConfigurationService.TreeName)
                     continue;
                 onEntry(trees[tree].Name, entry);
                 if (++entries % EntriesOfProgress == 0)

@@ -20,7 +20,9 @@ internal sealed class ClusterStart(StartOptions options, ParseResult parse, Cons
     public async Task<SiloFolder[]> RunAsync(string[] names, CancellationToken cancelled)
     {
         var launch = await options.LaunchOfAsync(parse, Cluster, io, cancelled);
-        var started = await (Cluster.HasKeys ? ResumeAsync(names, launch, cancelled) : FoundAsync(names, launch, cancelled));
+        var started = await (
+            Cluster.HasKeys ? ResumeAsync(names, launch, cancelled) : FoundAsync(names, launch, cancelled)
+        );
         // They serve, and may have acknowledged writes. Nothing is taken back from here on.
         await AwaitReadinessAsync(started, cancelled);
         return started;

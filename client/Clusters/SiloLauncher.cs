@@ -103,9 +103,7 @@ internal sealed partial class SiloLauncher(ConsoleIo io)
         var starting = supervisors.Keys.ToList();
         while (true)
         {
-            starting.RemoveAll(static silo =>
-                silo.ReadLog().Any(static line => ServingLine().IsMatch(line))
-            );
+            starting.RemoveAll(static silo => silo.ReadLog().Any(static line => ServingLine().IsMatch(line)));
             foreach (var (silo, supervisor) in supervisors.Where(static one => one.Value.HasExited))
             {
                 // The supervisor writes here only if it cannot write the log.
@@ -118,7 +116,12 @@ internal sealed partial class SiloLauncher(ConsoleIo io)
             if (starting is [])
                 return;
             if (io.Time.GetElapsedTime(began) > StartTimeout)
-                throw Failure(starting[0], $"did not serve within {StartTimeout.TotalMinutes} minutes", "", hasEnded: false);
+                throw Failure(
+                    starting[0],
+                    $"did not serve within {StartTimeout.TotalMinutes} minutes",
+                    "",
+                    hasEnded: false
+                );
             await ShowAndWaitAsync("starting", starting, cancelled);
         }
     }
@@ -138,7 +141,10 @@ internal sealed partial class SiloLauncher(ConsoleIo io)
         return new([
             $"{silo.Name} {what}. From its log:",
             .. (hasReason ? plain : all).TakeLast(LinesShown).Select(static line => $"  {line}"),
-        ]) { HasEnded = hasEnded };
+        ])
+        {
+            HasEnded = hasEnded,
+        };
     }
 
     /// <summary>What a dedicated silo says, or the host of any other .NET application.</summary>

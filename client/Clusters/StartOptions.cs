@@ -123,10 +123,11 @@ internal sealed class StartOptions
 
     private static string RequireSetting(string setting) =>
         setting.StartsWith("Pbft:Http:Token=", StringComparison.OrdinalIgnoreCase)
-            ? throw new UsageException("Every user of this machine could read the token in the silos' command lines. Put it into a private file 'token' in each member's folder, or into the variable Pbft__Http__Token.")
-        : setting.IndexOf('=', StringComparison.Ordinal) > 0 && !setting.StartsWith('-')
-            ? setting
-            : throw new UsageException($"'{setting}' is not a setting. Write --setting Pbft:Durability=None.");
+            ? throw new UsageException(
+                "Every user of this machine could read the token in the silos' command lines. Put it into a private file 'token' in each member's folder, or into the variable Pbft__Http__Token."
+            )
+        : setting.IndexOf('=', StringComparison.Ordinal) > 0 && !setting.StartsWith('-') ? setting
+        : throw new UsageException($"'{setting}' is not a setting. Write --setting Pbft:Durability=None.");
 
     // The parser does not care where -- stands, and would take the command's first word for the folder.
     private static string[] CommandOf(ParseResult parse) =>

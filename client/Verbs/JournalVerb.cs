@@ -125,7 +125,7 @@ internal static class JournalVerb
         }
 
         if (report.Snapshot is { } snapshot)
-            yield return $"{snapshot.File}: the state at {snapshot.Sequence}, d:{snapshot.Digest}, {snapshot.Bytes} bytes";
+            yield return $"the saved state is at {snapshot.Sequence}, d:{snapshot.Digest}, {snapshot.Bytes} bytes";
         foreach (var leftover in report.Leftovers)
             yield return $"{leftover}: no longer needed, or never completed";
         yield return report.Health switch
@@ -173,7 +173,6 @@ internal static class JournalVerb
     private static JsonObject ToJson(InspectedSnapshot snapshot) =>
         new JsonObject
         {
-            ["file"] = snapshot.File,
             ["sequence"] = snapshot.Sequence.Value,
             ["digest"] = snapshot.Digest.ToHex(),
             ["bytes"] = snapshot.Bytes,

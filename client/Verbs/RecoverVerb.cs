@@ -89,8 +89,10 @@ internal static class RecoverVerb
             [
                 .. parse.GetRequiredValue(members).Select(static one => MemberFile.Load(one.FullName)),
             ];
+            using var pages = new RecoveryPages();
             var (old, state, report) = await StateRecoveryAsync(
                 sources,
+                pages,
                 parse.GetValue(command) ?? [],
                 context.Io,
                 cancelled
@@ -127,6 +129,7 @@ internal static class RecoverVerb
 
     private static async Task<(ClusterFile Cluster, StateSnapshot State, string[] Report)> StateRecoveryAsync(
         RecoverySources sources,
+        RecoveryPages pages,
         string[] command,
         ConsoleIo io,
         CancellationToken cancelled
@@ -134,14 +137,14 @@ internal static class RecoverVerb
     {
         if (command is [])
         {
-            var recovery = new StateRecovery(sources);
+            var recovery = new StateRecovery(sources, pages);
             return (recovery.Cluster, recovery.Run(CreateBuiltIn), [.. recovery.Report]);
         }
 
         using var silo = new SiloProgram();
         var result = await silo.RunAsync(command, new(sources, IsRecovery: true), io, cancelled);
         using var state = BackupFile.Open(silo.PathOf(OfflineTask.StateFile), isCertified: false);
-        return (state.Cluster, state.ToSnapshot(), result.Report);
+        return (state.Cluster, state.CopyTo(pages), result.Report);
     }
 
     private static IStateMachine[] CreateBuiltIn(ClusterConfiguration configuration)
@@ -198,7 +201,8 @@ internal static class RecoverVerb
                 last.Find(client.Name) is null && !founders.Any(one => one.Name == client.Name)
             ),
         ];
-        StateTree[] trees = [new SessionTable(last.Options).State, .. state.Trees[1..^1], new()];
+        var (pages, sequence) = (new PageStore(state.Storage), state.Sequence.RoundUp(last.Options.CheckpointInterval));
+        StateTree[] trees = [new SessionTable(last.Options).State, .. state.OpenTrees(pages)[1..^1], new()];
         if (last.Access == AccessMode.Listed)
         {
             var register = RegisterOf([]);
@@ -209,15 +213,15 @@ internal static class RecoverVerb
                     .Concat(staying)
                     .Select(static one => (one.Key.ClientId, one.Name))
             );
-            trees[^2] = register.State;
+            trees[^2] = trees[^2].Commit(register.State, new(pages, last.Options.LeafBytes), sequence);
+            trees[^2].Save();
         }
 
         var header = new StateHeader(
             time,
             [.. state.Header.Trees.Zip(trees, static (named, tree) => StateHeader.Tree.Of(named.Name, tree))]
         );
-        var sequence = state.Sequence.RoundUp(last.Options.CheckpointInterval);
-        var start = new StateSnapshot(sequence, header.ComputeDigest(Digest.Zero, sequence), header, trees);
+        var start = new StateSnapshot(sequence, header.ComputeDigest(Digest.Zero, sequence), header, state.Storage);
         KeyValuePair<string, string>[] more =
         [
             new(Setting.RecoveredFrom, old.Id.ToString()),

@@ -34,6 +34,8 @@ internal static class StatusView
         );
         yield return TableOf(status, io);
         yield return Screen.Cell(Summarize(status), status.FaultTolerance > 0 ? null : Screen.Doubtful);
+        foreach (var line in DescribeStorage(status))
+            yield return Screen.Cell(line);
         foreach (var note in status.Replicas.SelectMany(NotesOf))
             yield return Screen.Cell(note, Screen.Doubtful);
         if (status.FindContradiction() is { } contradiction)
@@ -58,6 +60,30 @@ internal static class StatusView
                 ? $"{tolerance} This one is {(status.SafeToStop.Count > 0 ? "" : "not ")}safe to stop."
             : status.SafeToStop.Count == 0 ? $"{tolerance} None is safe to stop."
             : $"{tolerance} Safe to stop, one at a time: {string.Join(", ", status.SafeToStop)}.";
+    }
+
+    /// <summary>Says how large the state is, and how far each transfer has come.</summary>
+    private static IEnumerable<string> DescribeStorage(StatusDocument status)
+    {
+        var known = status.Replicas.Where(static one => one.Health?.Storage is not null).ToArray();
+        // The median, so that neither a liar nor a replica that is behind decides.
+        if (
+            known
+                .Select(static one => one.Health!.Storage!)
+                .OrderBy(static one => one.SizeBytes)
+                .ElementAtOrDefault(known.Length / 2) is
+            { } usual
+        )
+            yield return FormattableString.Invariant(
+                $"The state takes {usual.SizeBytes / 1048576.0:N1} of {usual.QuotaBytes >> 20:N0} MiB."
+            );
+        foreach (var replica in known)
+        {
+            if (replica.Health!.Storage is { TransferredBytes: { } present, TransferBytes: { } total and > 0 })
+                yield return FormattableString.Invariant(
+                    $"Replica {replica.Id} has {present >> 20:N0} of {total >> 20:N0} MiB of the state that it fetches."
+                );
+        }
     }
 
     private static Table TableOf(StatusDocument status, ConsoleIo io)

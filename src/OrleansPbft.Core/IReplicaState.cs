@@ -46,7 +46,7 @@ internal interface IReplicaState
     /// <summary>True while this replica's state differs from the certified one.</summary>
     bool IsDiverged { get; }
 
-    /// <summary>True while the state at h has to be fetched, because this replica's own is older or wrong.</summary>
+    /// <summary>True while the state at h has to be fetched, because this replica's own is older, wrong or lost.</summary>
     bool NeedsState { get; }
 
     /// <summary>False while the journal has yet to save a fetched state. A crash would lose that state.</summary>
@@ -55,7 +55,29 @@ internal interface IReplicaState
     /// <summary>This replica's state at a recent checkpoint, or null if it does not have it.</summary>
     StateSnapshot? FindSnapshot(SequenceNumber sequence);
 
+    /// <summary>The state at the last stable checkpoint; null if this replica does not have it.</summary>
+    StateSnapshot? StableState { get; }
+
+    /// <summary>The newest checkpoint at which this replica has had the certified state; null for none.</summary>
+    SequenceNumber? LastCertified { get; }
+
+    /// <summary>
+    /// A certified state that is not newer than the saved one, nor than those that are kept for peers. Null if none is saved.
+    /// </summary>
+    StateSnapshot? OldestNeededState { get; }
+
+    // StateTransfer
+
+    /// <summary>True while it fetches a state, or the damaged pages of its own.</summary>
+    bool IsFetchingState { get; }
+
+    /// <summary>The states that peers or the host are reading.</summary>
+    IEnumerable<StateSnapshot> LeasedStates { get; }
+
     // Executor
+
+    /// <inheritdoc cref="ReplicatedState.IsLost"/>
+    bool IsStateLost { get; }
 
     SequenceNumber LastExecuted { get; }
 

@@ -98,6 +98,12 @@ internal enum ProtocolEventKind : byte
     /// client of them.
     /// </summary>
     Deferred,
+
+    /// <summary>A page of this replica's state is missing or damaged. It verifies all pages of the state at n.</summary>
+    StateDamaged,
+
+    /// <summary>All pages of the state at n are there again. <see cref="ProtocolEvent.Amount"/> is how many were fetched.</summary>
+    StateRepaired,
 }
 
 /// <summary>Why a replica suspects a view.</summary>

@@ -5,6 +5,8 @@ namespace OrleansPbft.Core;
 /// </summary>
 public sealed record ProtocolOptions
 {
+    internal const int DefaultLeafBytes = 2048;
+
     /// <summary>n and its thresholds.</summary>
     public required ClusterSize Cluster { get; init; }
 
@@ -59,8 +61,7 @@ public sealed record ProtocolOptions
 
     /// <summary>The most bytes of results kept for one session. Beyond this, the oldest are dropped.</summary>
     /// <value>
-    /// 256 KiB by default. At least <see cref="MaxResultBytes"/>, and at most 256 MiB, because a session is sent as one
-    /// chunk of the state.
+    /// 256 KiB by default. At least <see cref="MaxResultBytes"/>, and at most 256 MiB.
     /// </value>
     public int MaxSessionReplyBytes { get; init; } = 256 << 10;
 
@@ -75,6 +76,13 @@ public sealed record ProtocolOptions
     /// <summary>The most bytes of all results of one request together.</summary>
     /// <value>128 KiB by default.</value>
     public int MaxResultBytes { get; init; } = 128 << 10;
+
+    /// <summary>
+    /// The quota of the state, in MiB of keys and values, with 14 bytes for each entry. Once the services have this much
+    /// together, calls that would make the state larger are refused. The batch that reaches it may exceed it.
+    /// </summary>
+    /// <value>8,192 by default; 1 or more.</value>
+    public int MaxStateMiB { get; init; } = 8192;
 
     /// <summary>How many requests may wait at one replica before it answers Busy.</summary>
     /// <value>4096 by default.</value>
@@ -139,6 +147,11 @@ public sealed record ProtocolOptions
     /// <value>30 s by default.</value>
     public TimeSpan MaxTimestampSkew { get; init; } = TimeSpan.FromSeconds(30);
 
+    /// <summary>No setting, but part of the protocol: the most bytes of a leaf's entries. Only tests lower it.</summary>
+    internal int LeafBytes { get; init; } = DefaultLeafBytes;
+
+    internal long MaxStateBytes => (long)MaxStateMiB << 20;
+
     /// <summary>No setting: the checkpoint at which this epoch starts. The empty state in a new cluster.</summary>
     internal CheckpointId Start { get; init; }
 
@@ -177,6 +190,7 @@ public sealed record ProtocolOptions
         );
         Require(Pipeline >= 1 && Pipeline <= LogWindow, $"Pipeline ({Pipeline}) must be 1 to LogWindow ({LogWindow}).");
         Require(MaxSessions is >= 1 and <= 1_000_000, $"MaxSessions ({MaxSessions}) must be 1 to 1000000.");
+        Require(MaxStateMiB >= 1, $"MaxStateMiB ({MaxStateMiB}) must be 1 or more.");
         Require(SessionWindow is >= 1 and <= 1024, $"SessionWindow ({SessionWindow}) must be 1 to 1024.");
         Require(
             MaxOperationsPerRequest is >= 1 and <= 65_535,

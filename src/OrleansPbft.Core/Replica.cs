@@ -22,6 +22,7 @@ internal sealed class Replica : IReplicaState
     private readonly Synchronizer _synchronizer;
     private readonly BatchFetcher _batchFetcher;
     private readonly StateTransfer _stateTransfer;
+    private readonly StateDonor _donor;
     private readonly ReplicaComponent[] _components;
 
     /// <summary>Makes a replica in view 0, at the start of its epoch.</summary>
@@ -57,6 +58,9 @@ internal sealed class Replica : IReplicaState
             _batchFetcher = new(_context),
             _agreement,
             _viewChanger,
+            _donor = new(_context, state.Pages),
+            new GarbageCollector(_context, state.Pages),
+            new Scrubber(_context, state.Pages),
         ];
     }
 
@@ -71,8 +75,20 @@ internal sealed class Replica : IReplicaState
 
     public SequenceNumber HighestPrepared => _agreement.HighestPrepared;
 
-    /// <summary>The state at the last stable checkpoint; null if this replica does not have it.</summary>
-    public StateSnapshot? StableState => _checkpointer.NeedsState ? null : _checkpointer.FindSnapshot(StableCheckpoint);
+    /// <inheritdoc cref="IReplicaState.StableState"/>
+    public StateSnapshot? StableState => _checkpointer.StableState;
+
+    /// <summary>True once the journal has saved a state, or had one.</summary>
+    public bool HasSavedState => _checkpointer.OldestNeededState is not null;
+
+    /// <inheritdoc cref="ReplicatedState.Size"/>
+    public long StateSize => _executor.StateSize;
+
+    /// <inheritdoc cref="StateTransfer.IsDamaged"/>
+    public bool IsStateDamaged => _stateTransfer.IsDamaged;
+
+    /// <inheritdoc cref="StateTransfer.Progress"/>
+    public (long Present, long Total)? TransferProgress => _stateTransfer.Progress;
 
     /// <inheritdoc cref="IReplicaState.HasEnded"/>
     public bool HasEnded => _executor.HasEnded;
@@ -117,6 +133,16 @@ internal sealed class Replica : IReplicaState
     bool IReplicaState.NeedsState => _checkpointer.NeedsState;
 
     bool IReplicaState.IsStateDurable => _checkpointer.IsStateDurable;
+
+    SequenceNumber? IReplicaState.LastCertified => _checkpointer.LastCertified;
+
+    StateSnapshot? IReplicaState.OldestNeededState => _checkpointer.OldestNeededState;
+
+    bool IReplicaState.IsFetchingState => _stateTransfer.IsFetching;
+
+    IEnumerable<StateSnapshot> IReplicaState.LeasedStates => _donor.Leased;
+
+    bool IReplicaState.IsStateLost => _executor.IsStateLost;
 
     bool IReplicaState.HasPendingRequests => Pending > 0;
 
@@ -180,7 +206,7 @@ internal sealed class Replica : IReplicaState
             }
         }
 
-        _checkpointer.Recover(checkpoints.Stable, replay.Snapshots);
+        _checkpointer.Recover(checkpoints, replay.Snapshots);
     }
 
     /// <summary>Continues with what was recovered. The host calls it once, before the first input.</summary>
@@ -212,6 +238,11 @@ internal sealed class Replica : IReplicaState
             Route(input);
         RunToCompletion();
     }
+
+    /// <summary>Keeps the pages of the <see cref="StableState"/> until <see cref="Release"/>, so that the host can read it.</summary>
+    public void Lease(StateSnapshot state) => _donor.LeasedByHost.Add(state);
+
+    public void Release(StateSnapshot state) => _donor.LeasedByHost.Remove(state);
 
     /// <summary>
     /// Says where this replica stands. Its cost depends on how much of the state changed since the last time.
@@ -259,6 +290,7 @@ internal sealed class Replica : IReplicaState
                 break;
             case InputKind.Checkpoint:
                 _checkpointer.OnCheckpoint(input.Checkpoint);
+                _donor.OnCheckpoint(input.Checkpoint);
                 break;
             case InputKind.StableCheckpoint:
                 _checkpointer.OnCertificate(input.StableCheckpoint.Certificate);
@@ -286,7 +318,7 @@ internal sealed class Replica : IReplicaState
                     _agreement.OnFetchedBatch(input.Batch);
                 break;
             case InputKind.FetchChunks:
-                _stateTransfer.OnFetchChunks(input.FetchChunks);
+                _donor.OnFetchChunks(input.FetchChunks);
                 break;
             case InputKind.Chunks:
                 _stateTransfer.OnChunks(input.Chunks);
@@ -369,6 +401,7 @@ internal sealed class Replica : IReplicaState
                 break;
             case ReplicaEvent.StateRestored restored:
                 _checkpointer.OnStateRestored(restored.Snapshot);
+                _donor.OnStateRestored();
                 _agreement.Resume();
                 _viewChanger.Resume();
                 break;

@@ -26,6 +26,7 @@ internal static class ClusterParameters
         nameof(ProtocolOptions.MaxOperationsPerRequest),
         nameof(ProtocolOptions.MaxRequestBytes),
         nameof(ProtocolOptions.MaxResultBytes),
+        nameof(ProtocolOptions.MaxStateMiB),
     ];
 
     private static ReadOnlySpan<byte> Domain => "OrleansPbft/1 parameters\0"u8;
@@ -46,6 +47,7 @@ internal static class ClusterParameters
             options.MaxOperationsPerRequest,
             options.MaxRequestBytes,
             options.MaxResultBytes,
+            options.MaxStateMiB,
         ];
     }
 
@@ -81,7 +83,7 @@ internal static class ClusterParameters
         var name = Encoding.UTF8.GetBytes(
             roleAuthority.IsEmpty ? service : $"{service}\nrole-authority {RoleAuthorityList.Format(roleAuthority)}"
         );
-        var values = ValuesOf(options);
+        var values = ValuesOf(options)[..^1]; // without the quota, which a restart may change
         var hasMode = options.Authentication != AuthenticationMode.Signatures;
         var bytes = new byte[
             Domain.Length + sizeof(uint) + name.Length + ((values.Length + (hasMode ? 1 : 0)) * sizeof(long))
@@ -117,5 +119,6 @@ internal static class ClusterParameters
             MaxOperationsPerRequest = values[7],
             MaxRequestBytes = values[8],
             MaxResultBytes = values[9],
+            MaxStateMiB = values[10],
         };
 }

@@ -20,6 +20,12 @@ internal static partial class ProtocolLog
             case ProtocolEventKind.TransferCompleted:
                 log.TransferCompleted(replica, what.Sequence, what.Amount);
                 break;
+            case ProtocolEventKind.StateDamaged:
+                log.StateDamaged(replica, what.Sequence);
+                break;
+            case ProtocolEventKind.StateRepaired:
+                log.StateRepaired(replica, what.Sequence, what.Amount);
+                break;
             case ProtocolEventKind.DonorDropped:
                 log.DonorDropped(replica, what.About, what.Sequence);
                 break;
@@ -110,6 +116,20 @@ internal static partial class ProtocolLog
         SequenceNumber sequence,
         long bytes
     );
+
+    [LoggerMessage(
+        2020,
+        LogLevel.Error,
+        "{Replica} cannot read a page of its state. It verifies all pages at {Sequence}, and fetches what it lacks. Check this machine's disk"
+    )]
+    private static partial void StateDamaged(this ILogger log, ReplicaId replica, SequenceNumber sequence);
+
+    [LoggerMessage(
+        2021,
+        LogLevel.Warning,
+        "{Replica} has repaired its state at {Sequence}, with {Pages} pages from the others"
+    )]
+    private static partial void StateRepaired(this ILogger log, ReplicaId replica, SequenceNumber sequence, long pages);
 
     [LoggerMessage(2007, LogLevel.Debug, "{Replica} no longer asks {Donor} for the state at {Sequence}")]
     private static partial void DonorDropped(

@@ -15,6 +15,9 @@ internal interface IReplicaJournal
     /// </value>
     Action<SequenceNumber> OnStateSaved { get; set; }
 
+    /// <summary>True if pages of the state wait to be written. A flush does that too, but does not make them durable.</summary>
+    bool HasUnwrittenPages => false;
+
     /// <summary>
     /// Adds a record after those appended before. It is durable once a flush has ended that began later.
     /// </summary>

@@ -17,25 +17,18 @@ internal sealed record JournalOptions
     public int SegmentBytes { get; init; } = 16 << 20;
 
     /// <summary>
-    /// How many bytes are appended before the next snapshot is written, but at least as many as the last snapshot took.
+    /// A stable checkpoint is saved once so many bytes were appended since the last one, or eight times as many bytes of
+    /// pages were written. That bounds what a start executes again, whatever the size of the state.
     /// </summary>
-    /// <value>64 MiB by default; 0 or more.</value>
-    /// <remarks>
-    /// So the journal writes at most about twice what is appended. A start reads at most about twice the size of the
-    /// state, or the state and this many bytes.
-    /// </remarks>
-    public long MinSnapshotLogBytes { get; init; } = 64 << 20;
+    /// <value>4 MiB by default; 0 or more.</value>
+    public long MinSnapshotLogBytes { get; init; } = 4 << 20;
 
     /// <summary>
-    /// For simulations. If true, the caller's thread makes the flushes, and snapshots are written in steps with them.
+    /// For simulations. If true, the caller's thread makes the flushes, and snapshots are saved right after them.
     /// Otherwise both have threads of their own.
     /// </summary>
     /// <value>False by default.</value>
     public bool Inline { get; init; }
-
-    /// <summary>How many bytes of a snapshot are written with each flush if <see cref="Inline"/> is true.</summary>
-    /// <value>64 KiB by default.</value>
-    public int InlineSnapshotBytes { get; init; } = 64 << 10;
 
     /// <summary>
     /// Draws the random number that is in every record of a file. Nobody who sends something that is journalled may

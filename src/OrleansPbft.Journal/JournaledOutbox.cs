@@ -23,7 +23,7 @@ internal sealed class JournaledOutbox(IReplicaJournal journal)
     public Outbox Outbox { get; } = new();
 
     /// <summary>Appends every record in the outbox.</summary>
-    /// <returns>True if there are any. They must be durable before the rest may be performed.</returns>
+    /// <returns>True if there are any, or pages to write. The records must be durable before the rest may be performed.</returns>
     /// <exception cref="JournalException">Nothing can be made durable any more.</exception>
     public bool Append()
     {
@@ -35,7 +35,7 @@ internal sealed class JournaledOutbox(IReplicaJournal journal)
             journal.Append(effect.Record);
         }
 
-        return _waits;
+        return _waits || journal.HasUnwrittenPages;
     }
 
     /// <summary>

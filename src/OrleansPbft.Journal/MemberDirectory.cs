@@ -1,6 +1,7 @@
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Journal.Format;
+using OrleansPbft.Journal.Pages;
 using OrleansPbft.Journal.Storage;
 
 namespace OrleansPbft.Journal;
@@ -25,7 +26,7 @@ internal enum MemberStanding
 }
 
 /// <summary>
-/// A member's directory: its voting key, the cluster file up to its epoch, and the journal of that epoch (ADR 0049).
+/// A member's directory: its voting key, the cluster file up to its epoch, the journal of that epoch, and the state (ADR 0049).
 /// </summary>
 /// <remarks>
 /// <para>The promise: a voting key signs in an epoch only beside the one journal of that epoch. The key is here, so it is
@@ -57,7 +58,11 @@ internal sealed class MemberDirectory : IDisposable
     {
         (_storage, Name, Cluster, _options, _createKey, _lock) = (storage, name, cluster, options, createKey, held);
         _isUnused = new(storage);
+        Pages = new(storage.CreateEngine());
     }
+
+    /// <summary>The pages of the member's states. They stay from one epoch to the next, so a handover copies nothing.</summary>
+    public BufferedPageStorage Pages { get; }
 
     /// <summary>The member's name.</summary>
     public string Name { get; }
@@ -115,7 +120,7 @@ internal sealed class MemberDirectory : IDisposable
     /// <param name="name">The member.</param>
     /// <param name="known">The cluster. If the directory has a file already, it stays in the epoch of that.</param>
     /// <param name="options">How journals are kept.</param>
-    /// <param name="loadStart">Loads the state at which a recovered cluster starts; null if it is not there.</param>
+    /// <param name="loadStart">Copies the state at which a recovered cluster starts into the pages; null if it is not there.</param>
     /// <param name="createKey">Makes a voting key; a random one by default.</param>
     /// <exception cref="JournalException">It is in use, damaged, or of another cluster.</exception>
     /// <exception cref="IOException">The storage cannot be used.</exception>
@@ -124,12 +129,13 @@ internal sealed class MemberDirectory : IDisposable
         string name,
         ClusterFile known,
         JournalOptions options,
-        Func<StateSnapshot?>? loadStart = null,
+        Func<IPageStorage, StateSnapshot?>? loadStart = null,
         Func<KeyPair>? createKey = null
     )
     {
         var held = storage.TryLock(FileNames.Lock)
             ?? throw new JournalInUseException(storage.Name, JournalDirectory.ReadOwner(storage));
+        MemberDirectory? directory = null;
         try
         {
             var own = ReadCluster(storage);
@@ -140,27 +146,20 @@ internal sealed class MemberDirectory : IDisposable
                 );
             }
 
-            var directory = new MemberDirectory(
-                storage,
-                name,
-                own ?? known,
-                options,
-                createKey ?? KeyPair.Create,
-                held
-            );
+            directory = new MemberDirectory(storage, name, own ?? known, options, createKey ?? KeyPair.Create, held);
             directory.RequireOwnKey();
             storage.WriteText(FileNames.Owner, options.Owner + "\n");
             if (own is null || !directory.IsIntact)
                 directory.RenewIfLost(hasPointer: own is not null);
             if (own is null)
-                directory.Enter(known, directory.Holds(known) ? loadStart?.Invoke() : null);
+                directory.Enter(known, directory.Holds(known) ? loadStart?.Invoke(directory.Pages) : null);
             else
                 directory.Settle();
             return directory;
         }
         catch
         {
-            held.Dispose();
+            (directory ?? held).Dispose();
             throw;
         }
     }
@@ -204,17 +203,22 @@ internal sealed class MemberDirectory : IDisposable
     }
 
     /// <summary>Deletes the journals of earlier epochs, once that of the current one has a state.</summary>
+    /// <param name="hasState">True if it has.</param>
     /// <returns>True if none is left to delete later.</returns>
-    public bool DeleteOldJournals()
+    public bool DeleteOldJournals(bool hasState)
     {
-        if (Standing != MemberStanding.Voting || !Journal.List().Any(static name => FileNames.IsSnapshot(name, out _)))
+        if (Standing != MemberStanding.Voting || !hasState)
             return Standing != MemberStanding.Voting || Cluster.Current.Epoch == 0;
         for (var epoch = 0L; epoch < Cluster.Current.Epoch; epoch++)
             JournalOf(_storage, epoch).DeleteAll();
         return true;
     }
 
-    public void Dispose() => _lock.Dispose();
+    public void Dispose()
+    {
+        Pages.Dispose();
+        _lock.Dispose();
+    }
 
     /// <summary>True if the voting key is there, and a journal that has all of its votes.</summary>
     private bool IsIntact =>
@@ -235,7 +239,8 @@ internal sealed class MemberDirectory : IDisposable
                 cluster.Current.Membership.Id,
                 cluster.Current.ReplicaOf(Name)!.Value,
                 isStart ? state : null,
-                _options
+                _options,
+                Pages
             );
         }
 

@@ -5,9 +5,16 @@ namespace OrleansPbft.Journal;
 /// <summary>A journal that was opened, and what it contained.</summary>
 internal sealed class RecoveredJournal
 {
-    internal RecoveredJournal(ReplicaJournal journal, IEnumerable<JournalRecord> records, bool isNew, TornTail? torn)
+    internal RecoveredJournal(
+        ReplicaJournal journal,
+        IPageStorage pages,
+        IEnumerable<JournalRecord> records,
+        bool isNew,
+        TornTail? torn
+    )
     {
         Journal = journal;
+        Pages = pages;
         Records = records;
         IsNew = isNew;
         Torn = torn;
@@ -15,6 +22,9 @@ internal sealed class RecoveredJournal
 
     /// <summary>The journal, to append to.</summary>
     public ReplicaJournal Journal { get; }
+
+    /// <summary>Where the replica keeps its pages.</summary>
+    public IPageStorage Pages { get; }
 
     /// <summary>
     /// Everything that was durable, for <see cref="Replica.Recover"/>. Each enumeration reads the files again, and must

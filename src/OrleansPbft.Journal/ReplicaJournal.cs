@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using OrleansPbft.Core;
 using OrleansPbft.Journal.Format;
+using OrleansPbft.Journal.Pages;
 using OrleansPbft.Journal.Reading;
 using OrleansPbft.Journal.Storage;
 using OrleansPbft.Journal.Writing;
@@ -12,7 +13,7 @@ namespace OrleansPbft.Journal;
 /// <remarks>
 /// An append only copies into memory. A flush writes everything that was appended before it, with one write and one
 /// flush of the disk, and serves everybody who asked before it began. What is appended meanwhile waits for the next
-/// flush. A thread of its own writes snapshots beside this.
+/// flush. Another thread saves snapshots beside this.
 /// </remarks>
 [SuppressMessage(
     "Design",
@@ -26,6 +27,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     private readonly JournalMetrics _metrics;
     private readonly RecordCodec _codec;
     private readonly LogWriter _log; // writing
+    private readonly BufferedPageStorage _pages;
     private readonly SnapshotManager _snapshots;
     private readonly Lock _writing = new(); // guards what is marked "writing"; taken before the gate if both are
     private readonly object _gate = new(); // guards what is marked "gate"
@@ -44,6 +46,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     internal ReplicaJournal(
         IJournalStorage storage,
         LogWriter log,
+        BufferedPageStorage pages,
         SnapshotManager snapshots,
         ClusterId cluster,
         ReplicaId replica,
@@ -55,6 +58,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         _metrics = new(replica);
         _codec = new(cluster);
         _log = log;
+        _pages = pages;
         _snapshots = snapshots;
         if (options.Inline)
             return;
@@ -99,6 +103,9 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     public Action<SequenceNumber> OnStateSaved { get; set; } = static _ => { };
 
     /// <inheritdoc/>
+    public bool HasUnwrittenPages => !_pages.IsEmpty;
+
+    /// <inheritdoc/>
     public void Append(in JournalRecord record)
     {
         if (record.Kind == JournalRecordKind.None)
@@ -129,7 +136,8 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         {
             if (IsOver)
                 return ValueTask.FromException(Refusal());
-            if (_collecting.Count == 0 && _state == JournalState.Healthy)
+            _pages.HasWriter = true;
+            if (_collecting.Count == 0 && _state == JournalState.Healthy && _pages.IsEmpty)
             {
                 if (_served is null)
                     return ValueTask.CompletedTask;
@@ -188,7 +196,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         {
             if (IsOver)
                 return;
-            snapshot.Write(_collecting.Add(RecordKinds.Snapshot, SnapshotReference.Bytes, snapshot.Sequence.Value));
+            snapshot.Write(_collecting.Add(RecordKinds.Snapshot, snapshot.Bytes, snapshot.Sequence.Value));
             _collecting.ComputeChecksum();
         }
     }
@@ -268,6 +276,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         }
 
         Write();
+        _pages.WriteOut();
         if (!isRest)
             return;
         lock (_gate)
@@ -285,7 +294,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     {
         if (_written.SetsJournalAside)
         {
-            _log.SetAside();
+            _log.SetAside(_pages);
             _written.SetsJournalAside = false;
         }
 
@@ -318,8 +327,8 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     }
 
     /// <summary>
-    /// Does what nobody waits for: marks that everything is durable, deletes what is no longer needed, and continues a
-    /// snapshot.
+    /// Does what nobody waits for: marks that everything is durable, deletes what is no longer needed, and saves a
+    /// snapshot if there are no threads.
     /// </summary>
     private void AfterFlush()
     {
@@ -363,6 +372,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
             var wasHealthy = State == JournalState.Healthy;
             Settle(state, cause);
             SettleAsked();
+            _pages.HasWriter = false;
             if (wasHealthy && state == JournalState.Closed)
                 MarkAndClose();
             else

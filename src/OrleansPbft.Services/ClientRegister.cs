@@ -69,6 +69,9 @@ internal sealed class ClientRegister : IStateMachine, IClientList
     /// <inheritdoc/>
     public StateTree State => _store.State;
 
+    /// <summary>The list is bounded, and the members must be able to change while the state is full.</summary>
+    bool IStateMachine.ChecksQuota => true;
+
     /// <inheritdoc/>
     public int PermanentClients => _places.Count;
 
@@ -139,9 +142,6 @@ internal sealed class ClientRegister : IStateMachine, IClientList
         ReadAllowed();
         return true;
     }
-
-    /// <inheritdoc/>
-    public void Rehash() => _store.Rehash();
 
     // Both write the result first, because that may throw.
     private void Allow(ListedEntry client, IBufferWriter<byte> result)

@@ -11,7 +11,7 @@ namespace OrleansPbft.Services;
 /// key. So an entry that is deleted and written again never gets a version that it had before, and a condition on a
 /// version matches only one value.
 /// </remarks>
-public sealed class KeyValueStore : IStateMachine
+public sealed class KeyValueStore : IStateMachine, ICountedService
 {
     /// <summary>The longest key, in bytes of UTF-8.</summary>
     public const int MaxKeyBytes = 1024;
@@ -42,7 +42,9 @@ public sealed class KeyValueStore : IStateMachine
     public StateTree State => _store.State;
 
     /// <summary>How many entries there are.</summary>
-    internal int Count => _store.Count;
+    internal long Count => _store.Count;
+
+    int ICountedService.Steps => (int)Math.Min(int.MaxValue, _store.BytesVisited / Work.LeafBytesPerUnit);
 
     /// <inheritdoc/>
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
@@ -72,8 +74,7 @@ public sealed class KeyValueStore : IStateMachine
     /// <inheritdoc/>
     public bool Restore(StateTree state) => _store.Restore(state);
 
-    /// <inheritdoc/>
-    public void Rehash() => _store.Rehash();
+    void ICountedService.BeginRequest() => _store.BytesVisited = 0;
 
     private void Run(ReadOnlySpan<byte> operation, IBufferWriter<byte> result, bool mayWrite)
     {
@@ -158,9 +159,9 @@ public sealed class KeyValueStore : IStateMachine
 
         var entry = _store.Find(key);
         var number = 0L;
-        if (entry is not null && !TryParse(entry.Value.Span, out number))
+        if (entry is { } found && !TryParse(found.Value.Span, out number))
         {
-            KeyValueResult.Write(result, KeyValueOutcome.NotANumber, entry.Version);
+            KeyValueResult.Write(result, KeyValueOutcome.NotANumber, found.Version);
             return;
         }
 

@@ -17,7 +17,7 @@ public sealed class ServiceState
     private const int PartBytes = 128 << 10;
     private const int MaxParts = 64;
     internal const int MaxBytes = PartBytes * MaxParts; // of a value
-    private const int MaxKeyBytes = PartBytes - 2; // of which a further part has two more
+    private const int MaxKeyBytes = StateEntry.MaxKeyBytes - 2; // of which a further part has two more
 
     private readonly OrderedStore _store;
 
@@ -33,7 +33,7 @@ public sealed class ServiceState
 
     /// <summary>Sets the value at <paramref name="key"/>.</summary>
     /// <exception cref="OperationRejectedException">
-    /// The value takes more than 8 MiB as JSON, or would not be read back as the same. Or the key takes almost 128 KiB,
+    /// The value takes more than 8 MiB as JSON, or would not be read back as the same. Or the key takes almost 16 KiB,
     /// or is not valid Unicode.
     /// </exception>
     public void Put<T>(string key, T value)
@@ -58,6 +58,9 @@ public sealed class ServiceState
     /// <summary>What follows <paramref name="prefix"/> in each key, in order, beginning at <paramref name="from"/>.</summary>
     internal IEnumerable<string> Keys(string prefix, string from = "") =>
         Entries(prefix, from).Select(entry => Encoding.UTF8.GetString(entry.Key.Span)[prefix.Length..]);
+
+    /// <inheritdoc cref="StateTree.Size"/>
+    internal long Size => _store.Size;
 
     /// <inheritdoc cref="OrderedStore.Save"/>
     internal Savepoint Save() => _store.Save();
@@ -139,7 +142,7 @@ public sealed class ServiceState
         var value = new ArrayBufferWriter<byte>(2 * PartBytes);
         var (key, part) = (first.Key.ToArray(), 0);
         for (StoreEntry? next = first; next is not null; next = _store.Find(PartKey(key, ++part)))
-            value.Write(next.Value.Span);
+            value.Write(next.Value.Value.Span);
         return value.WrittenMemory;
     }
 

@@ -127,9 +127,6 @@ public abstract class StateMachine<TCommand, TResult> : IStateMachine
     /// <inheritdoc/>
     public virtual bool Restore(StateTree state) => _store.Restore(state);
 
-    /// <inheritdoc/>
-    public void Rehash() => _store.Rehash();
-
     /// <summary>
     /// Applies one command. If this throws, its changes are taken back, and every replica returns the same error.
     /// </summary>

@@ -72,7 +72,7 @@ internal sealed class DiskFaults(SimulationPlan plan, SimulatedCluster cluster, 
     }
 
     private static bool IsRead(string file) =>
-        file.EndsWith(".segment", StringComparison.Ordinal) || file.EndsWith(".snapshot", StringComparison.Ordinal);
+        file.EndsWith(".segment", StringComparison.Ordinal) || file == SimulatedEngine.FileName;
 
     private static JournalDisk DiskOf(SimulatedReplica replica) =>
         replica.Disk as JournalDisk

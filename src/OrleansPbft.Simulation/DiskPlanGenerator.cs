@@ -27,7 +27,6 @@ internal sealed class DiskPlanGenerator
         {
             SegmentBytes = _conditions.Pick(8 << 10, 8 << 10, 16 << 10, 64 << 10),
             MinSnapshotLogBytes = _conditions.Pick(0, 0, 4 << 10, 40 << 10),
-            SnapshotStepBytes = _conditions.Pick(300, 2000, 1 << 20),
         };
 
     /// <summary>

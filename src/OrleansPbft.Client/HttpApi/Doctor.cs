@@ -18,6 +18,7 @@ internal sealed record Finding(string Code, int? Replica, string Cause, string R
 internal static class Doctor
 {
     private const double SlowFlushSeconds = 0.1;
+    private const double QuotaWarning = 0.8;
     private const long MinFreeBytes = 256L << 20;
     private const long AmpleFreeBytes = 10L << 30;
 
@@ -67,7 +68,7 @@ internal static class Doctor
         return found;
     }
 
-    /// <summary>Examines the clock and the disk of one replica's machine.</summary>
+    /// <summary>Examines the clock, the state and the disk of one replica's machine.</summary>
     public static IEnumerable<Finding> ExamineMachine(int replica, ReplicaHealthDocument health)
     {
         if (ExamineClock(replica, health.ClockOffsetSeconds, health) is { } clock)
@@ -84,6 +85,30 @@ internal static class Doctor
                 replica,
                 $"Replica {replica} says that the agreed time is {Duration(ahead)} ahead of the clocks, because they were once wrong together. It never goes back, so time stands still for grains until then.",
                 "If the other replicas say so too: wait, or found the cluster again with 'pbft recover' and its option --reset-time, as docs/guides/backups.md shows."
+            );
+        }
+
+        if (health.Storage is { } storage && storage.SizeBytes >= storage.QuotaBytes * QuotaWarning)
+        {
+            yield return new(
+                "quota",
+                null,
+                Invariant(
+                    $"The state takes {storage.SizeBytes >> 20:N0} of {storage.QuotaBytes >> 20:N0} MiB. At the quota, calls that would make it larger are refused."
+                ),
+                "Delete something. Or make sure that each disk has room, and raise MaxStateMiB (docs/guides/storage.md)."
+            );
+        }
+
+        if (health.Storage is { IsDamaged: true } or { Repairs: > 0 })
+        {
+            yield return new(
+                "damaged",
+                replica,
+                health.Storage.IsDamaged
+                    ? $"Replica {replica} has found damaged pages of its state, and is fetching them from the others."
+                    : $"Replica {replica} had damaged pages of its state, and has repaired them.",
+                "Check that machine's disk and memory. If the repair does not end, no other replica has the pages either: see docs/guides/backups.md."
             );
         }
 

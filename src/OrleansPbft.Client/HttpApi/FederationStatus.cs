@@ -77,7 +77,8 @@ internal static class FederationStatus
     /// <summary>Reads the answer of a replica that may lie. Null if it is not that replica's status.</summary>
     /// <exception cref="JsonException">It is no status.</exception>
     internal static ReplicaStatusDocument? Read(byte[] json, ReplicaId replica) =>
-        JsonSerializer.Deserialize(json, StatusJson.Default.ReplicaStatusDocument) is { View: >= 0 and <= WireLimits.MaxNumber } status
+        JsonSerializer.Deserialize(json, StatusJson.Default.ReplicaStatusDocument)
+            is { View: >= 0 and <= WireLimits.MaxNumber } status
         && status.Id == replica.Index
         && !status.Evidence.Contains(null)
         && status.Health?.Peers.Contains(null) != true

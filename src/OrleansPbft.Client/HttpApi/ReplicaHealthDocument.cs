@@ -30,13 +30,43 @@ public sealed record ReplicaHealthDocument
     public double AgreedTimeOffsetSeconds { get; init; }
 
     /// <summary>The other replicas, in the order of their ids.</summary>
-    public IReadOnlyList<PeerHealthDocument> Peers { get => field ?? []; init; }
+    public IReadOnlyList<PeerHealthDocument> Peers
+    {
+        get => field ?? [];
+        init;
+    }
 
     /// <summary>The disk of its journal; null if it keeps none.</summary>
     public DiskHealthDocument? Disk { get; init; }
 
     /// <summary>The last time in this epoch and process that its state differed from the others'; null for never.</summary>
     public DivergenceDocument? Divergence { get; init; }
+
+    /// <summary>How large its state is, and whether it is whole; null before its first step.</summary>
+    public StateStorageDocument? Storage { get; init; }
+}
+
+/// <summary>The state of one replica (docs/guides/storage.md).</summary>
+[Experimental("PBFT902")]
+public sealed record StateStorageDocument
+{
+    /// <summary>How many bytes count against the quota: the keys and values of all services, and 14 for each entry.</summary>
+    public required long SizeBytes { get; init; }
+
+    /// <summary>The agreed <c>MaxStateMiB</c>, in bytes. From this size on, calls that would make the state larger are refused.</summary>
+    public required long QuotaBytes { get; init; }
+
+    /// <summary>True from when it finds a damaged page, until it has verified all and fetched those that it lacks.</summary>
+    public bool IsDamaged { get; init; }
+
+    /// <summary>How often it has repaired its state, in this epoch and process.</summary>
+    public long Repairs { get; init; }
+
+    /// <summary>How many of the <see cref="TransferBytes"/> it has fetched, or found on its own disk.</summary>
+    public long? TransferredBytes { get; init; }
+
+    /// <summary>The size of the state that it fetches or verifies; 0 until it knows. Null if it does neither.</summary>
+    public long? TransferBytes { get; init; }
 }
 
 /// <summary>What a replica knows of one peer.</summary>

@@ -68,7 +68,11 @@ public sealed record StatusDocument
         Replicas.Length < N ? Replicas.FirstOrDefault()?.Health?.FaultTolerance
         : Ready.Count() < Quorum ? Ready.Count() - Quorum
         // A quorum must confirm it. A replica may say that it is ready although nobody hears it.
-        : Math.Clamp(Ready.Select(static one => one.FaultTolerance).OrderDescending().ElementAt(Quorum - 1), 0, Ready.Count() - Quorum);
+        : Math.Clamp(
+            Ready.Select(static one => one.FaultTolerance).OrderDescending().ElementAt(Quorum - 1),
+            0,
+            Ready.Count() - Quorum
+        );
 
     /// <summary>The ids of the replicas here without which a quorum goes on. Stop only one of them, and then ask again.</summary>
     public IReadOnlyList<int> SafeToStop =>
@@ -214,16 +218,28 @@ public sealed record ReplicaStatusDocument
     public long RefusedBusy { get; init; }
 
     /// <summary>How many envelopes were dropped before the protocol saw them, by reason.</summary>
-    public IReadOnlyDictionary<string, long> Rejected { get => field ?? ReadOnlyDictionary<string, long>.Empty; init; }
+    public IReadOnlyDictionary<string, long> Rejected
+    {
+        get => field ?? ReadOnlyDictionary<string, long>.Empty;
+        init;
+    }
 
     /// <summary>How many inputs the protocol ignored, by reason.</summary>
-    public IReadOnlyDictionary<string, long> Ignored { get => field ?? ReadOnlyDictionary<string, long>.Empty; init; }
+    public IReadOnlyDictionary<string, long> Ignored
+    {
+        get => field ?? ReadOnlyDictionary<string, long>.Empty;
+        init;
+    }
 
     /// <summary>How often it found evidence that a peer is faulty.</summary>
     public long Accusations { get; init; }
 
     /// <summary>The newest evidence, as sentences.</summary>
-    public IReadOnlyList<string> Evidence { get => field ?? []; init; }
+    public IReadOnlyList<string> Evidence
+    {
+        get => field ?? [];
+        init;
+    }
 
     /// <summary>Why it does not vote, if the state is Halted, OutOfSpace, Inactive or Unreachable. Otherwise null.</summary>
     public string? HaltedBecause { get; init; }

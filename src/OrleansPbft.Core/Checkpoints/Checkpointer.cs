@@ -9,9 +9,11 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
 {
     private readonly CheckpointLog _log = new(context.Options);
     private readonly List<StateSnapshot> _snapshots = []; // in ascending order
+    private readonly List<StateSnapshot> _certified = []; // our own states that were stable, from the oldest that is needed
     private CheckpointCertificate _latest = CheckpointCertificate.OfStart(context.Options.Start); // may be ahead of Stable
     private StateSnapshot? _wrongState; // our own, where it differed from the certified one
     private SequenceNumber? _lastFetched;
+    private SequenceNumber? _saved;
     private SequenceNumber _lastSplit;
 
     /// <inheritdoc cref="IReplicaState.Stable"/>
@@ -21,10 +23,19 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
     public bool IsDiverged => _wrongState is not null;
 
     /// <inheritdoc cref="IReplicaState.NeedsState"/>
-    public bool NeedsState => IsDiverged || Replica.LastExecuted < Stable.Sequence;
+    public bool NeedsState => IsDiverged || Replica.IsStateLost || Replica.LastExecuted < Stable.Sequence;
 
     /// <inheritdoc cref="IReplicaState.IsStateDurable"/>
     public bool IsStateDurable { get; private set; } = true;
+
+    /// <inheritdoc cref="IReplicaState.StableState"/>
+    public StateSnapshot? StableState => NeedsState ? null : FindSnapshot(Stable.Sequence);
+
+    /// <inheritdoc cref="IReplicaState.LastCertified"/>
+    public SequenceNumber? LastCertified => _certified is [.., var last] ? last.Sequence : null;
+
+    /// <inheritdoc cref="IReplicaState.OldestNeededState"/>
+    public StateSnapshot? OldestNeededState => _certified is [var first, ..] && first.Sequence <= _saved ? first : null;
 
     public override bool HasOpenWork =>
         NeedsState
@@ -36,10 +47,12 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
 
     public StateSnapshot? FindSnapshot(SequenceNumber sequence) => _snapshots.Find(one => one.Sequence == sequence);
 
-    public void Recover(CheckpointCertificate stable, IEnumerable<StateSnapshot> snapshots)
+    public void Recover(RecoveredCheckpoints checkpoints, List<StateSnapshot> snapshots)
     {
-        Stable = _latest = stable;
+        Stable = _latest = checkpoints.Stable;
         _snapshots.AddRange(snapshots);
+        _certified.AddRange(snapshots);
+        _saved = checkpoints.Saved?.Sequence;
     }
 
     /// <summary>Keeps the state after a multiple of K for peers that fall behind, and signs its digest.</summary>
@@ -128,11 +141,13 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
         if (own?.Digest == digest)
         {
             Emit(Effect.Persist(JournalRecordKind.StableState, Replica.View, sequence, digest, own));
+            _certified.Add(own);
             Report(ProtocolEventKind.CheckpointStable, sequence, digest);
         }
 
         while (_snapshots.Count > SnapshotsKept && _snapshots[SnapshotsKept].Sequence <= sequence)
             _snapshots.RemoveAt(0);
+        ReleaseOldStates();
         Raise(new ReplicaEvent.CheckpointStable());
     }
 
@@ -151,16 +166,18 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
                     ProtocolEventKind.DifferenceFound,
                     Replica.View,
                     wrong.Sequence,
-                    wrong.NameDifferences(snapshot.Trees)
+                    wrong.NameDifferences(snapshot)
                 )
             );
             _wrongState = null;
             _log.Remove(Self);
-            _snapshots.Clear();
         }
 
+        _snapshots.Clear();
         _snapshots.Add(snapshot);
-        (_lastFetched, IsStateDurable) = (snapshot.Sequence, false);
+        _certified.Clear();
+        _certified.Add(snapshot);
+        (_lastFetched, _saved, IsStateDurable) = (snapshot.Sequence, null, false);
         Emit(
             Effect.Persist(JournalRecordKind.StateFetched, Replica.View, snapshot.Sequence, snapshot.Digest, snapshot)
         );
@@ -171,6 +188,8 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
     /// </summary>
     public void OnStateSaved(SequenceNumber saved)
     {
+        _saved = SequenceNumber.Max(_saved ?? saved, saved);
+        ReleaseOldStates();
         if (IsStateDurable || saved < _lastFetched)
             return;
         IsStateDurable = true;
@@ -207,6 +226,12 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
             if (own.Sequence > peer.StableCheckpoint)
                 Emit(Effect.Send(peer.Sender, own));
         }
+    }
+
+    private void ReleaseOldStates()
+    {
+        while (_certified is [_, { Sequence: var next }, ..] && next <= _saved && next <= _snapshots[0].Sequence)
+            _certified.RemoveAt(0);
     }
 
     private IEnumerable<Checkpoint> OwnCheckpoints() =>

@@ -6,9 +6,9 @@ namespace OrleansPbft.Core;
 internal static class ChunkEncoding
 {
     private const int HeaderBytes = sizeof(long) + sizeof(uint);
-    private const int MinItemBytes = ChunkId.EncodedBytes + sizeof(uint);
+    private const int MinItemBytes = PageId.EncodedBytes + sizeof(uint);
 
-    public static int FetchBytes(int ids) => HeaderBytes + (ids * ChunkId.EncodedBytes);
+    public static int FetchBytes(int ids) => HeaderBytes + (ids * PageId.EncodedBytes);
 
     public static int ChunksBytes(Chunks chunks)
     {
@@ -54,10 +54,11 @@ internal static class ChunkEncoding
             return reason;
         if (count == 0)
             return RejectReason.Malformed;
-        var ids = ImmutableArray.CreateBuilder<ChunkId>((int)count);
+        var seen = new HashSet<PageId>();
+        var ids = ImmutableArray.CreateBuilder<PageId>((int)count);
         for (var i = 0; i < count; i++)
         {
-            if (!ChunkId.TryRead(ref reader, out var id) || ids.Contains(id))
+            if (!PageId.TryRead(ref reader, out var id) || !seen.Add(id))
                 return RejectReason.Malformed;
             ids.Add(id);
         }
@@ -76,10 +77,11 @@ internal static class ChunkEncoding
         var reason = TryReadHeader(ref reader, limits, out var sequence, out var count);
         if (reason != RejectReason.None)
             return reason;
+        var seen = new HashSet<PageId>();
         var items = ImmutableArray.CreateBuilder<Chunk>((int)count);
         for (var i = 0; i < count; i++)
         {
-            if (!ChunkId.TryRead(ref reader, out var id) || Holds(items, id) || !reader.TryReadLength(out var length))
+            if (!PageId.TryRead(ref reader, out var id) || !seen.Add(id) || !reader.TryReadLength(out var length))
                 return RejectReason.Malformed;
             if (length > (uint)limits.MaxChunkBytes)
                 return RejectReason.TooLarge;
@@ -94,17 +96,6 @@ internal static class ChunkEncoding
         return RejectReason.None;
     }
 
-    private static bool Holds(ImmutableArray<Chunk>.Builder items, ChunkId id)
-    {
-        foreach (var item in items)
-        {
-            if (item.Id == id)
-                return true;
-        }
-
-        return false;
-    }
-
     private static RejectReason TryReadHeader(
         ref WireReader reader,
         WireLimits limits,
@@ -116,7 +107,7 @@ internal static class ChunkEncoding
         count = 0;
         if (
             !reader.TryReadInt64(out var number)
-            || number < 1
+            || number < 0
             || number > WireLimits.MaxNumber
             || number % limits.CheckpointInterval != 0
             || !reader.TryReadLength(out count)

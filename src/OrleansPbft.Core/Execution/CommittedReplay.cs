@@ -4,7 +4,7 @@ namespace OrleansPbft.Core;
 /// After a restart, executes the journal's batches again, from its newest state up to the last stable checkpoint.
 /// </summary>
 /// <remarks>The journal has the certified digests on the way, so a replay that goes wrong is noticed. If a batch is
-/// missing, the replica was fetching a state when it stopped, and fetches it again.</remarks>
+/// missing, the replica was fetching a state when it stopped, and fetches it again. It does the same if a page is damaged.</remarks>
 internal sealed class CommittedReplay
 {
     private readonly ReplicatedState _state;
@@ -22,7 +22,7 @@ internal sealed class CommittedReplay
         (_state, _checkpoints) = (state, checkpoints);
         if (checkpoints.Saved is not { } saved)
             return;
-        if (!state.RestoreSnapshot(saved))
+        if (!TryRestore(saved))
         {
             throw new ArgumentException(
                 $"The state kept at {saved.Sequence} does not have the digest d:{saved.Digest} with this service and these options. Use those that it was kept with. "
@@ -30,7 +30,7 @@ internal sealed class CommittedReplay
             );
         }
 
-        Snapshots.Add(saved);
+        Snapshots.Add(saved with { Storage = state.Pages.Storage });
     }
 
     /// <summary>The states that peers may ask for: the saved one, and the one at the stable checkpoint.</summary>
@@ -42,7 +42,7 @@ internal sealed class CommittedReplay
     /// </exception>
     public void Add(in JournalRecord record)
     {
-        if (record.Sequence <= _state.LastExecuted || record.Sequence > _checkpoints.Stable.Sequence)
+        if (_state.IsLost || record.Sequence <= _state.LastExecuted || record.Sequence > _checkpoints.Stable.Sequence)
             return;
         if (record.Kind == JournalRecordKind.Committed)
             _committed[record.Sequence] = record.Digest;
@@ -52,8 +52,25 @@ internal sealed class CommittedReplay
             _batches[record.Sequence].Add(proposal.Batch);
         }
 
-        while (_state.LastExecuted.Next is var next && !_state.HasEnded && FindCommitted(next) is { } batch)
+        while (
+            _state.LastExecuted.Next is var next
+            && !_state.HasEnded
+            && !_state.IsLost
+            && FindCommitted(next) is { } batch
+        )
             Execute(next, batch);
+    }
+
+    private bool TryRestore(StateSnapshot saved)
+    {
+        try
+        {
+            return _state.Restore(saved);
+        }
+        catch (DamagedPageException)
+        {
+            return true; // the state is lost or behind, so the replica starts and fetches what it lacks
+        }
     }
 
     private Batch? FindCommitted(SequenceNumber sequence) =>
@@ -65,8 +82,10 @@ internal sealed class CommittedReplay
     {
         _committed.Remove(sequence);
         _batches.Remove(sequence);
-        _state.Execute(sequence, batch, View.Initial, default, _discarded);
+        var isExecuted = _state.Execute(sequence, batch, View.Initial, default, _discarded);
         _discarded.Clear();
+        if (!isExecuted)
+            return;
         sequence = _state.LastExecuted; // the last batch of an epoch leads to the next checkpoint
         if (
             _checkpoints.Digests.TryGetValue(sequence, out var certified)

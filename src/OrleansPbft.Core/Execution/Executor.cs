@@ -16,6 +16,18 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
 
     public int Sessions => state.Sessions;
 
+    /// <inheritdoc cref="ReplicatedState.IsLost"/>
+    public bool IsStateLost => state.IsLost;
+
+    /// <inheritdoc cref="ReplicatedState.Size"/>
+    public long StateSize => state.Size;
+
+    /// <summary>A batch is left only if the storage is backlogged. The host writes the pages before the next step.</summary>
+    public override Instant NextDue => NextBatch is null ? Instant.Never : Now;
+
+    private Batch? NextBatch =>
+        Replica.IsDiverged || HasEnded || IsStateLost ? null : Replica.FindSlot(LastExecuted.Next)?.Committed;
+
     public Digest ComputeDigest() => state.ComputeDigest();
 
     /// <inheritdoc cref="IReplicaState.FindReply"/>
@@ -33,10 +45,12 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
     public override void Poll()
     {
         var sequence = LastExecuted.Next;
-        if (Replica.FindSlot(sequence)?.Committed is not { } batch || Replica.IsDiverged || HasEnded)
+        if (NextBatch is not { } batch || state.Pages.Storage.IsBacklogged)
             return;
-        state.Execute(sequence, batch, LastActiveView, Self, CanReply ? Context.Outbox : _discarded);
+        var isExecuted = state.Execute(sequence, batch, LastActiveView, Self, CanReply ? Context.Outbox : _discarded);
         _discarded.Clear();
+        if (!isExecuted)
+            return;
         if (state.Deferred.Count > 0)
         {
             var client = state.Deferred.First().Client.ToString();

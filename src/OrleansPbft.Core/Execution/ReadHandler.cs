@@ -14,7 +14,7 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
     /// False once the epoch has ended, because the next one may have changed the state. Every quorum of readers then
     /// has a correct replica that is silent.
     /// </summary>
-    private bool CanAnswer => CanReply && !Replica.HasEnded;
+    private bool CanAnswer => CanReply && !Replica.HasEnded && !state.IsLost;
 
     /// <summary>Handles a READ. It waits until everything is executed that is prepared now.</summary>
     /// <remarks>Under load something always is, and a client would not accept an answer from before that. If there is
@@ -87,7 +87,8 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
     {
         var results = state.Query(read, out var work);
         _admission.Charge(read.Client, work);
-        Send(read, prepared, ReadStatus.Answered, results);
+        if (results is not null)
+            Send(read, prepared, ReadStatus.Answered, results);
     }
 
     private void Refuse(Read read, SequenceNumber prepared)

@@ -2,14 +2,14 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>One chunk of a state.</summary>
-/// <param name="Id">Its place.</param>
+/// <summary>A page of a state, or its header.</summary>
+/// <param name="Id">Its id.</param>
 /// <param name="Bytes">Its bytes. They are checked against their digest, so the sender need not be trusted.</param>
-internal readonly record struct Chunk(ChunkId Id, ReadOnlyMemory<byte> Bytes);
+internal readonly record struct Chunk(PageId Id, ReadOnlyMemory<byte> Bytes);
 
 /// <summary>
-/// ⟨CHUNKS, n, chunk*, i⟩: replica i's answer to a FETCH-CHUNKS. It holds as many chunks as fit, or none when the
-/// replica no longer has that state.
+/// ⟨CHUNKS, n, chunk*, i⟩: replica i's answer to a FETCH-CHUNKS. It holds as many of the chunks that it has as
+/// fit.
 /// </summary>
 /// <param name="Sequence">n.</param>
 /// <param name="Items">The chunks.</param>

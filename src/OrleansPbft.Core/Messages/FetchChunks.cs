@@ -6,13 +6,12 @@ namespace OrleansPbft.Core;
 /// ⟨FETCH-CHUNKS, n, id*, i⟩: replica i is fetching the state at checkpoint n and asks for these chunks.
 /// </summary>
 /// <param name="Sequence">n.</param>
-/// <param name="Ids">1 to <see cref="MaxIds"/> places, each once.</param>
+/// <param name="Ids">1 to <see cref="MaxIds"/> ids, each once.</param>
 /// <param name="Sender">i.</param>
-internal sealed record FetchChunks(SequenceNumber Sequence, ImmutableArray<ChunkId> Ids, ReplicaId Sender)
-    : IPeerMessage
+internal sealed record FetchChunks(SequenceNumber Sequence, ImmutableArray<PageId> Ids, ReplicaId Sender) : IPeerMessage
 {
     /// <summary>The most chunks asked for at a time.</summary>
-    public const int MaxIds = 64;
+    public const int MaxIds = 256;
 
     /// <inheritdoc/>
     public MessageKind Kind => MessageKind.FetchChunks;

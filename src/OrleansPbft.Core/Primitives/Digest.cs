@@ -71,45 +71,15 @@ public readonly struct Digest : IEquatable<Digest>, IComparable<Digest>
         return order != 0 ? order : _d.CompareTo(other._d);
     }
 
-    /// <summary>
-    /// Returns the hexadecimal digit at <paramref name="index"/>, from the left. A radix-16 trie branches on it.
-    /// </summary>
-    internal int Nibble(int index)
-    {
-        var word = (index / 16) switch
+    /// <summary>One of its four parts of 64 bits.</summary>
+    internal ulong Word(int index) =>
+        index switch
         {
             0 => _a,
             1 => _b,
             2 => _c,
             _ => _d,
         };
-        return (int)(word >> (60 - (4 * (index % 16)))) & 0xF;
-    }
-
-    /// <summary>
-    /// Keeps the first <paramref name="nibbles"/> hexadecimal digits and sets the rest to zero: a place in a radix-16
-    /// trie.
-    /// </summary>
-    internal Digest Prefix(int nibbles) =>
-        new(_a & Mask(nibbles), _b & Mask(nibbles - 16), _c & Mask(nibbles - 32), _d & Mask(nibbles - 48));
-
-    /// <summary>Sets one hexadecimal digit, which must be zero here.</summary>
-    internal Digest WithNibble(int index, int value)
-    {
-        var bits = (ulong)value << (60 - (4 * (index % 16)));
-        return (index / 16) switch
-        {
-            0 => new(_a | bits, _b, _c, _d),
-            1 => new(_a, _b | bits, _c, _d),
-            2 => new(_a, _b, _c | bits, _d),
-            _ => new(_a, _b, _c, _d | bits),
-        };
-    }
-
-    private static ulong Mask(int nibbles) =>
-        nibbles <= 0 ? 0
-        : nibbles >= 16 ? ulong.MaxValue
-        : ulong.MaxValue << (64 - (4 * nibbles));
 
     /// <summary>Whether all 32 bytes are equal.</summary>
     public static bool operator ==(Digest left, Digest right) => left.Equals(right);

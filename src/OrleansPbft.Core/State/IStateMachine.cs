@@ -13,16 +13,18 @@ public interface IStateMachine
     /// </summary>
     string Name { get; }
 
-    /// <summary>
-    /// The whole state, with everything applied so far: the service's own tree, updated when this is read.
-    /// </summary>
+    /// <summary>The whole state, with everything applied so far: the service's own tree, updated when this is read.</summary>
     /// <remarks>
-    /// Equal states must have equal roots. The cost should depend only on what changed since the last time.
+    /// It is read after each batch. A service that keeps its data in this one tree needs no memory for it. One that fills a
+    /// new tree each time works too, but then each batch costs the whole state.
     /// </remarks>
     StateTree State { get; }
 
     /// <summary>The root of <see cref="State"/>.</summary>
     internal Digest Root => State.Root;
+
+    /// <summary>True if the replica leaves <see cref="StateQuota"/> to this service, which applies it itself or is exempt.</summary>
+    internal bool ChecksQuota => false;
 
     /// <summary>
     /// Applies one ordered operation and writes its result. It must be deterministic: only state, operation and context
@@ -56,11 +58,6 @@ public interface IStateMachine
     /// Replaces the whole state by <paramref name="state"/>. From then on the tree belongs to the service.
     /// </summary>
     /// <returns>False if this is no state of this service. Nothing has changed then.</returns>
+    /// <remarks>It is called at each start, and to take back an operation that the quota refuses. So it should not read all entries.</remarks>
     bool Restore(StateTree state);
-
-    /// <summary>
-    /// Forgets every cached digest, so that the next <see cref="State"/> is computed from the bytes as they are now.
-    /// </summary>
-    /// <remarks>A service that fills its tree anew each time need not implement this.</remarks>
-    void Rehash() { }
 }

@@ -15,4 +15,8 @@ public readonly record struct OperationContext(
     SequenceNumber Sequence,
     int Position,
     ulong Seed
-);
+)
+{
+    /// <summary>True if the state had reached its quota when this batch began.</summary>
+    internal bool IsStateFull { get; init; }
+}

@@ -23,7 +23,10 @@ internal sealed class ReplicatedState
     private readonly ICountedService[] _counted; // some of the services
     private readonly IClientList? _clients; // one of the services; null if all clients are served
     private readonly IConfigurationService? _configuration; // the last service; null in a local cluster
+    private readonly TreeUpdater _updater;
     private SessionTable _sessions;
+    private StateTree[] _trees; // as the last batch has left them, in the order of the header
+    private long _failedLoads; // as of the last restore
     private readonly Dictionary<ClientId, long> _workInBatch = [];
     private readonly HashSet<RequestId> _deferred = []; // in the last batch
     private readonly OperationResultsBuilder _results = new();
@@ -34,10 +37,11 @@ internal sealed class ReplicatedState
     /// <summary>Starts empty, before the first batch.</summary>
     /// <param name="options">n, and the limits.</param>
     /// <param name="cluster">The id of the cluster.</param>
+    /// <param name="pages">Keeps the pages.</param>
     /// <param name="services">
     /// The services, in the same order at every replica. <see cref="ServiceAddress"/> says how operations find theirs.
     /// </param>
-    public ReplicatedState(ProtocolOptions options, ClusterId cluster, params IStateMachine[] services)
+    public ReplicatedState(ProtocolOptions options, ClusterId cluster, PageStore pages, params IStateMachine[] services)
     {
         ArgumentNullException.ThrowIfNull(options);
         ArgumentNullException.ThrowIfNull(services);
@@ -62,13 +66,34 @@ internal sealed class ReplicatedState
         _sessions = new(options);
         // That service has the configuration in the state itself, whose digest must be the same in the next epoch.
         Configuration = _configuration is null ? DigestOf(options, cluster) : Digest.Zero;
+        (Pages, _updater) = (pages, new(pages, options.LeafBytes));
+        _trees = [new(pages), .. services.Select(_ => new StateTree(pages))];
+        Initial = TakeSnapshot();
     }
+
+    /// <summary>Starts empty, and keeps its pages in memory.</summary>
+    public ReplicatedState(ProtocolOptions options, ClusterId cluster, params IStateMachine[] services)
+        : this(options, cluster, new PageStore(new MemoryPageStorage()), services) { }
+
+    public PageStore Pages { get; }
+
+    /// <summary>The state before the first batch of the cluster.</summary>
+    public StateSnapshot Initial { get; }
+
+    /// <summary>
+    /// True from the moment that a service could not read a page, until a state is restored. The services may have
+    /// stopped halfway, so nothing is executed or read meanwhile.
+    /// </summary>
+    public bool IsLost => Pages.FailedLoads != _failedLoads;
+
+    /// <summary>How many bytes count against the quota: the <see cref="StateTree.Size"/> of all services.</summary>
+    public long Size => _trees.Skip(1).Sum(static tree => tree.Size);
 
     /// <summary>The last sequence number executed.</summary>
     public SequenceNumber LastExecuted { get; private set; }
 
     /// <summary>True when the epoch has ended. <see cref="LastExecuted"/> is then its last checkpoint.</summary>
-    public bool HasEnded => _configuration?.HasEnded == true;
+    public bool HasEnded => !IsLost && _configuration?.HasEnded == true;
 
     /// <summary>The agreed time of the last batch that had requests.</summary>
     public Instant LastTimestamp { get; private set; }
@@ -89,47 +114,37 @@ internal sealed class ReplicatedState
     public Digest ComputeDigest() => ComputeHeader().ComputeDigest(Configuration, LastExecuted);
 
     /// <summary>Returns the state as it is now, for others to fetch. Call it at a checkpoint.</summary>
-    /// <remarks>
-    /// The snapshot shares whatever does not change later. So it costs what changed since the last one, and what
-    /// changes next.
-    /// </remarks>
-    public StateSnapshot TakeSnapshot() => new(LastExecuted, ComputeDigest(), ComputeHeader(), ForkTrees());
-
-    /// <summary>
-    /// Replaces the state by the one that <paramref name="download"/> fetched: service, sessions, agreed time and last
-    /// executed at once.
-    /// </summary>
-    /// <returns>
-    /// True if it did. Otherwise nothing changed. Everything is digested once more first. If a part that was taken from
-    /// the local state turns out to be damaged, the download is no longer complete, and wants that part as well. If a
-    /// complete download cannot be restored, this service or these options cannot have such a state.
-    /// </returns>
-    public bool Restore(StateDownload download)
+    /// <remarks>It writes the pages that have changed since the last one.</remarks>
+    public StateSnapshot TakeSnapshot()
     {
-        ArgumentNullException.ThrowIfNull(download);
-        return download.Verify(out var header) && Become(header, download.Trees, download.Sequence, download.Digest);
+        var header = ComputeHeader();
+        Save();
+        return new(LastExecuted, header.ComputeDigest(Configuration, LastExecuted), header, Pages.Storage);
     }
 
-    /// <summary>
-    /// Restores a snapshot of this cluster. Returns false, and changes nothing, if it does not match its digest.
-    /// </summary>
-    internal bool RestoreSnapshot(StateSnapshot snapshot) =>
-        snapshot.Header.ComputeDigest(Configuration, snapshot.Sequence) == snapshot.Digest
-        && Become(snapshot.Header, snapshot.Trees, snapshot.Sequence, snapshot.Digest);
-
-    /// <summary>
-    /// Forgets every cached digest, so that the next one is computed from the bytes as they are now. Costs the whole
-    /// state.
-    /// </summary>
-    /// <remarks>
-    /// A replica whose digest differs from its peers' calls this before it compares. Damaged memory would otherwise
-    /// show the digest it once had.
-    /// </remarks>
-    public void Rehash()
+    /// <summary>Replaces services, sessions, agreed time and last executed at once. It reads only the sessions and the roots.</summary>
+    /// <returns>False if these services or options cannot have such a state. Nothing has changed then.</returns>
+    /// <exception cref="DamagedPageException">A page cannot be read.</exception>
+    public bool Restore(StateSnapshot snapshot)
     {
-        foreach (var service in _services)
-            service.Rehash();
-        _sessions.Rehash();
+        var (header, failedLoads) = (snapshot.Header, Pages.FailedLoads);
+        if (
+            header.ComputeDigest(Configuration, snapshot.Sequence) != snapshot.Digest
+            || !header.HasTreesOf(Initial.Header)
+        )
+            return false;
+        var trees = snapshot.CopyTo(Pages.Storage).OpenTrees(Pages);
+        if (SessionTable.From(trees[0].Fork(), _options) is not { } sessions)
+            return false;
+        if (!RestoreServices(trees))
+        {
+            RestoreServices(_trees);
+            return false;
+        }
+
+        (_trees, _sessions, _failedLoads) = (trees, sessions, failedLoads);
+        (LastExecuted, LastTimestamp) = (snapshot.Sequence, header.Timestamp);
+        return true;
     }
 
     /// <summary>The digest of the settings that must be equal everywhere, but are not part of the state.</summary>
@@ -137,14 +152,15 @@ internal sealed class ReplicatedState
 
     internal ProtocolOptions Options => _options;
 
-    /// <summary>The sessions as a tree.</summary>
-    internal StateTree SessionState => _sessions.State;
-
-    internal StateHeader ComputeHeader() => HeaderOf(LastTimestamp, _sessions);
-
-    /// <summary>Forks the trees as they are now, in the order of the header.</summary>
-    internal StateTree[] ForkTrees() =>
-        [_sessions.State.Fork(), .. _services.Select(static service => service.State.Fork())];
+    internal StateHeader ComputeHeader()
+    {
+        if (!IsLost)
+            Commit(); // for what a service has from its start
+        return new(
+            LastTimestamp,
+            [.. _trees.Select((tree, i) => StateHeader.Tree.Of(i == 0 ? "" : _services[i - 1].Name, tree))]
+        );
+    }
 
     /// <summary>
     /// Returns the reply to a request that was executed or never will be. Null if it may still be executed.
@@ -182,53 +198,53 @@ internal sealed class ReplicatedState
     /// <summary>
     /// Executes the batch at n = last executed + 1, each request at most once, and replies to all that are not put off.
     /// </summary>
-    internal void Execute(SequenceNumber sequence, Batch batch, View view, ReplicaId self, Outbox outbox)
+    /// <returns>False if the state is lost. The batch then does not count as executed, but its replies so far are right.</returns>
+    internal bool Execute(SequenceNumber sequence, Batch batch, View view, ReplicaId self, Outbox outbox)
     {
-        Invariant.Require(!HasEnded, "nothing is executed after the end of an epoch");
+        Invariant.Require(!HasEnded && !IsLost, "nothing is executed after the end of an epoch, or without a state");
         if (sequence != LastExecuted.Next)
         {
             throw new InvalidOperationException($"Batch {sequence} cannot follow {LastExecuted}.");
         }
 
+        var before = (LastExecuted, LastTimestamp);
         LastExecuted = sequence;
         _workInBatch.Clear();
         _deferred.Clear();
         if (batch.Requests.IsEmpty)
-            return;
-        using var culture = CommonCulture.Enter();
-
-        // The primary's clock may stand still or go back. The agreed time never does.
-        var next = new Instant(LastTimestamp.Microseconds + 1);
-        LastTimestamp = batch.Timestamp > next ? batch.Timestamp : next;
-        _sessions.Expire(LastTimestamp);
-
-        var position = 0;
-        foreach (var request in batch.Requests)
+            return true;
+        try
         {
-            if (Execute(sequence, batch, request, position, view, self) is { } reply)
-                outbox.AddExecuted(reply);
-            else
-                _deferred.Add(request.Id);
-            position += request.Operations.Length;
+            ExecuteRequests(batch, view, self, outbox);
+            Commit();
+        }
+        catch (Exception) when (IsLost) // a service may have wrapped the exception, or thrown another for it
+        {
+            (LastExecuted, LastTimestamp) = before;
+            return false;
         }
 
+        if (_trees.Sum(static tree => tree.UnsavedBytes) > Pages.MaxUnsavedBytes)
+            Save();
         // The sequence numbers up to the next checkpoint are skipped, so that no batches are needed to get there.
         if (HasEnded)
             LastExecuted = sequence.RoundUp(_options.CheckpointInterval);
+        return true;
     }
 
     /// <summary>
-    /// Returns the results of a read's operations, all from the state after <see cref="LastExecuted"/>.
+    /// Returns the results of a read's operations, all from the state after <see cref="LastExecuted"/>. Null if the state is lost.
     /// </summary>
     /// <param name="read">The read.</param>
     /// <param name="work">What it cost.</param>
-    internal byte[] Query(Read read, out long work)
+    internal byte[]? Query(Read read, out long work)
     {
         using var culture = CommonCulture.Enter();
         Begin(_readResults, read.Operations.Length);
         foreach (var operation in read.Operations)
             Run(operation.Span, default(OperationContext) with { Client = read.Client }, _readResults, isRead: true);
-        return End(_readResults, out work);
+        var results = End(_readResults, out work);
+        return IsLost ? null : results;
     }
 
     /// <summary>Returns the results of one operation as a request or read of its own, without a session. For testers.</summary>
@@ -237,7 +253,56 @@ internal sealed class ReplicatedState
         using var culture = CommonCulture.Enter();
         Begin(_results, operations: 1);
         Run(operation, context, _results, isRead);
-        return End(_results, out work);
+        var results = End(_results, out work);
+        Commit();
+        return results;
+    }
+
+    private void ExecuteRequests(Batch batch, View view, ReplicaId self, Outbox outbox)
+    {
+        using var culture = CommonCulture.Enter();
+
+        // The primary's clock may stand still or go back. The agreed time never does.
+        var next = new Instant(LastTimestamp.Microseconds + 1);
+        LastTimestamp = batch.Timestamp > next ? batch.Timestamp : next;
+        _sessions.Expire(LastTimestamp);
+
+        var context = new OperationContext(default, LastTimestamp, LastExecuted, Position: 0, Seed: 0)
+        {
+            IsStateFull = Size >= _options.MaxStateBytes,
+        };
+        foreach (var request in batch.Requests)
+        {
+            if (Execute(batch, request, context with { Client = request.Id.Client }, view, self) is { } reply)
+                outbox.AddExecuted(reply);
+            else
+                _deferred.Add(request.Id);
+            context = context with { Position = context.Position + request.Operations.Length };
+        }
+    }
+
+    /// <summary>Moves what has changed in the sessions and the services into their pages.</summary>
+    private void Commit()
+    {
+        using var culture = CommonCulture.Enter();
+        var trees = new StateTree[_trees.Length];
+        for (var i = 0; i < trees.Length; i++)
+            trees[i] = _trees[i].Commit(i == 0 ? _sessions.State : _services[i - 1].State, _updater, LastExecuted);
+        RequireState();
+        _trees = trees;
+    }
+
+    private void Save()
+    {
+        foreach (var tree in _trees)
+            tree.Save();
+    }
+
+    /// <summary>Throws if a service has caught the exception of a page.</summary>
+    private void RequireState()
+    {
+        if (IsLost)
+            throw new DamagedPageException();
     }
 
     private void Begin(OperationResultsBuilder results, int operations)
@@ -264,14 +329,7 @@ internal sealed class ReplicatedState
     }
 
     /// <summary>Returns the reply, or null if the request is put off.</summary>
-    private Reply? Execute(
-        SequenceNumber sequence,
-        Batch batch,
-        Request request,
-        int position,
-        View view,
-        ReplicaId self
-    )
+    private Reply? Execute(Batch batch, Request request, OperationContext context, View view, ReplicaId self)
     {
         if (Answer(request, view, self) is { } known)
             return known;
@@ -303,20 +361,26 @@ internal sealed class ReplicatedState
             return Reply.Refuse(request, view, ReplyStatus.Busy, RetryHint.Encode(_options.RequestTimeout / 2), self);
 
         Begin(_results, request.Operations.Length);
+        var position = context.Position;
         foreach (var operation in request.Operations)
         {
             Run(
                 operation.Span,
-                new(request.Id.Client, LastTimestamp, sequence, position, SeedOf(batch.Digest, position)),
+                context with
+                {
+                    Position = position,
+                    Seed = SeedOf(batch.Digest, position),
+                },
                 _results,
                 isRead: false
             );
+            RequireState();
             position++;
         }
 
         var results = End(_results, out var work);
         _workInBatch[request.Id.Client] = before + work;
-        var reply = new CachedReply(request.Id.Number, sequence, request.ComputeDigest(), results);
+        var reply = new CachedReply(request.Id.Number, context.Sequence, request.ComputeDigest(), results);
         _sessions.Record(session, reply);
         return ReplyOf(request, reply, view, self);
     }
@@ -324,49 +388,32 @@ internal sealed class ReplicatedState
     private bool IsForConfiguration(ReadOnlyMemory<byte> operation) =>
         ServiceAddress.IsFor(operation.Span, _services.Length - 1);
 
-    private bool Become(in StateHeader header, StateTree[] trees, SequenceNumber sequence, in Digest digest)
-    {
-        if (!header.HasTreesOf(ComputeHeader()) || SessionTable.From(trees[0].Fork(), _options) is not { } sessions)
-            return false;
-
-        var before = ForkTrees();
-        if (
-            !RestoreServices(trees)
-            || HeaderOf(header.Timestamp, sessions).ComputeDigest(Configuration, sequence) != digest
-        )
-        {
-            RestoreServices(before);
-            return false;
-        }
-
-        _sessions = sessions;
-        LastExecuted = sequence;
-        LastTimestamp = header.Timestamp;
-        return true;
-    }
-
     /// <summary>
-    /// Gives each service its tree; the first one is that of the sessions. False if a service refuses its tree.
+    /// Gives each service its tree; the first one is that of the sessions. False if a service refuses its tree, or makes
+    /// something else of it.
     /// </summary>
     private bool RestoreServices(StateTree[] trees)
     {
-        for (var i = 0; i < _services.Length; i++)
-        {
-            if (!_services[i].Restore(trees[i + 1].Fork()))
-                return false;
-        }
-
-        return true;
+        using var culture = CommonCulture.Enter();
+        return _services
+            .Zip(trees.Skip(1))
+            .All(static one => one.First.Restore(one.Second.Fork()) && one.Second.HasContentOf(one.First.State));
     }
 
-    private StateHeader HeaderOf(Instant timestamp, SessionTable sessions) =>
-        new(
-            timestamp,
-            [
-                StateHeader.Tree.Of(name: "", sessions.State),
-                .. _services.Select(static service => StateHeader.Tree.Of(service.Name, service.State)),
-            ]
-        );
+    private static void ApplyWithoutGrowth(
+        IStateMachine service,
+        ReadOnlySpan<byte> operation,
+        in OperationContext context,
+        OperationResultsBuilder results
+    )
+    {
+        var before = service.State.Fork();
+        service.Apply(operation, context, results);
+        var (sizeBefore, size) = (before.Size, service.State.Size);
+        if (size > sizeBefore)
+            Invariant.Require(service.Restore(before), "a service can restore the state that it has just had");
+        StateQuota.Require(context, sizeBefore, size);
+    }
 
     /// <summary>Runs one operation and adds its result.</summary>
     private void Run(
@@ -390,6 +437,8 @@ internal sealed class ReplicatedState
                 throw new OperationRejectedException("The replicas have yet to agree on their program.");
             if (isRead)
                 service.Query(operation, context.Client, results);
+            else if (context.IsStateFull && !service.ChecksQuota)
+                ApplyWithoutGrowth(service, operation, context, results);
             else
                 service.Apply(operation, context, results);
             results.EndResult(OperationStatus.Done);
@@ -413,11 +462,11 @@ internal sealed class ReplicatedState
     }
 
     /// <summary>
-    /// Returns true when this machine ran out of memory or stack, even if another exception wraps that. The others may
-    /// not have.
+    /// Returns true when this machine ran out of memory or stack, or could not read a page, even if another exception
+    /// wraps that. The others may not have.
     /// </summary>
     /// <remarks>
-    /// Such a replica must stop: it would execute differently from the others. A read changes nothing, so it stops
+    /// Such a replica must not go on: it would execute differently from the others. A read changes nothing, so it stops
     /// nobody. .NET also throws an OutOfMemoryException for a text or an array that is longer than any may be. That
     /// happens at every replica.
     /// </remarks>
@@ -428,7 +477,10 @@ internal sealed class ReplicatedState
             var isTooLong =
                 cause is OutOfMemoryException
                 && cause.Message.Contains("exceeded supported range", StringComparison.Ordinal);
-            if (!isTooLong && cause is (OutOfMemoryException or InsufficientExecutionStackException))
+            if (
+                !isTooLong
+                && cause is (OutOfMemoryException or InsufficientExecutionStackException or DamagedPageException)
+            )
                 return true;
         }
 

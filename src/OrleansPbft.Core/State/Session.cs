@@ -1,3 +1,5 @@
+using System.Buffers.Binary;
+
 namespace OrleansPbft.Core;
 
 /// <summary>What a session knows of a request number.</summary>
@@ -13,36 +15,26 @@ internal enum RequestState
     BelowWindow,
 }
 
-/// <summary>The result of an executed request. It never changes, so images of its session can share it.</summary>
-/// <param name="number">Its number in the session.</param>
-/// <param name="sequence">Where it was executed.</param>
-/// <param name="request">The digest of the request.</param>
-/// <param name="results">Its encoded results; null when they were dropped to save room.</param>
-internal sealed class CachedReply(long number, SequenceNumber sequence, Digest request, byte[]? results)
-{
-    private Digest? _digest;
-
-    public long Number => number;
-
-    public SequenceNumber Sequence => sequence;
-
-    public Digest Request => request;
-
-    public byte[]? Results => results;
-
-    /// <summary>The digest of the results, cached when first used; zero if the results were dropped.</summary>
-    public Digest Digest => _digest ??= results is null ? Digest.Zero : Digest.Of(results);
-
-    /// <summary>The same without results.</summary>
-    public CachedReply WithoutResults() => new(number, sequence, request, results: null);
-
-    /// <summary>The same without the cached digest.</summary>
-    public CachedReply WithoutDigest() => new(number, sequence, request, results);
-}
+/// <summary>The result of an executed request.</summary>
+/// <param name="Number">Its number in the session.</param>
+/// <param name="Sequence">Where it was executed.</param>
+/// <param name="Request">The digest of the request.</param>
+/// <param name="Results">Its encoded results; null when they were dropped to save room.</param>
+internal sealed record CachedReply(long Number, SequenceNumber Sequence, Digest Request, byte[]? Results);
 
 /// <summary>One session: its window of executed requests, and their results. Part of the replicated state.</summary>
-internal sealed class Session(SessionId id, ClientId client, int window, ClientId allowedBy = default)
+/// <remarks>
+/// Each kept reply is also an entry of <paramref name="tree"/>. Key: session (i64) ‖ client ‖ number modulo W (u16), all
+/// big-endian. Version: the number. Value: allowed by ‖ n (i64) ‖ request's digest ‖ has results (u8) ‖ results.
+/// </remarks>
+internal sealed class Session(StateTree tree, SessionId id, ClientId client, int window, ClientId allowedBy = default)
 {
+    /// <summary>How many bytes the key and the value of a reply take besides its results.</summary>
+    public const int EntryOverheadBytes = KeyBytes + ValueHeadBytes;
+
+    private const int KeyBytes = sizeof(long) + ClientId.Bytes + sizeof(ushort);
+    private const int ValueHeadBytes = ClientId.Bytes + sizeof(long) + Digest.Bytes + sizeof(byte);
+
     // By number modulo W. It grows with the numbers, because many sessions have only one request.
     private CachedReply?[] _replies = [];
 
@@ -85,72 +77,46 @@ internal sealed class Session(SessionId id, ClientId client, int window, ClientI
             // Forget the numbers that leave the window at once: what is kept must depend only on what was executed.
             var from = Math.Max(Highest + 1, number - window + 1);
             for (var skipped = from; skipped <= number; skipped++)
-                Forget(skipped);
+                Keep(skipped, skipped == number ? reply : null);
             Highest = number;
         }
+        else
+        {
+            Keep(number, reply);
+        }
 
-        SlotOf(number) = reply;
-        ResultBytes += reply.Results!.Length;
         DropResults(maxBytes);
     }
 
-    /// <summary>Returns the session as it is now, digested, in a form that never changes.</summary>
-    /// <remarks>
-    /// Results are digested here, not when they are kept, because many are replaced before anyone needs their digest.
-    /// </remarks>
-    public SessionImage ToImage()
+    /// <summary>Reads all sessions of a tree. Null if it has anything else, or was written with another window.</summary>
+    public static List<Session>? ReadAll(StateTree tree, int window)
     {
-        var count = 0;
-        foreach (var reply in _replies)
-            count += reply is null ? 0 : 1;
-        var kept = new CachedReply[count];
-        for (var number = Highest; count > 0; number--)
+        List<Session> sessions = [];
+        foreach (var (key, number, value) in tree.From([]))
         {
-            // Every kept reply is in the window, see Record.
-            if (Find(number) is { } reply)
-                kept[--count] = reply;
+            var reader = new WireReader(value);
+            if (
+                key.Length != KeyBytes
+                || number < 1
+                || BinaryPrimitives.ReadUInt16BigEndian(key.Span[^2..]) != number % window
+                || !reader.TryReadIdentifier(out var allowedBy)
+                || !reader.TryReadInt64(out var sequence)
+                || !reader.TryReadDigest(out var request)
+                || !reader.TryReadByte(out var hasResults)
+            )
+                return null;
+            var id = new SessionId(BinaryPrimitives.ReadInt64BigEndian(key.Span));
+            var client = new ClientId(BinaryPrimitives.ReadUInt128BigEndian(key.Span[sizeof(long)..]));
+            if (sessions is not [.., var last] || (last.Id, last.Client) != (id, client))
+                sessions.Add(last = new(tree, id, client, window, new(allowedBy)));
+            last.Highest = Math.Max(last.Highest, number);
+            last.Put(
+                number,
+                new(number, new(sequence), request, hasResults == 0 ? null : value[ValueHeadBytes..].ToArray())
+            );
         }
 
-        return new(Id, Client, AllowedBy, Highest, kept);
-    }
-
-    /// <summary>Restores the session from its image.</summary>
-    public static Session From(SessionImage image, int window)
-    {
-        var session = new Session(image.Id, image.Client, window, image.AllowedBy) { Highest = image.Highest };
-        foreach (var reply in image.Kept)
-        {
-            session.SlotOf(reply.Number) = reply;
-            session.ResultBytes += reply.Results?.Length ?? 0;
-        }
-
-        return session;
-    }
-
-    /// <summary>
-    /// Forgets the cached digests, so that the next image is digested from the results as they are now.
-    /// </summary>
-    public void ForgetDigests()
-    {
-        foreach (ref var reply in _replies.AsSpan())
-            reply = reply?.WithoutDigest();
-    }
-
-    private CachedReply? Find(long number) => number % window < _replies.Length ? _replies[number % window] : null;
-
-    private ref CachedReply? SlotOf(long number)
-    {
-        var index = (int)(number % window);
-        if (index >= _replies.Length)
-            Array.Resize(ref _replies, Math.Min(window, 2 * (index + 1)));
-        return ref _replies[index];
-    }
-
-    private void Forget(long number)
-    {
-        ref var slot = ref SlotOf(number);
-        ResultBytes -= slot?.Results?.Length ?? 0;
-        slot = null;
+        return sessions;
     }
 
     /// <summary>
@@ -161,11 +127,51 @@ internal sealed class Session(SessionId id, ClientId client, int window, ClientI
     {
         for (var number = Math.Max(1, Highest - window + 1); ResultBytes > maxBytes && number <= Highest; number++)
         {
-            ref var kept = ref SlotOf(number);
-            if (kept?.Number != number || kept.Results is not { } results)
-                continue;
-            ResultBytes -= results.Length;
-            kept = kept.WithoutResults();
+            if (Find(number) is { Results: not null } kept && kept.Number == number)
+                Keep(number, kept with { Results = null });
         }
+    }
+
+    /// <summary>Removes all its entries from the tree.</summary>
+    public void Clear()
+    {
+        for (var slot = 0; slot < _replies.Length; slot++)
+            Keep(slot, null);
+    }
+
+    private CachedReply? Find(long number) => number % window < _replies.Length ? _replies[number % window] : null;
+
+    /// <summary>Sets or empties the place of a number, here and in the tree.</summary>
+    private void Keep(long number, CachedReply? reply)
+    {
+        if (reply is null && Find(number) is null)
+            return;
+        Put(number, reply);
+        var key = new byte[KeyBytes];
+        BinaryPrimitives.WriteInt64BigEndian(key, id.Value);
+        BinaryPrimitives.WriteUInt128BigEndian(key.AsSpan(sizeof(long)), client.Value);
+        BinaryPrimitives.WriteUInt16BigEndian(key.AsSpan(^2), (ushort)(number % window));
+        tree.Make(reply is null ? Change.Removal(key) : new(new(key, number, Encode(reply))));
+    }
+
+    private void Put(long number, CachedReply? reply)
+    {
+        var index = (int)(number % window);
+        if (index >= _replies.Length)
+            Array.Resize(ref _replies, Math.Min(window, 2 * (index + 1)));
+        ResultBytes += (reply?.Results?.Length ?? 0) - (_replies[index]?.Results?.Length ?? 0);
+        _replies[index] = reply;
+    }
+
+    private byte[] Encode(CachedReply reply)
+    {
+        var value = new byte[ValueHeadBytes + (reply.Results?.Length ?? 0)];
+        var writer = new WireWriter(value);
+        writer.WriteIdentifier(allowedBy.Value);
+        writer.WriteInt64(reply.Sequence.Value);
+        writer.WriteDigest(reply.Request);
+        writer.WriteByte(reply.Results is null ? (byte)0 : (byte)1);
+        writer.WriteBytes(reply.Results);
+        return value;
     }
 }

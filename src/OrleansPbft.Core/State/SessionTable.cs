@@ -25,7 +25,6 @@ internal sealed class SessionTable(ProtocolOptions options)
     private readonly SortedSet<Session> _removable = new(ByExpiry);
     private readonly Dictionary<ClientId, int> _heldByClient = [];
     private readonly Dictionary<ClientId, int> _heldByAllowedBy = [];
-    private readonly HashSet<Session> _changed = []; // since the tree was last brought up to date
     private StateTree _tree = new();
     private long _resultBytes;
 
@@ -37,15 +36,12 @@ internal sealed class SessionTable(ProtocolOptions options)
     public Instant RemovedUpTo { get; private set; }
 
     /// <summary>
-    /// All sessions as a tree, with <see cref="RemovedUpTo"/> as its header. The cost depends on what changed.
+    /// All sessions as a tree, with <see cref="RemovedUpTo"/> as its header.
     /// </summary>
     public StateTree State
     {
         get
         {
-            foreach (var session in _changed)
-                _tree.Map.Set(session.ToImage());
-            _changed.Clear();
             Span<byte> header = stackalloc byte[sizeof(long)];
             BinaryPrimitives.WriteInt64LittleEndian(header, RemovedUpTo.Microseconds);
             _tree.SetHeader(header);
@@ -58,15 +54,19 @@ internal sealed class SessionTable(ProtocolOptions options)
     /// </summary>
     public static SessionTable? From(StateTree tree, ProtocolOptions options)
     {
-        if (tree.Header.Length != sizeof(long) || tree.Count > options.MaxSessions)
+        if (
+            tree.Header.Length != sizeof(long)
+            || Session.ReadAll(tree, options.SessionWindow) is not { } sessions
+            || sessions.Count > options.MaxSessions
+        )
             return null;
         var table = new SessionTable(options)
         {
             _tree = tree,
             RemovedUpTo = new(BinaryPrimitives.ReadInt64LittleEndian(tree.Header)),
         };
-        foreach (var image in tree.Map.LeavesAt(0, default).Cast<SessionImage>())
-            table.Add(Session.From(image, options.SessionWindow));
+        foreach (var session in sessions)
+            table.Add(session);
         return table;
     }
 
@@ -111,7 +111,7 @@ internal sealed class SessionTable(ProtocolOptions options)
             return null;
         if (Count >= options.MaxSessions)
             Remove(_removable.Min!);
-        return Add(new(id.Session, id.Client, options.SessionWindow, allowedBy));
+        return Add(new(_tree, id.Session, id.Client, options.SessionWindow, allowedBy));
     }
 
     /// <summary>Records that a request was executed, with its results.</summary>
@@ -120,20 +120,8 @@ internal sealed class SessionTable(ProtocolOptions options)
         _resultBytes -= session.ResultBytes;
         session.Record(reply, options.MaxSessionReplyBytes);
         _resultBytes += session.ResultBytes;
-        _changed.Add(session);
         if (_resultBytes > (long)FullSessions * options.MaxSessionReplyBytes)
             DropLargeResults();
-    }
-
-    /// <summary>
-    /// Forgets every cached digest, so that the next <see cref="State"/> is computed from the sessions as they are.
-    /// </summary>
-    public void Rehash()
-    {
-        _tree = new();
-        _changed.UnionWith(_sessions.Values);
-        foreach (var session in _changed)
-            session.ForgetDigests();
     }
 
     private Session Add(Session session)
@@ -150,9 +138,8 @@ internal sealed class SessionTable(ProtocolOptions options)
     {
         _removable.Remove(expired);
         _sessions.Remove((expired.Client, expired.Id));
-        _changed.Remove(expired);
-        _tree.Map.Remove(SessionImage.KeyOf(expired.Client, expired.Id));
         _resultBytes -= expired.ResultBytes;
+        expired.Clear();
         RemovedUpTo = Instant.Max(RemovedUpTo, expired.Id.Expiry);
     }
 
@@ -177,7 +164,6 @@ internal sealed class SessionTable(ProtocolOptions options)
             _resultBytes -= session.ResultBytes;
             session.DropResults(small);
             _resultBytes += session.ResultBytes;
-            _changed.Add(session);
         }
     }
 }

@@ -1,61 +1,32 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Fetches the state at a checkpoint, chunk by chunk. The donors need not be trusted.</summary>
+/// <summary>Makes sure that the storage has every page of one state. The donors need not be trusted.</summary>
 /// <remarks>
-/// <para>It starts from a fork of the local state and turns that into the target. It removes what the target does not
-/// have, keeps what has the target's digest, and fetches the rest. Every chunk is verified against the digest that its
-/// parent named, up to the checkpoint's own digest.</para> <para>So whatever was fetched is still useful for a later
-/// target. Memory is bounded by the local state and the target. Not thread-safe.</para>
+/// It walks the trees from the header down, and wants the pages that are missing or damaged. Each is verified against
+/// the id that its parent names, up to the checkpoint's own digest, and is stored at once. So what was fetched also
+/// serves a later target, or this replica after a restart. Not thread-safe.
 /// </remarks>
 internal sealed class StateDownload
 {
-    /// <summary>
-    /// A place that differs is fetched as a whole if it has at most this many local leaves, and most of its neighbours
-    /// differ too.
-    /// </summary>
-    private const int ComparedWhole = 64;
+    /// <summary>The walk waits while so many pages are wanted. That bounds the memory.</summary>
+    private const int MaxWanted = 4096;
 
-    private readonly Digest _configuration;
-    private readonly int _sessionWindow;
-    private readonly Dictionary<ChunkId, Want> _wants = [];
-    private readonly Stack<ChunkId> _ready = []; // may still name chunks that have arrived
-    private readonly StateHeader _local; // the target must have the same trees
-    private StateHeader? _header;
+    private readonly ReplicatedState _local;
+    private readonly Stack<PageReference> _unvisited = [];
+    private readonly Dictionary<PageId, bool> _wants = []; // true for those that are outstanding
+    private readonly Stack<PageId> _ready = []; // may still name pages that have arrived
 
-    /// <summary>
-    /// Starts to fetch the state at <paramref name="sequence"/>, whose digest f + 1 replicas vouch for.
-    /// </summary>
-    /// <param name="sequence">n of the checkpoint.</param>
-    /// <param name="digest">The state's digest there.</param>
-    /// <param name="local">
-    /// The replica's own state. It may go on, and does not change before <see cref="ReplicatedState.Restore"/>.
+    /// <summary>Begins with the header.</summary>
+    /// <param name="target">A certified checkpoint.</param>
+    /// <param name="local">The replica's own state. It may go on, and is not changed.</param>
+    /// <param name="completeUpTo">
+    /// An earlier checkpoint whose pages are all there. Pages that have not changed since are not even read. Null to
+    /// verify every page.
     /// </param>
-    public StateDownload(SequenceNumber sequence, Digest digest, ReplicatedState local)
-        : this(
-            sequence,
-            digest,
-            Known(local).Configuration,
-            local.Options.SessionWindow,
-            local.ComputeHeader(),
-            local.ForkTrees()
-        ) { }
-
-    private StateDownload(
-        SequenceNumber sequence,
-        Digest digest,
-        Digest configuration,
-        int sessionWindow,
-        StateHeader local,
-        StateTree[] trees
-    )
+    public StateDownload(CheckpointId target, ReplicatedState local, SequenceNumber? completeUpTo = null)
     {
-        Sequence = sequence;
-        Digest = digest;
-        _configuration = configuration;
-        _sessionWindow = sessionWindow;
-        _local = local;
-        Trees = trees;
-        Wish(ChunkId.Header, digest);
+        (Sequence, Digest, _local, CompleteUpTo) = (target.Sequence, target.Digest, local, completeUpTo);
+        Wish(PageId.Header);
     }
 
     /// <summary>n of the target.</summary>
@@ -64,18 +35,16 @@ internal sealed class StateDownload
     /// <summary>The target's digest.</summary>
     public Digest Digest { get; }
 
-    /// <summary>True when nothing is missing any more, so that the state can be restored.</summary>
-    public bool IsComplete => _wants.Count == 0;
+    /// <summary>The earlier checkpoint that it builds on; null for none.</summary>
+    public SequenceNumber? CompleteUpTo { get; }
 
-    /// <summary>
-    /// How many chunks are known to be missing, including the outstanding ones. Grows as digests arrive.
-    /// </summary>
-    public int ChunksWanted => _wants.Count;
+    /// <summary>The target, once its header has come. Its pages are there when <see cref="IsComplete"/>.</summary>
+    public StateSnapshot? Target { get; private set; }
 
-    /// <summary>
-    /// How many chunks are outstanding: a donor was asked for them, and they were neither taken nor given back.
-    /// </summary>
-    public int ChunksOutstanding { get; private set; }
+    public bool IsComplete => _wants.Count == 0 && _unvisited.Count == 0;
+
+    /// <summary>True if <see cref="Walk"/> has something to do.</summary>
+    public bool CanWalk => _unvisited.Count > 0 && _wants.Count < MaxWanted;
 
     /// <summary>How many chunks were taken so far.</summary>
     public long ChunksTaken { get; private set; }
@@ -83,229 +52,114 @@ internal sealed class StateDownload
     /// <summary>How many bytes these chunks had.</summary>
     public long BytesTaken { get; private set; }
 
-    /// <summary>
-    /// How many subtrees and entries were here already, and so were not fetched. Each is counted at the highest place
-    /// where it is equal.
-    /// </summary>
-    public long SubtreesReused { get; private set; }
+    /// <summary>How many of the target's <see cref="StateSnapshot.Bytes"/> are known to be there.</summary>
+    public long BytesPresent { get; private set; }
 
-    /// <summary>The trees as far as they are fetched, in the order of the header.</summary>
-    internal StateTree[] Trees { get; private set; }
+    /// <summary>Looks for the next pages in the storage. Returns how many it has tried to read, up to a limit.</summary>
+    public int Walk(int maxPages)
+    {
+        var read = 0;
+        while (read < maxPages && CanWalk)
+        {
+            var next = _unvisited.Pop();
+            if (next.Id.Sequence <= CompleteUpTo)
+            {
+                BytesPresent += next.Size;
+                continue;
+            }
 
-    /// <summary>
-    /// Gives the next chunk to ask a donor for. Returns false if every missing chunk that is known is outstanding.
-    /// </summary>
-    public bool TryNextWanted(out ChunkId id)
+            read++;
+            if (_local.Pages.Find(next.Id) is { } page)
+                Visit(page);
+            else
+                Wish(next.Id);
+        }
+
+        return read;
+    }
+
+    /// <summary>Gives the next chunk to ask a donor for. False if every one that is known to be missing is outstanding.</summary>
+    public bool TryNextWanted(out PageId id)
     {
         while (_ready.TryPop(out id))
         {
-            if (!_wants.TryGetValue(id, out var want) || want.IsOutstanding)
-                continue;
-            _wants[id] = want with { IsOutstanding = true };
-            ChunksOutstanding++;
-            return true;
+            if (_wants.TryGetValue(id, out var isOutstanding) && !isOutstanding)
+                return _wants[id] = true;
         }
 
         return false;
     }
 
     /// <summary>Returns true when a chunk is missing, whether it is outstanding or not.</summary>
-    public bool Wants(ChunkId id) => _wants.ContainsKey(id);
+    public bool Wants(PageId id) => _wants.ContainsKey(id);
 
-    /// <summary>
-    /// Ends the wait for a chunk, because the donor does not answer: another donor can be asked for it. If it still
-    /// comes, it is taken.
-    /// </summary>
-    public void GiveBack(ChunkId id)
+    /// <summary>Ends the wait for a chunk, so that another donor can be asked for it. If it still comes, it is taken.</summary>
+    public void GiveBack(PageId id)
     {
-        if (!_wants.TryGetValue(id, out var want) || !want.IsOutstanding)
+        if (!_wants.GetValueOrDefault(id))
             return;
-        _wants[id] = want with { IsOutstanding = false };
-        ChunksOutstanding--;
+        _wants[id] = false;
         _ready.Push(id);
     }
 
-    /// <summary>
-    /// Takes a chunk from a donor. Never throws. A bad chunk changes nothing, and can be asked of another donor.
-    /// </summary>
-    public ChunkOutcome Offer(ChunkId id, ReadOnlyMemory<byte> bytes)
+    /// <summary>Takes a chunk from a donor. Never throws. A bad chunk changes nothing, and can be asked of another donor.</summary>
+    public ChunkOutcome Offer(PageId id, ReadOnlyMemory<byte> bytes)
     {
-        if (!_wants.TryGetValue(id, out var want))
+        if (!Wants(id))
             return ChunkOutcome.NotWanted;
-        if (!(id.IsHeader ? TryTakeHeader(bytes) : TryTake(id, want.Digest, bytes)))
+        if (!(id.IsHeader ? TryTakeHeader(bytes) : TryTakePage(id, bytes)))
         {
             GiveBack(id);
             return ChunkOutcome.Bad;
         }
 
-        if (want.IsOutstanding)
-            ChunksOutstanding--;
         _wants.Remove(id);
         ChunksTaken++;
         BytesTaken += bytes.Length;
         return ChunkOutcome.Accepted;
     }
 
-    /// <summary>
-    /// Continues with a newer target. What was fetched and verified is not fetched again if the newer target still has
-    /// it.
-    /// </summary>
-    /// <remarks>
-    /// This download is over then. Under load targets keep moving, but each needs less than the one before, so it
-    /// converges.
-    /// </remarks>
-    public StateDownload Retarget(SequenceNumber sequence, Digest digest) =>
-        new(
-            sequence,
-            digest,
-            _configuration,
-            _sessionWindow,
-            _local,
-            Array.ConvertAll(Trees, static tree => tree.Fork())
-        );
-
-    /// <summary>
-    /// Digests everything again, from its bytes. Returns true if this gives the target. Otherwise something was
-    /// damaged: everything is compared with the target again, from the header on, so that the damaged parts are
-    /// fetched.
-    /// </summary>
-    internal bool Verify(out StateHeader header)
+    /// <summary>Takes the header from the replica's own copy of the target.</summary>
+    public void Begin(StateHeader header)
     {
-        header = default;
-        if (!IsComplete || _header is not { } target)
-            return false;
-
-        Trees = Array.ConvertAll(Trees, static tree => tree.Rehashed());
-        header = target.WithRootsOf(Trees);
-        if (header.ComputeDigest(_configuration, Sequence) == Digest)
-            return true;
-
-        _header = null;
-        Wish(ChunkId.Header, Digest);
-        return false;
-    }
-
-    private static ReplicatedState Known(ReplicatedState local)
-    {
-        ArgumentNullException.ThrowIfNull(local);
-        return local;
+        Target = new(Sequence, Digest, header, _local.Pages.Storage);
+        _wants.Remove(PageId.Header);
+        foreach (var root in header.Roots)
+            _unvisited.Push(root);
     }
 
     private bool TryTakeHeader(ReadOnlyMemory<byte> bytes)
     {
         if (
             !StateHeader.TryRead(bytes, out var header)
-            || header.ComputeDigest(_configuration, Sequence) != Digest
-            || !header.HasTreesOf(_local)
+            || header.ComputeDigest(_local.Configuration, Sequence) != Digest
         )
             return false;
-        _header = header;
-        for (var i = 0; i < Trees.Length; i++)
-        {
-            Trees[i].SetHeader(header.Trees[i].Header.AsSpan());
-            Compare(Trees[i].Map, new(i + 1, depth: 0, default, isWhole: Trees[i].Count == 0), header.Trees[i].Root);
-        }
-
+        Begin(header);
         return true;
     }
 
-    private bool TryTake(ChunkId id, in Digest expected, ReadOnlyMemory<byte> bytes)
+    private bool TryTakePage(PageId id, ReadOnlyMemory<byte> bytes)
     {
-        if (bytes.IsEmpty)
+        if (Page.Read(id, bytes.ToArray()) is not { } page)
             return false;
-        var map = Trees[id.Tree - 1].Map;
-        switch (bytes.Span[0])
-        {
-            case MerkleNode.InnerTag when id.Depth < MerkleMap.MaxDepth:
-                Span<Digest> children = stackalloc Digest[MerkleNode.Fanout];
-                if (!StateChunk.TryReadChildren(bytes.Span, expected, children))
-                    return false;
-                TakeChildren(map, id, children);
-                return true;
-
-            case MerkleNode.BucketTag when id.Depth <= MerkleMap.MaxDepth:
-                if (!StateChunk.TryReadBucket(bytes.Span, expected, id, out var pairs))
-                    return false;
-                TakeBucket(map, id, pairs);
-                return true;
-
-            case StateChunk.EntriesTag:
-                if (!StateChunk.TryReadEntries(bytes, expected, id, _sessionWindow, out var leaves))
-                    return false;
-                map.Replace(id.Depth, id.Prefix, leaves);
-                return true;
-
-            default:
-                return false;
-        }
+        _local.Pages.Storage.Write(id, page.Bytes);
+        Visit(page);
+        return true;
     }
 
-    private void TakeChildren(MerkleMap map, ChunkId id, ReadOnlySpan<Digest> children)
+    private void Visit(Page page)
     {
-        var (present, differing) = (0, 0);
-        for (var nibble = 0; nibble < children.Length; nibble++)
-        {
-            if (children[nibble] == Digest.Zero)
-                continue;
-            present++;
-            var child = id.Child(nibble, isWhole: false);
-            if (map.DigestAt(child.Depth, child.Prefix) != children[nibble])
-                differing++;
-        }
-
-        // Near the leaves, if most of a node differs, little will be equal further down, and comparing digests only
-        // costs round trips. Higher up, a difference says little: a few changed entries are enough to make every part
-        // of a large state differ.
-        var mostDiffer = 2 * differing > present;
-        for (var nibble = 0; nibble < children.Length; nibble++)
-        {
-            var child = id.Child(nibble, id.IsWhole);
-            if (!id.IsWhole && mostDiffer && map.CountAt(child.Depth, child.Prefix) <= ComparedWhole)
-                child = id.Child(nibble, isWhole: true);
-            Compare(map, child, children[nibble]);
-        }
+        BytesPresent += page.IsLeaf ? page.Size : 0;
+        foreach (var child in page.References)
+            _unvisited.Push(child);
     }
 
-    private void TakeBucket(MerkleMap map, ChunkId id, (Digest Key, Digest Value)[] pairs)
+    private void Wish(PageId id)
     {
-        var reused = new List<StateLeaf>();
-        foreach (var (key, value) in pairs)
-        {
-            if (map.Find(key) is { } leaf && leaf.ValueDigest == value)
-                reused.Add(leaf);
-            else
-                Wish(id.Entry(key), value);
-        }
-
-        map.Replace(id.Depth, id.Prefix, reused);
-        SubtreesReused += reused.Count;
+        if (_wants.TryAdd(id, false))
+            _ready.Push(id);
     }
-
-    /// <summary>Decides what to do with a place whose target digest is known: keep it, clear it or fetch it.</summary>
-    private void Compare(MerkleMap map, ChunkId id, in Digest target)
-    {
-        if (map.DigestAt(id.Depth, id.Prefix) == target)
-        {
-            if (target != Digest.Zero)
-                SubtreesReused++;
-        }
-        else if (target == Digest.Zero)
-        {
-            map.Replace(id.Depth, id.Prefix, []);
-        }
-        else
-        {
-            Wish(id, target);
-        }
-    }
-
-    private void Wish(ChunkId id, in Digest digest)
-    {
-        _wants[id] = new(digest, IsOutstanding: false);
-        _ready.Push(id);
-    }
-
-    private readonly record struct Want(Digest Digest, bool IsOutstanding);
 }
 
 /// <summary>What became of a chunk that a donor sent.</summary>

@@ -8,9 +8,9 @@ namespace OrleansPbft.Core;
 /// name (ADR 0020).
 /// </summary>
 /// <remarks>
-/// The first tree holds the sessions and has no name. The others belong to the services and have their names. A chunk
-/// names a tree by its index here, from 1. Encoded: time (i64) ‖ count (u8) ‖ count × (length (u8) ‖ name ‖ root of its
-/// entries (32 bytes) ‖ length (u16) ‖ header). This is the first chunk of every transfer.
+/// The first tree holds the sessions and has no name. The others belong to the services and have their names. Encoded:
+/// time (i64) ‖ count (u8) ‖ count × (length (u8) ‖ name ‖ id of the root page ‖ entries (i64) ‖ size (i64) ‖ length (u16)
+/// ‖ header). This is the first chunk of every transfer.
 /// </remarks>
 internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<StateHeader.Tree> Trees)
 {
@@ -18,16 +18,20 @@ internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<St
     public const int MaxTrees = 64,
         MaxNameBytes = 64;
 
-    private const int MinTreeBytes = sizeof(byte) + Digest.Bytes + sizeof(ushort);
+    private const int MinTreeBytes = sizeof(byte) + PageId.EncodedBytes + (2 * sizeof(long)) + sizeof(ushort);
 
     /// <summary>What the header says of one tree.</summary>
-    internal readonly record struct Tree(string Name, Digest Root, ImmutableArray<byte> Header)
+    internal readonly record struct Tree(string Name, PageReference Root, ImmutableArray<byte> Header)
     {
-        /// <summary>Describes a tree.</summary>
-        public static Tree Of(string name, StateTree tree) => new(name, tree.Map.Root, tree.HeaderBytes);
+        /// <summary>Describes a committed tree.</summary>
+        public static Tree Of(string name, StateTree tree) => new(name, tree.Reference, tree.HeaderBytes);
     }
 
-    private static ReadOnlySpan<byte> Domain => "OrleansPbft/1 state\0"u8;
+    /// <summary>The roots of the trees that have entries.</summary>
+    public IEnumerable<PageReference> Roots =>
+        Trees.Select(static tree => tree.Root).Where(static root => !root.IsEmpty);
+
+    private static ReadOnlySpan<byte> Domain => "OrleansPbft/2 state\0"u8;
 
     /// <summary>Computes the digest of the state, which a CHECKPOINT carries.</summary>
     public Digest ComputeDigest(in Digest configuration, SequenceNumber sequence)
@@ -71,14 +75,16 @@ internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<St
             )
                 return false;
             if (
-                !reader.TryReadDigest(out var root)
+                !PageId.TryRead(ref reader, out var root)
+                || !reader.TryReadNumber(0, out var entries)
+                || !reader.TryReadNumber(0, out var size)
                 || !reader.TryReadUInt16(out var length)
                 || length > StateTree.MaxHeaderBytes
             )
                 return false;
             if (!reader.TryReadBytes(length, out var own))
                 return false;
-            trees.Add(new(Encoding.UTF8.GetString(name.Span), root, [.. own.Span]));
+            trees.Add(new(Encoding.UTF8.GetString(name.Span), new(root, entries, size), [.. own.Span]));
         }
 
         if (reader.Remaining != 0)
@@ -101,14 +107,7 @@ internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<St
         return true;
     }
 
-    /// <summary>Returns the same header with the current roots of <paramref name="trees"/>.</summary>
-    public StateHeader WithRootsOf(StateTree[] trees) =>
-        this with
-        {
-            Trees = [.. Trees.Select((tree, i) => tree with { Root = trees[i].Map.Root })],
-        };
-
-    private int EncodedBytes =>
+    public int EncodedBytes =>
         sizeof(long)
         + sizeof(byte)
         + Trees.Sum(static tree => MinTreeBytes + Encoding.UTF8.GetByteCount(tree.Name) + tree.Header.Length);
@@ -122,7 +121,9 @@ internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<St
             var name = Encoding.UTF8.GetBytes(tree.Name);
             writer.WriteByte((byte)name.Length);
             writer.WriteBytes(name);
-            writer.WriteDigest(tree.Root);
+            tree.Root.Id.Write(ref writer);
+            writer.WriteInt64(tree.Root.Count);
+            writer.WriteInt64(tree.Root.Size);
             writer.WriteUInt16((ushort)tree.Header.Length);
             writer.WriteBytes(tree.Header.AsSpan());
         }

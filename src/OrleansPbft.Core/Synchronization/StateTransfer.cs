@@ -3,10 +3,11 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Fetches the state at the stable checkpoint when this replica lacks it, and serves peers that do the same.
+/// Fetches the state at the stable checkpoint when this replica lacks it, or the pages of it that are damaged.
 /// </summary>
 /// <remarks>Chunks come from several donors at once, and each is verified against the certified digest (TOCS 2002,
-/// section 6.2). Meanwhile the replica goes on voting.</remarks>
+/// section 6.2). Meanwhile the replica goes on voting. If the checkpoint moves on, the download is finished all the same.
+/// The next one then needs only what has changed since, so they get shorter while pages come faster than they change.</remarks>
 internal sealed class StateTransfer(ReplicaContext context, ReplicatedState state) : ReplicaComponent(context)
 {
     /// <summary>
@@ -19,9 +20,13 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     /// <summary>
     /// How often one donor is asked in a status interval. It serves twice as many, however the intervals overlap.
     /// </summary>
-    private const int MaxRequests = 32;
+    public const int MaxRequests = 32;
 
-    private readonly Quota<ReplicaId> _served = new(context.Options, 2 * MaxRequests);
+    /// <summary>How many local pages are read in each <see cref="WalkInterval"/>. Between those the replica votes.</summary>
+    private const int MaxPagesWalked = 1024;
+
+    private static readonly TimeSpan WalkInterval = TimeSpan.FromMilliseconds(20);
+
     private readonly Donor[] _donors =
     [
         .. context.Options.Cluster.All.Without(context.Self).ToIndexes().Select(static index => new Donor(new(index))),
@@ -30,30 +35,57 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     private Instant _intervalBegan = new(long.MinValue / 2);
     private int _nextDonor;
     private bool _hasFailed; // the fetched state did not fit these services and options
+    private bool _isUnavailable; // too few donors have the download's target
+    private long _damage; // as counted when this transfer began
+    private long _repairedDamage;
+    private (long Chunks, long Bytes) _taken; // by the earlier downloads of this transfer
+    private (int Pages, Instant Until) _walked;
+
+    /// <inheritdoc cref="IReplicaState.IsFetchingState"/>
+    public bool IsFetching => Replica.NeedsState || IsDamaged;
+
+    /// <summary>True from when a damaged page is found, until all are repaired.</summary>
+    public bool IsDamaged => state.Pages.Damage != _repairedDamage;
+
+    /// <summary>How many bytes of the state are there, and how many it has. Null if none is being fetched.</summary>
+    public (long Present, long Total)? Progress =>
+        _download is { } one ? (one.BytesPresent, one.Target?.Bytes ?? 0) : null;
 
     public override Instant NextDue =>
         _download is null
-            ? Instant.Never
-            : _donors.Aggregate(Instant.Never, (due, donor) => Instant.Min(due, DueOf(donor)));
+            ? (IsFetching && !_hasFailed ? Now : Instant.Never)
+            : _donors.Aggregate(_download.CanWalk ? _walked.Until : Instant.Never, (due, donor) =>
+                Instant.Min(due, DueOf(donor))
+            );
 
     /// <summary>
     /// True when all donors that still help may be Byzantine. The others have probably dropped this state.
     /// </summary>
     private bool LacksDonors => _donors.Count(static donor => donor.Helps) <= Cluster.MaxFaulty;
 
-    /// <summary>
-    /// Digests the state again, because damaged memory would still show the digests that it once had.
-    /// </summary>
-    public void OnStateDiverged() => state.Rehash();
+    /// <summary>Empties the cache, because damaged memory may be the cause.</summary>
+    public void OnStateDiverged() => state.Pages.Clear();
 
     public void OnStalled() => _hasFailed = false;
 
     public override void Poll()
     {
-        if (!Replica.NeedsState || _hasFailed)
+        if (!IsFetching || _hasFailed)
             return;
-        if (_download?.Sequence != LowWatermark)
-            Begin(Replica.Stable.Id);
+        if (_download is null)
+            Start();
+        else if (_download.Sequence != LowWatermark && (_isUnavailable || _download.Target is null))
+            Begin(_download.CompleteUpTo);
+        for (Walk(); _download!.IsComplete; Walk())
+        {
+            if (!Replica.NeedsState || _download.Sequence == LowWatermark)
+            {
+                Finish(_download.Target!);
+                return;
+            }
+
+            Begin(_download.Sequence);
+        }
 
         var hasTimedOut = false;
         foreach (var donor in _donors)
@@ -66,36 +98,9 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
         }
 
         if (hasTimedOut && LacksDonors)
-            Raise(new ReplicaEvent.StateUnavailable());
-        else
+            OnUnavailable();
+        if (Context.Events.Count == 0)
             RequestChunks();
-    }
-
-    public void OnFetchChunks(FetchChunks fetch)
-    {
-        if (!_served.TryUse(fetch.Sender, Now))
-        {
-            Ignore(IgnoreReason.TooSoon, fetch.Sender);
-            return;
-        }
-
-        var items = ImmutableArray.CreateBuilder<Chunk>();
-        if (!Replica.IsDiverged && Replica.FindSnapshot(fetch.Sequence) is { } snapshot)
-        {
-            for (var (i, bytes) = (0, 0); i < fetch.Ids.Length && bytes < Chunks.BytesAim; i++)
-            {
-                if (!snapshot.TryRead(fetch.Ids[i], StateSnapshot.ChunkBytesDefault, out var chunk))
-                    continue;
-                items.Add(new(fetch.Ids[i], chunk));
-                bytes += chunk.Length;
-            }
-        }
-        else if (!Replica.IsDiverged && LowWatermark > fetch.Sequence)
-        {
-            Emit(Effect.Send(fetch.Sender, new StableCheckpoint(Replica.Stable, Self)));
-        }
-
-        Emit(Effect.Send(fetch.Sender, new Chunks(fetch.Sequence, items.ToImmutable(), Self)));
     }
 
     public void OnChunks(Chunks chunks)
@@ -129,27 +134,57 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
         Release(donor);
         if (!donor.Helps)
             ReportDropped(donor.Id);
-        if (download.IsComplete)
-            Finish(download);
-        else if (donor.LacksState && (LacksDonors || Array.TrueForAll(_donors, static one => one.Part is null)))
+        if (
+            !download.IsComplete
+            && donor.LacksState
+            && (LacksDonors || Array.TrueForAll(_donors, static one => one.Part is null))
+        )
+            OnUnavailable();
+    }
+
+    private void OnUnavailable()
+    {
+        _isUnavailable |= LacksDonors;
+        if (Replica.NeedsState)
             Raise(new ReplicaEvent.StateUnavailable());
     }
 
-    /// <summary>
-    /// Starts a download, or continues it with a newer state. The chunks that both states share stay.
-    /// </summary>
-    private void Begin(CheckpointId target)
+    /// <summary>Starts a transfer. After damage or a divergence, it relies on no page that it has not verified.</summary>
+    private void Start()
     {
-        if (_download is null)
-            Report(ProtocolEventKind.TransferStarted, target.Sequence, target.Digest);
+        (_damage, _taken) = (state.Pages.Damage, default);
+        Report(
+            IsDamaged ? ProtocolEventKind.StateDamaged : ProtocolEventKind.TransferStarted,
+            LowWatermark,
+            Replica.Stable.Digest
+        );
         foreach (var donor in _donors)
-        {
-            if (_download is null)
-                (donor.HasLied, donor.Unanswered) = (false, 0);
-            (donor.Part, donor.LacksState) = (null, false);
-        }
+            (donor.HasLied, donor.Unanswered) = (false, 0);
+        Begin(IsDamaged || Replica.IsDiverged ? null : Replica.LastCertified);
+    }
 
-        _download = _download?.Retarget(target.Sequence, target.Digest) ?? new(target.Sequence, target.Digest, state);
+    /// <summary>Begins a download of the state at the stable checkpoint.</summary>
+    private void Begin(SequenceNumber? completeUpTo)
+    {
+        foreach (var donor in _donors)
+            (donor.Part, donor.LacksState) = (null, false);
+        // No certificate names the digest of the cluster's first state.
+        var isInitial = LowWatermark == SequenceNumber.Zero;
+        var own = isInitial ? state.Initial : Replica.FindSnapshot(LowWatermark);
+        (_taken, _isUnavailable) = (Taken, false);
+        _download = new(isInitial ? new(LowWatermark, own!.Digest) : Replica.Stable.Id, state, completeUpTo);
+        if (own?.Digest == _download.Digest)
+            _download.Begin(own.Header);
+    }
+
+    private (long Chunks, long Bytes) Taken =>
+        (_taken.Chunks + (_download?.ChunksTaken ?? 0), _taken.Bytes + (_download?.BytesTaken ?? 0));
+
+    private void Walk()
+    {
+        if (Now >= _walked.Until)
+            _walked = (0, Now.Plus(WalkInterval));
+        _walked.Pages += _download!.Walk(MaxPagesWalked - _walked.Pages);
     }
 
     /// <summary>Asks every donor without an outstanding request for the next chunks, in turns.</summary>
@@ -203,7 +238,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     /// </summary>
     private Part? NextPart()
     {
-        var ids = ImmutableArray.CreateBuilder<ChunkId>();
+        var ids = ImmutableArray.CreateBuilder<PageId>();
         while (ids.Count < FetchChunks.MaxIds && _download!.TryNextWanted(out var id))
             ids.Add(id);
         if (ids.Count > 0)
@@ -226,29 +261,34 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
         donor.Part = null;
     }
 
-    private void Finish(StateDownload download)
+    private void Finish(StateSnapshot target)
     {
-        if (state.Restore(download))
-        {
-            Report(
-                ProtocolEventKind.TransferCompleted,
-                download.Sequence,
-                download.Digest,
-                amount: download.BytesTaken
-            );
-            Raise(new ReplicaEvent.StateRestored(state.TakeSnapshot()));
-        }
-        else if (download.IsComplete)
-        {
-            ReportDropped(Self);
-            _hasFailed = true;
-        }
+        var (taken, isRepair) = (Taken, _damage != _repairedDamage);
+        (_download, _repairedDamage) = (null, _damage);
+        if (Replica.NeedsState && !TryRestore(target))
+            return;
+        if (isRepair)
+            Report(ProtocolEventKind.StateRepaired, target.Sequence, target.Digest, amount: taken.Chunks);
         else
+            Report(ProtocolEventKind.TransferCompleted, target.Sequence, target.Digest, amount: taken.Bytes);
+    }
+
+    private bool TryRestore(StateSnapshot target)
+    {
+        try
         {
-            return; // a part that was taken from our own state is damaged, and is fetched too
+            _hasFailed = !state.Restore(target);
+        }
+        catch (DamagedPageException)
+        {
+            return false; // a page that was not looked at is damaged, so the next transfer looks at all
         }
 
-        _download = null;
+        if (_hasFailed)
+            ReportDropped(Self);
+        else
+            Raise(new ReplicaEvent.StateRestored(target));
+        return !_hasFailed;
     }
 
     private Instant DueOf(Donor donor) =>
@@ -282,9 +322,9 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     }
 
     /// <summary>Chunks that are requested together, from one donor or several.</summary>
-    private sealed class Part(ImmutableArray<ChunkId> ids)
+    private sealed class Part(ImmutableArray<PageId> ids)
     {
-        public ImmutableArray<ChunkId> Ids => ids;
+        public ImmutableArray<PageId> Ids => ids;
 
         public int Donors { get; set; } = 1;
     }

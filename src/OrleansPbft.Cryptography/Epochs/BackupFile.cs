@@ -18,7 +18,7 @@ internal sealed record BackupHead(ClusterFileContent Cluster, CertifiedState Sta
 /// </remarks>
 internal sealed class BackupFile : IDisposable
 {
-    private const int MaxFrameBytes = 512 << 20; // twice the largest session
+    private const int MaxFrameBytes = 128 << 20; // twice the largest result
 
     private readonly Stream _stream;
 
@@ -54,7 +54,7 @@ internal sealed class BackupFile : IDisposable
     /// <summary>Reads and verifies the entries.</summary>
     public StateReader State { get; }
 
-    private static ReadOnlySpan<byte> Magic => "OrleansPbft backup 1\n"u8;
+    private static ReadOnlySpan<byte> Magic => "OrleansPbft backup 2\n"u8;
 
     /// <summary>Opens a file, and verifies everything but its entries.</summary>
     /// <param name="path">The file.</param>
@@ -108,9 +108,9 @@ internal sealed class BackupFile : IDisposable
                 file.Write(piece.Span);
         });
 
-    /// <summary>Reads the whole state into memory.</summary>
+    /// <summary>Copies the whole state into a storage.</summary>
     /// <exception cref="InvalidDataException">It is damaged.</exception>
-    public StateSnapshot ToSnapshot() => State.ToSnapshot(Id);
+    public StateSnapshot CopyTo(IPageStorage storage) => State.CopyTo(storage, Id);
 
     public void Dispose()
     {
@@ -127,9 +127,9 @@ internal sealed class BackupFile : IDisposable
 
     private static byte[] StartOf(Chunk chunk)
     {
-        var start = new byte[sizeof(uint) + ChunkId.EncodedBytes];
+        var start = new byte[sizeof(uint) + PageId.EncodedBytes];
         var writer = new WireWriter(start);
-        writer.WriteLength(ChunkId.EncodedBytes + chunk.Bytes.Length);
+        writer.WriteLength(PageId.EncodedBytes + chunk.Bytes.Length);
         chunk.Id.Write(ref writer);
         return start;
     }
@@ -137,7 +137,7 @@ internal sealed class BackupFile : IDisposable
     private static Chunk ChunkOf(byte[] frame)
     {
         var reader = new WireReader(frame);
-        return ChunkId.TryRead(ref reader, out var id)
+        return PageId.TryRead(ref reader, out var id)
             ? new(id, frame.AsMemory(reader.Position))
             : throw new InvalidDataException("A chunk of the state is malformed.");
     }

@@ -27,6 +27,9 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
 
     public bool HasEnded => !State.Header.IsEmpty && new Digest(State.Header) != current.Digest;
 
+    /// <summary>It is exempt, because it must be able to raise the quota.</summary>
+    bool IStateMachine.ChecksQuota => true;
+
     public bool IsProgramAgreed => !current.Program.IsEmpty;
 
     /// <summary>The open proposals, in the order of their members.</summary>
@@ -44,7 +47,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     ) =>
         new(
             JsonSerializer.Deserialize(
-                final.Trees[^1].Find(LastChanges)!.Value.AsSpan(),
+                final.OpenTrees()[^1].Find(LastChanges)!.Value.AsSpan(),
                 EpochJson.Default.ConfigurationChanges
             )!,
             CertifiedState.Of(configuration, certificate, final.Header, votingKey)
@@ -92,8 +95,6 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         State = state;
         return true;
     }
-
-    public void Rehash() => State = State.Rehashed();
 
     private static ConfigurationCommand Read(ReadOnlySpan<byte> operation)
     {

@@ -69,6 +69,9 @@ internal static class EventFormatter
                 $"sent {what.Amount} {(what.Amount == 1 ? "message" : "messages")} again to replica {what.About}, which lacked {(what.Amount == 1 ? "it" : "them")}",
             EventKind.TransferStarted => $"fetches the state at n {what.Sequence} from its peers",
             EventKind.TransferCompleted => $"has fetched the state at n {what.Sequence}: {what.Amount} bytes",
+            EventKind.StateDamaged => $"cannot read a page of its state, and verifies all at n {what.Sequence}",
+            EventKind.StateRepaired =>
+                $"has repaired its state at n {what.Sequence}, with {what.Amount} pages from its peers",
             EventKind.DonorDropped => $"no longer asks replica {what.About} for the state at n {what.Sequence}",
             EventKind.StateDiverged =>
                 $"has a different state at n {what.Sequence} than a quorum certified, and neither votes nor replies until it is repaired",
@@ -111,6 +114,7 @@ internal static class EventFormatter
         kind switch
         {
             EventKind.StateDiverged
+            or EventKind.StateDamaged
             or EventKind.StatesDiffer
             or EventKind.DifferenceFound
             or EventKind.Accused

@@ -24,6 +24,8 @@ internal enum EventKind : byte
     BatchFetched = ProtocolEventKind.BatchFetched,
     StatesDiffer = ProtocolEventKind.StatesDiffer,
     DifferenceFound = ProtocolEventKind.DifferenceFound,
+    StateDamaged = ProtocolEventKind.StateDamaged,
+    StateRepaired = ProtocolEventKind.StateRepaired,
     Accused = 64,
     Rotated,
     MadeFaulty,

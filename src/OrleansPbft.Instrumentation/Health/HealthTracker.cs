@@ -123,7 +123,8 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
                 : null;
             var median = MedianClock(now);
             var inSync = Select(peer => IsInSync(peer, now));
-            var isSafeToStop = Select(peer => inSync.Contains(peer) && HasQuorumIn(inSync, peer)).Count >= _cluster.Quorum;
+            var isSafeToStop =
+                Select(peer => inSync.Contains(peer) && HasQuorumIn(inSync, peer)).Count >= _cluster.Quorum;
             return new()
             {
                 IsReady = obstacle is null,
@@ -162,14 +163,16 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
     private bool IsStalled(Instant now) => _own.HasPendingRequests && now.Since(_progressAt) > StallTimeout;
 
     private bool IsInSync(ReplicaId peer, Instant now) =>
-        Recent(peer, now) is { InSyncAt: { } at, Health.Condition: not (ReplicaCondition.Behind or ReplicaCondition.Diverged) }
+        Recent(peer, now)
+            is { InSyncAt: { } at, Health.Condition: not (ReplicaCondition.Behind or ReplicaCondition.Diverged) }
         && now.Since(at) <= Timeout;
 
     /// <summary>True if a peer can vote with a quorum of these: they hear each other, and their clocks agree.</summary>
     private bool HasQuorumIn(ReplicaSet peers, ReplicaId peer)
     {
         var one = _peers[peer.Index]!;
-        return Select(other => other == peer || (peers.Contains(other) && VotesWith(other, _peers[other.Index]!))).Count >= _cluster.Quorum;
+        return Select(other => other == peer || (peers.Contains(other) && VotesWith(other, _peers[other.Index]!))).Count
+            >= _cluster.Quorum;
 
         bool VotesWith(ReplicaId id, Heard other) =>
             one.Health.Hears.Contains(id)

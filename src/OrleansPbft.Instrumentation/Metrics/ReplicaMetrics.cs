@@ -203,6 +203,24 @@ internal sealed class ReplicaMetrics : IDisposable
             "How far the agreed time is ahead of a replica's clock, or 0.",
             static one => one.AgreedTimeOffsetSeconds
         );
+        Gauge("pbft.state.size", "By", "The size of the state, as it counts against the quota.", static one =>
+            one.Storage?.SizeBytes
+        );
+        Gauge("pbft.state.quota", "By", "The size from which the state may not grow.", static one =>
+            one.Storage?.QuotaBytes
+        );
+        Gauge(
+            "pbft.state.repairs",
+            "{repair}",
+            "How often damaged pages were found in this epoch, counting a repair under way.",
+            static one => one.Storage is { } storage ? storage.Repairs + (storage.IsDamaged ? 1 : 0) : null
+        );
+        Gauge(
+            "pbft.state.transfer.remaining",
+            "By",
+            "How much of the state is still to be fetched or verified, or 0.",
+            static one => one.Storage?.TransferBytes - one.Storage?.TransferredBytes ?? 0
+        );
         Gauge("pbft.journal.disk.available", "By", "Free space on the journal's disk.", static one =>
             one.Disk?.AvailableBytes
         );

@@ -15,32 +15,26 @@ internal static class FileNames
     public const string Program = "program";
 
     private const string SegmentSuffix = ".segment";
-    private const string SnapshotSuffix = ".snapshot";
     private const string UnfinishedSuffix = ".new";
     private const int SegmentDigits = 10;
-    private const int SnapshotDigits = 19;
 
     public static string OfSegment(long number) => number.ToString("D10", CultureInfo.InvariantCulture) + SegmentSuffix;
-
-    public static string OfSnapshot(long sequence) =>
-        sequence.ToString("D19", CultureInfo.InvariantCulture) + SnapshotSuffix;
 
     /// <summary>The name of a file while it is incomplete. Nothing in such a file is needed.</summary>
     public static string Unfinished(string name) => name + UnfinishedSuffix;
 
     public static bool IsUnfinished(string name) => name.EndsWith(UnfinishedSuffix, StringComparison.Ordinal);
 
-    public static bool IsSegment(string name, out long number) =>
-        TryParse(name, SegmentSuffix, SegmentDigits, out number);
-
-    public static bool IsSnapshot(string name, out long sequence) =>
-        TryParse(name, SnapshotSuffix, SnapshotDigits, out sequence);
-
-    private static bool TryParse(string name, string suffix, int digits, out long number)
+    public static bool IsSegment(string name, out long number)
     {
         number = 0;
-        return name.Length == digits + suffix.Length
-            && name.EndsWith(suffix, StringComparison.Ordinal)
-            && long.TryParse(name.AsSpan(0, digits), NumberStyles.None, CultureInfo.InvariantCulture, out number);
+        return name.Length == SegmentDigits + SegmentSuffix.Length
+            && name.EndsWith(SegmentSuffix, StringComparison.Ordinal)
+            && long.TryParse(
+                name.AsSpan(0, SegmentDigits),
+                NumberStyles.None,
+                CultureInfo.InvariantCulture,
+                out number
+            );
     }
 }

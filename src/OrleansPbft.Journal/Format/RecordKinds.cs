@@ -7,17 +7,11 @@ namespace OrleansPbft.Journal.Format;
 /// </summary>
 internal static class RecordKinds
 {
-    /// <summary>A snapshot is durable under its name, so what it covers can be deleted.</summary>
+    /// <summary>The pages of a state are durable, so what it covers can be deleted.</summary>
     public const byte Snapshot = 16;
 
     /// <summary>A record without a body. Like every record, it says how far the journal is durable.</summary>
     public const byte Mark = 17;
-
-    /// <summary>A chunk of the state, in a snapshot's file.</summary>
-    public const byte Chunk = 32;
-
-    /// <summary>The end of a snapshot's file.</summary>
-    public const byte End = 33;
 
     /// <summary>Set on a record that repeats one of an earlier segment, in case that segment is deleted.</summary>
     public const byte Repeated = 0x80;
@@ -52,8 +46,6 @@ internal static class RecordKinds
         {
             Snapshot => "Snapshot",
             Mark => "Mark",
-            Chunk => "Chunk",
-            End => "End",
             var other when IsOfReplica(other) => ((JournalRecordKind)other).ToString(),
             var other => $"kind {other}",
         };

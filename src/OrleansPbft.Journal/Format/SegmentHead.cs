@@ -38,7 +38,7 @@ internal readonly record struct SegmentHead(
     public const int Bytes = 4096;
 
     /// <summary>The version of the format. Journals of other versions are refused.</summary>
-    public const int Version = 5;
+    public const int Version = 6;
 
     private static ReadOnlySpan<byte> Magic => "PBFTSEG\0"u8;
 

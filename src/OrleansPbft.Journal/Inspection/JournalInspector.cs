@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using OrleansPbft.Core;
 using OrleansPbft.Journal.Format;
+using OrleansPbft.Journal.Pages;
 using OrleansPbft.Journal.Reading;
 using OrleansPbft.Journal.Storage;
 
@@ -14,19 +15,25 @@ internal sealed class JournalInspector
     private const int MaxReads = 3;
 
     private readonly IJournalStorage _storage;
+    private readonly IJournalStorage _ofState;
 
-    /// <summary>Inspects a directory of the file system.</summary>
+    /// <summary>Inspects a directory of the file system. The state of a member's journal is in the directory above.</summary>
     public JournalInspector(string path)
-        : this(new DirectoryStorage(path)) { }
+        : this(
+            new DirectoryStorage(path),
+            Directory.Exists(Path.Combine(path, RocksEngine.DirectoryName))
+                ? null
+                : new DirectoryStorage(Path.Combine(path, ".."))
+        ) { }
 
-    /// <summary>Inspects any storage.</summary>
-    public JournalInspector(IJournalStorage storage)
+    /// <summary>Inspects any storage, whose state may be in another.</summary>
+    public JournalInspector(IJournalStorage storage, IJournalStorage? ofState = null)
     {
         ArgumentNullException.ThrowIfNull(storage);
-        _storage = storage;
+        (_storage, _ofState) = (storage, ofState ?? storage);
     }
 
-    /// <summary>Reads everything, including messages and chunks of the state, and says whether it is sound.</summary>
+    /// <summary>Reads everything, including messages and pages of the state, and says whether it is sound.</summary>
     /// <exception cref="IOException">It cannot be read, or its owner deleted a file meanwhile.</exception>
     public JournalReport Inspect()
     {
@@ -85,7 +92,7 @@ internal sealed class JournalInspector
                 snapshot.Sequence,
                 snapshot.Digest,
                 head.FrameBytes,
-                $"{snapshot.FileBytes} bytes; segments from {snapshot.OldestSegment} on are needed"
+                $"segments from {snapshot.OldestSegment} on are needed"
             );
         }
 
@@ -200,12 +207,7 @@ internal sealed class JournalInspector
                 ),
             Leftovers = layout.Leftovers,
             Snapshot = layout.Snapshot is { } snapshot
-                ? new(
-                    FileNames.OfSnapshot(snapshot.Sequence.Value),
-                    snapshot.Sequence,
-                    snapshot.Digest,
-                    snapshot.FileBytes
-                )
+                ? new(snapshot.Sequence, snapshot.Digest, snapshot.Header.Roots.Sum(static root => root.Size))
                 : null,
         };
     }
@@ -262,7 +264,7 @@ internal sealed class JournalInspector
         return (segments, problem);
     }
 
-    /// <summary>Finds problems that show only when every message and every chunk is read.</summary>
+    /// <summary>Finds problems that show only when every message and every page is read.</summary>
     private string? FindProblem(JournalLayout layout)
     {
         var codec = new RecordCodec(layout.Segments[0].Cluster);
@@ -284,18 +286,15 @@ internal sealed class JournalInspector
 
         if (layout.Snapshot is not { } snapshot)
             return null;
+        using var pages = new BufferedPageStorage(_ofState.CreateEngine(isReadOnly: true));
         try
         {
-            foreach (var _ in SnapshotFile.Read(_storage, snapshot, layout.Segments[0].Cluster))
-            {
-                // Reading a chunk verifies it.
-            }
-
+            _ = snapshot.In(pages).ReadAll().Count(); // reading a page verifies it
             return null;
         }
-        catch (JournalDamagedException damage)
+        catch (DamagedPageException damage)
         {
-            return damage.Message;
+            return $"{damage.Message} The replica can start, and fetches such pages from the others when it finds them.";
         }
     }
 

@@ -80,11 +80,10 @@ internal sealed record InspectedRecord(
 );
 
 /// <summary>The newest durable snapshot, for people.</summary>
-/// <param name="File">Its name.</param>
 /// <param name="Sequence">n of the checkpoint.</param>
 /// <param name="Digest">The state's digest there.</param>
-/// <param name="Bytes">How long the file is.</param>
-internal sealed record InspectedSnapshot(string File, SequenceNumber Sequence, Digest Digest, long Bytes);
+/// <param name="Bytes">How many bytes its entries take.</param>
+internal sealed record InspectedSnapshot(SequenceNumber Sequence, Digest Digest, long Bytes);
 
 /// <summary>The condition of a journal.</summary>
 internal enum JournalHealth

@@ -36,7 +36,7 @@ internal sealed class JournalLayout
     /// <summary>The number after the last record.</summary>
     public long Next { get; }
 
-    /// <summary>The newest durable snapshot, which names the others that are needed. Null if there is none.</summary>
+    /// <summary>The newest durable snapshot, which names the segments that are needed. Null if there is none.</summary>
     public SnapshotReference? Snapshot { get; }
 
     /// <summary>What a crash left unfinished; null if there is nothing.</summary>
@@ -67,25 +67,12 @@ internal sealed class JournalLayout
         for (var i = 0; i < found.Count; i++)
             snapshot = found[i].SnapshotBelow(NextFirst(found, i)) ?? snapshot;
         var oldest = snapshot?.OldestSegment ?? 1;
-        var leftovers = names.Where(name => IsLeftover(name, oldest, snapshot)).ToList();
+        var leftovers = names.Where(name => IsLeftover(name, oldest)).ToList();
         found.RemoveAll(one => one.Number < oldest);
         if (found.Count == 0 && snapshot is null)
             return new([], 0, null, null, leftovers);
 
         var torn = Check(storage, found, oldest);
-        if (
-            snapshot is { } named
-            && FileNames.OfSnapshot(named.Sequence.Value) is var file
-            && !names.Contains(file, StringComparer.Ordinal)
-        )
-        {
-            throw new JournalDamagedException(
-                PathOf(storage, file),
-                0,
-                "the file is missing, but the journal relies on it"
-            );
-        }
-
         return new([.. found.Select(static one => one.Head!.Value)], found[^1].Stop, snapshot, torn, leftovers);
     }
 
@@ -97,10 +84,8 @@ internal sealed class JournalLayout
             ? next.First
             : long.MaxValue;
 
-    private static bool IsLeftover(string name, long oldest, SnapshotReference? snapshot) =>
-        FileNames.IsUnfinished(name)
-        || (FileNames.IsSegment(name, out var number) && number < oldest)
-        || (FileNames.IsSnapshot(name, out var sequence) && sequence != snapshot?.Sequence.Value);
+    private static bool IsLeftover(string name, long oldest) =>
+        FileNames.IsUnfinished(name) || (FileNames.IsSegment(name, out var number) && number < oldest);
 
     /// <summary>
     /// Checks the files. Damage is reported before missing files, because a damaged file may be the one that says which

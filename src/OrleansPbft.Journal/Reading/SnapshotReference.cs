@@ -1,44 +1,47 @@
-using System.Buffers.Binary;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Journal.Reading;
 
-/// <summary>
-/// What a record of kind Snapshot says: the state at n is durable in a file of its own, and the records up to n can be
-/// deleted.
-/// </summary>
-/// <remarks>
-/// Encoded: n (i64) ‖ digest (32 bytes) ‖ bytes of the file (i64) ‖ the oldest segment that is still needed (i64).
-/// </remarks>
+/// <summary>What a record of kind Snapshot says: all pages of the state at n are durable, and the records up to n can be deleted.</summary>
+/// <remarks>Encoded: n (i64) ‖ digest (32 bytes) ‖ the oldest segment that is still needed (i64) ‖ the state's header.</remarks>
 /// <param name="Sequence">n of the state.</param>
 /// <param name="Digest">The state's digest there.</param>
-/// <param name="FileBytes">How long its file is.</param>
+/// <param name="Header">Names the roots of its trees.</param>
 /// <param name="OldestSegment">All segments from this one on are needed. Those before it may be deleted.</param>
 internal readonly record struct SnapshotReference(
     SequenceNumber Sequence,
     Digest Digest,
-    long FileBytes,
-    long OldestSegment
+    StateHeader Header,
+    long OldestSegment = 0
 )
 {
-    public const int Bytes = (3 * sizeof(long)) + Core.Digest.Bytes;
+    public int Bytes => (2 * sizeof(long)) + Core.Digest.Bytes + Header.EncodedBytes;
+
+    /// <summary>Reads the body of a record. Null if the record is of another kind.</summary>
+    public static SnapshotReference? Read(byte kind, ReadOnlySpan<byte> body)
+    {
+        if (kind != Format.RecordKinds.Snapshot)
+            return null;
+        var bytes = body.ToArray();
+        var reader = new WireReader(bytes);
+        return
+            reader.TryReadInt64(out var sequence)
+            && reader.TryReadDigest(out var digest)
+            && reader.TryReadInt64(out var oldest)
+            && StateHeader.TryRead(bytes.AsMemory(reader.Position), out var header)
+            ? new(new(sequence), digest, header, oldest)
+            : null;
+    }
 
     public void Write(Span<byte> destination)
     {
-        BinaryPrimitives.WriteInt64LittleEndian(destination, Sequence.Value);
-        Digest.CopyTo(destination[8..]);
-        BinaryPrimitives.WriteInt64LittleEndian(destination[40..], FileBytes);
-        BinaryPrimitives.WriteInt64LittleEndian(destination[48..], OldestSegment);
+        var writer = new WireWriter(destination);
+        writer.WriteInt64(Sequence.Value);
+        writer.WriteDigest(Digest);
+        writer.WriteInt64(OldestSegment);
+        writer.WriteBytes(Header.Encode());
     }
 
-    /// <summary>Reads the body of a record. Null if the record is of another kind.</summary>
-    public static SnapshotReference? Read(byte kind, ReadOnlySpan<byte> body) =>
-        kind != Format.RecordKinds.Snapshot || body.Length != Bytes
-            ? null
-            : new(
-                new(BinaryPrimitives.ReadInt64LittleEndian(body)),
-                new(body.Slice(8, Core.Digest.Bytes)),
-                BinaryPrimitives.ReadInt64LittleEndian(body[40..]),
-                BinaryPrimitives.ReadInt64LittleEndian(body[48..])
-            );
+    /// <summary>The state, whose pages are in a storage.</summary>
+    public StateSnapshot In(IPageStorage pages) => new(Sequence, Digest, Header, pages);
 }

@@ -18,16 +18,19 @@ internal sealed record RecoverySources(string? Backup, string[] Journals, long[]
 internal sealed class StateRecovery
 {
     private readonly RecoverySources _sources;
+    private readonly RecoveryPages _pages;
     private readonly Dictionary<long, EpochLog> _logs = [];
     private readonly List<string> _report = [];
     private readonly Dictionary<string, long> _epochOfJournal = [];
 
     /// <summary>Reads all sources.</summary>
+    /// <param name="sources">What to read.</param>
+    /// <param name="pages">Keeps the states, also the result.</param>
     /// <exception cref="InvalidDataException">A source is damaged, empty, or of another cluster. The message names it.</exception>
     /// <exception cref="IOException">A source cannot be read.</exception>
-    public StateRecovery(RecoverySources sources)
+    public StateRecovery(RecoverySources sources, RecoveryPages pages)
     {
-        _sources = sources;
+        (_sources, _pages) = (sources, pages);
         var clusters = sources.Journals.Select(path => Read(path, () => ReadJournal(path))).ToList();
         if (sources.Backup is { } backup)
             clusters.Add(Read(backup, () => ReadBackup(backup)));
@@ -44,6 +47,23 @@ internal sealed class StateRecovery
     /// <param name="createServices">Makes all services of an epoch. It is called only if there is something to execute.</param>
     /// <exception cref="InvalidDataException">The sources contradict each other, or have no state.</exception>
     public StateSnapshot Run(Func<ClusterConfiguration, IStateMachine[]> createServices)
+    {
+        try
+        {
+            var state = Execute(createServices);
+            _ = state.ReadAll().Count(); // reading a page verifies it
+            return state;
+        }
+        catch (DamagedPageException damaged)
+        {
+            throw new InvalidDataException(
+                "A page of the state is missing or damaged in all of these sources. Give more journals, or a backup.",
+                damaged
+            );
+        }
+    }
+
+    private StateSnapshot Execute(Func<ClusterConfiguration, IStateMachine[]> createServices)
     {
         var (epoch, state) = FindBase();
         _report.Add(
@@ -93,7 +113,7 @@ internal sealed class StateRecovery
     private ClusterFile ReadBackup(string path)
     {
         using var backup = BackupFile.Open(path);
-        LogOf(backup.Cluster.Current.Epoch).States.Add(backup.ToSnapshot());
+        LogOf(backup.Cluster.Current.Epoch).States.Add(backup.CopyTo(_pages));
         return backup.Cluster;
     }
 
@@ -105,10 +125,11 @@ internal sealed class StateRecovery
                 $"It is no member's journal directory: it has no {ConfigFolder.Cluster}."
             );
         using var held = MemberDirectory.LockForReading(storage);
+        _pages.Add(storage);
         foreach (var configuration in cluster.Configurations)
         {
             if (
-                JournalDirectory.ReadOnly(MemberDirectory.JournalOf(storage, configuration.Epoch))
+                JournalDirectory.ReadOnly(MemberDirectory.JournalOf(storage, configuration.Epoch), _pages)
                 is not var (id, records)
             )
                 continue;
@@ -160,9 +181,10 @@ internal sealed class StateRecovery
         var state = new ReplicatedState(
             configuration.Options,
             configuration.Membership.Id,
+            new PageStore(_pages),
             createServices(configuration)
         );
-        if (snapshot is not null && !state.RestoreSnapshot(snapshot))
+        if (snapshot is not null && !state.Restore(snapshot))
             throw new InvalidDataException(
                 $"This program cannot read the state at {snapshot.Sequence}. Use the build that the cluster ran."
             );
@@ -175,7 +197,8 @@ internal sealed class StateRecovery
                     $"Lost: the requests of {n}, which is skipped ({batch.Requests.Length} in all). Later calls may have other results than their callers got."
                 );
             prepared += isCommitted ? 0 : 1;
-            state.Execute(n, isSkipped ? BatchEncoding.Null : batch, View.Initial, default, outbox);
+            if (!state.Execute(n, isSkipped ? BatchEncoding.Null : batch, View.Initial, default, outbox))
+                throw new DamagedPageException();
             outbox.Clear();
             if (
                 !_sources.Skipped.Any(one => one <= n.Value)

@@ -1,4 +1,5 @@
 using OrleansPbft.Cryptography;
+using OrleansPbft.Journal.Pages;
 
 namespace OrleansPbft.Journal.Storage;
 
@@ -57,6 +58,9 @@ internal sealed class DirectoryStorage(string path) : IJournalStorage
     public IJournalStorage Subdirectory(string name) => new DirectoryStorage(PathOf(name));
 
     /// <inheritdoc/>
+    public IStorageEngine CreateEngine(bool isReadOnly = false) => new RocksEngine(Name, isReadOnly);
+
+    /// <inheritdoc/>
     /// <remarks>A subdirectory stays: it is the copy of a diverged replica's journal.</remarks>
     public void DeleteAll()
     {
@@ -92,7 +96,8 @@ internal sealed class DirectoryStorage(string path) : IJournalStorage
         }
     }
 
-    private void MakeDirectory()
+    /// <summary>Makes the directory, durably and only for its owner, unless it exists.</summary>
+    internal void MakeDirectory()
     {
         if (Directory.Exists(Name))
             return;

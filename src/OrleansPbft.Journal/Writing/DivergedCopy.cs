@@ -1,4 +1,5 @@
 using OrleansPbft.Journal.Format;
+using OrleansPbft.Journal.Pages;
 using OrleansPbft.Journal.Storage;
 
 namespace OrleansPbft.Journal.Writing;
@@ -26,9 +27,10 @@ internal static class DivergedCopy
     /// Copies the journal, and makes the copy durable. Nothing may write to segments or delete files meanwhile.
     /// </summary>
     /// <param name="journal">The journal's directory.</param>
+    /// <param name="pages">The pages of its states.</param>
     /// <param name="oldestSegment">The first segment that the journal needs.</param>
     /// <exception cref="StorageFullException">There is no room. The next call begins again.</exception>
-    public static void Write(IJournalStorage journal, long oldestSegment)
+    public static void Write(IJournalStorage journal, BufferedPageStorage pages, long oldestSegment)
     {
         var copy = journal.Subdirectory(journal.Subdirectory(First).ReadText(Note) is null ? First : Last);
         if (copy.List().Count > 0)
@@ -42,13 +44,12 @@ internal static class DivergedCopy
         foreach (var name in journal.List())
         {
             var isNeeded =
-                name == FileNames.Program
-                || FileNames.IsSnapshot(name, out _)
-                || (FileNames.IsSegment(name, out var number) && number >= oldestSegment);
+                name == FileNames.Program || (FileNames.IsSegment(name, out var number) && number >= oldestSegment);
             if (isNeeded)
                 Copy(journal, copy, name);
         }
 
+        pages.CopyTo(copy);
         copy.FlushDirectory();
         copy.WriteText(
             Note,

@@ -1,36 +1,27 @@
 using System.Diagnostics.CodeAnalysis;
 using OrleansPbft.Core;
+using OrleansPbft.Journal.Pages;
 using OrleansPbft.Journal.Reading;
 using OrleansPbft.Journal.Storage;
 
 namespace OrleansPbft.Journal.Writing;
 
 /// <summary>
-/// Decides when a state is written to disk, and writes one at a time beside the records. Thread-safe.
+/// Decides when a state is saved, and saves one at a time beside the records. Thread-safe.
 /// </summary>
 /// <remarks>
-/// A fetched state is written at once, because no records lead to it. The state of a stable checkpoint is written if
-/// the records do not lead to it from the last snapshot. It is also written once as much was appended since the last
-/// snapshot as that took, and at least <see cref="JournalOptions.MinSnapshotLogBytes"/>. So snapshots cost no more than
-/// the records do.
+/// To save a state is to make the pages durable, and then to append a record that names it. A fetched state is saved at
+/// once, because no records lead to it. The state of a stable checkpoint is saved if the records do not lead to it from
+/// the last snapshot, or after <see cref="JournalOptions.MinSnapshotLogBytes"/>.
 /// </remarks>
 [SuppressMessage(
     "Design",
     "CA1001:Types that own disposable fields should be disposable",
     Justification = "Stopping ends the writer, and the source has neither a timer nor a wait handle."
 )]
-internal sealed class SnapshotManager(
-    IJournalStorage storage,
-    ClusterId cluster,
-    ReplicaId replica,
-    JournalOptions options,
-    JournalSummary facts,
-    SnapshotReference? newest
-)
+internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions options, JournalSummary facts)
 {
-    private const int StepBytes = 4 << 20;
-    private const long AllBytes = 1L << 40;
-    private const int RetryPart = 4;
+    private const int PageBytesPerLogByte = 8;
 
     // How often a fetched state that found no room is tried again.
     private static readonly TimeSpan RoomAfter = TimeSpan.FromSeconds(1);
@@ -39,15 +30,13 @@ internal sealed class SnapshotManager(
     private readonly ReplayCoverage _track = facts.Track; // gate
     private readonly CancellationTokenSource _stopping = new();
     private ReplicaJournal? _journal;
-    private SnapshotReference? _newest = newest; // gate
 
     // Gate: how many bytes of segments were used when its checkpoint became stable.
     private long _newestAt = facts.SnapshotAt;
-    private long _retryAt; // gate
+    private long _newestPagesAt = pages.BytesAdded; // gate: the same for pages
     private Due? _underWay; // gate: the one being written, until a durable record names it
     private bool _isWritten; // gate: the one under way is written, but not named yet
     private Due? _next; // gate: to be written after the one under way
-    private SnapshotWriter? _writer; // only for whoever writes
     private SnapshotReference? _named; // gate: durable and named, but what it makes unnecessary is not deleted yet
     private Task _task = Task.CompletedTask; // gate
 
@@ -65,7 +54,7 @@ internal sealed class SnapshotManager(
             _track.Note(record.Kind, record.Sequence.Value, record.Digest, record.Subject is PrePrepare);
             if (record.Subject is not StateSnapshot snapshot)
                 return;
-            var due = new Due(snapshot, record.Kind == JournalRecordKind.StateFetched, usedBytes);
+            var due = new Due(snapshot, record.Kind == JournalRecordKind.StateFetched, usedBytes, pages.BytesAdded);
             if (snapshot.Sequence.Value > _track.Snapshot)
             {
                 if (!due.IsFetched && !IsWorthwhile(due))
@@ -100,34 +89,24 @@ internal sealed class SnapshotManager(
         {
             if (_track.Snapshot >= snapshot.Sequence.Value)
                 return;
-            _next = new(snapshot, IsFetched: false, usedBytes);
+            _next = new(snapshot, IsFetched: false, usedBytes, pages.BytesAdded);
             BeginNext();
         }
 
         await IdleAsync().ConfigureAwait(false);
     }
 
-    /// <summary>
-    /// For journals without threads: writes some more of a snapshot after a flush, or all of it if a replica waits for
-    /// a fetched state.
-    /// </summary>
-    /// <returns>True if the record that names the snapshot must be flushed at once.</returns>
-    public bool WriteInline()
-    {
-        if (Unwritten is not { } due)
-            return false;
-        var isAwaited = due.IsFetched || _next is not null;
-        var isWritten = !Write(isAwaited ? AllBytes : options.InlineSnapshotBytes);
-        return isWritten && isAwaited;
-    }
+    /// <summary>For journals without threads: saves the state that is due, after a flush.</summary>
+    /// <returns>True if a replica waits for it, so that the record that names it must be flushed at once.</returns>
+    public bool WriteInline() => Unwritten is { } due && !Write() && (due.IsFetched || _next is not null);
 
     /// <summary>Notes that the record that names a snapshot is durable.</summary>
     public void OnNamed(in SnapshotReference snapshot)
     {
         lock (_gate)
         {
-            _newest = _named = snapshot;
-            _newestAt = _underWay!.UsedBytes;
+            _named = snapshot;
+            (_newestAt, _newestPagesAt) = (_underWay!.UsedBytes, _underWay.PageBytes);
             _track.OnSnapshot(snapshot.Sequence.Value);
             _underWay = null;
             Written++;
@@ -158,8 +137,6 @@ internal sealed class SnapshotManager(
         lock (_gate)
             task = _task; // no other begins from now on
         await task.ConfigureAwait(false);
-        _writer?.Abandon();
-        _writer = null;
     }
 
     /// <summary>The state that is being written, or is about to be.</summary>
@@ -188,11 +165,11 @@ internal sealed class SnapshotManager(
 
     private bool IsWorthwhile(Due due) =>
         _underWay is null
-        && due.UsedBytes >= _retryAt
-        && (due.Snapshot.Sequence.Value > _track.ReplayableTo || due.UsedBytes - _newestAt >= LogBytes);
-
-    /// <summary>How many bytes must be appended before the next snapshot is worth its cost.</summary>
-    private long LogBytes => Math.Max(options.MinSnapshotLogBytes, _newest?.FileBytes ?? 0);
+        && (
+            due.Snapshot.Sequence.Value > _track.ReplayableTo
+            || due.UsedBytes - _newestAt >= options.MinSnapshotLogBytes
+            || (due.PageBytes - _newestPagesAt) / PageBytesPerLogByte >= options.MinSnapshotLogBytes
+        );
 
     private void BeginNext()
     {
@@ -205,12 +182,8 @@ internal sealed class SnapshotManager(
 
     private async Task WriteAllAsync()
     {
-        while (!_stopping.IsCancellationRequested && Write(StepBytes))
-        {
-            // There was no room.
-            if (_writer is null)
-                await Task.Delay(RoomAfter, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
+        while (!_stopping.IsCancellationRequested && Write())
+            await Task.Delay(RoomAfter, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
         // The record that names the snapshot needs a flush. A replica that waits for this very state may flush nothing
         // else, so try until there is room.
@@ -227,29 +200,23 @@ internal sealed class SnapshotManager(
         }
     }
 
-    /// <summary>Writes about <paramref name="bytes"/> bytes of the state under way.</summary>
-    /// <returns>True if there is more to write.</returns>
-    private bool Write(long bytes)
+    /// <summary>Saves the state under way.</summary>
+    /// <returns>True if there was no room, and it must be tried again.</returns>
+    private bool Write()
     {
         try
         {
-            _writer ??= new(storage, cluster, replica, Unwritten!.Snapshot, options.DrawNonce());
-            if (!_writer.Step(bytes, out var reference))
-                return true;
-            _writer.Dispose();
-            _writer = null;
-            Name(reference);
+            var state = Unwritten!.Snapshot.CopyTo(pages);
+            pages.Flush();
+            Name(new(state.Sequence, state.Digest, state.Header));
             return false;
         }
         catch (StorageFullException)
         {
-            _writer?.Abandon();
-            _writer = null;
             return TriesAgain();
         }
-        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or DamagedMemoryException)
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or DamagedPageException)
         {
-            // For damaged memory too: the last snapshot and the records after it are right, and are kept.
             _journal!.Fail(failure);
             return false;
         }
@@ -277,7 +244,6 @@ internal sealed class SnapshotManager(
                 return true;
             }
 
-            _retryAt = _underWay.UsedBytes + (LogBytes / RetryPart);
             _underWay = null;
             BeginNext();
             return false;
@@ -288,5 +254,6 @@ internal sealed class SnapshotManager(
     /// <param name="Snapshot">The state.</param>
     /// <param name="IsFetched">True if it was fetched, so that the replica waits for it.</param>
     /// <param name="UsedBytes">How many bytes of segments were used when it was appended.</param>
-    private sealed record Due(StateSnapshot Snapshot, bool IsFetched, long UsedBytes);
+    /// <param name="PageBytes">How many bytes of pages were written by then.</param>
+    private sealed record Due(StateSnapshot Snapshot, bool IsFetched, long UsedBytes, long PageBytes);
 }

@@ -24,6 +24,7 @@ internal interface IGrainServiceObserver
 /// <param name="clock">Is told when reminders are due; null if nobody waits for them.</param>
 internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock? clock = null)
     : StateMachine<GrainCall, JsonElement>,
+        IStateMachine,
         ICountedService
 {
     private const int MaxScheduledInOperation = 100;
@@ -43,6 +44,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     /// anew.
     /// </summary>
     public int Steps { get; private set; }
+
+    /// <summary>It applies the quota to each call and each reminder. One-way calls were accepted before, and always run.</summary>
+    bool IStateMachine.ChecksQuota => true;
 
     public override bool Restore(StateTree state)
     {
@@ -77,7 +81,11 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         var context = operation.Context;
         if (failure is null && _hasRunScheduled is null && operation.NestedFailure is var (call, caught))
             Observer?.OnFailed($"The nested call {call}", caught);
-        if (failure is not null && ReplicatedState.IsOfThisMachine(failure))
+        if (
+            failure is not null
+            && ReplicatedState.IsOfThisMachine(failure)
+            && failure.GetBaseException() is not DamagedPageException
+        )
             Observer?.OnHalting(operation.Calls.FindLast(static one => one.Depth == 0)!.ToString(), context, failure);
         if (failure is not null)
             first.Error ??=
@@ -109,11 +117,15 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
             throw new OperationRejectedException(
                 "The replicas did not agree in time on which grains there are. Try again."
             );
-        return command.Id is null || IsReadOnly(command)
-            ? Execute(command, operation, context.Client)
-            : new IdempotencyStore(state, context).Once(command, () =>
-                Execute(command, operation, operation.Context.Client)
-            );
+        var size = state.Size;
+        var result =
+            command.Id is null || IsReadOnly(command)
+                ? Execute(command, operation, context.Client)
+                : new IdempotencyStore(state, context).Once(command, () =>
+                    Execute(command, operation, operation.Context.Client)
+                );
+        StateQuota.Require(context, size, state.Size);
+        return result;
     }
 
     protected override JsonElement Query(GrainCall command, ServiceState state, ClientId client)
@@ -196,6 +208,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         scheduled.Remove(work);
         if ((work as Reminder)?.AfterSuccess(now) is { } next)
             scheduled.Set(next);
+        var size = Values.Size;
         try
         {
             Run(
@@ -203,6 +216,8 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
                 ClientId.TryParse((work as OneWayCall)?.Caller, out var caller) ? caller : null,
                 transaction => transaction.Run(work)
             );
+            if (work is Reminder)
+                StateQuota.Require(operation.Context, size, Values.Size);
         }
         catch (OperationRejectedException failure)
         {

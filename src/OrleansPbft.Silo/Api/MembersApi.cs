@@ -69,7 +69,7 @@ internal static class MembersApi
         CancellationToken cancelled
     )
     {
-        if (await agent!.BackUpAsync(cancelled) is not var (bytes, missing))
+        if (await agent!.BackUpAsync(cancelled) is not var (bytes, missing, lease))
         {
             return ProblemMapper.Answer(
                 StatusCodes.Status409Conflict,
@@ -78,6 +78,7 @@ internal static class MembersApi
             );
         }
 
+        response.RegisterForDispose(lease);
         response.Headers[MemberPaths.MissingHeader] = $"{missing}";
         return TypedResults.Stream(
             async stream =>

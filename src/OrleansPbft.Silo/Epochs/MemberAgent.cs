@@ -57,8 +57,8 @@ internal sealed class MemberAgent(
     }
 
     /// <summary>Makes a backup of the newest certified state. First it has the cluster reach a checkpoint, if that works.</summary>
-    /// <returns>Its bytes, and how many executed batches it lacks. Null if the replica has no certified state.</returns>
-    public async Task<(IEnumerable<ReadOnlyMemory<byte>> Bytes, long Missing)?> BackUpAsync(
+    /// <returns>Its bytes, how many executed batches it lacks, and what to dispose of afterwards. Null if the replica has no certified state.</returns>
+    public async Task<(IEnumerable<ReadOnlyMemory<byte>> Bytes, long Missing, IDisposable Lease)?> BackUpAsync(
         CancellationToken cancellationToken
     )
     {
@@ -78,18 +78,19 @@ internal sealed class MemberAgent(
             log.BackupIsOlder(failure.Message);
         }
 
-        if (
-            machines.Own is not { Halted: null } replica
-            || replica.Inspect(static machine => (machine.StableState, machine.Stable))
-                is not
-                ({ } state, var certificate)
-        )
+        if (machines.Own is not { } replica || replica.LeaseStableState() is not { State: var state } lease)
             return null;
         var cluster = machines.Cluster;
-        var certified = CertifiedState.Of(cluster.Configuration!, certificate, state.Header, cluster.KeyOf(replica.Id));
+        var certified = CertifiedState.Of(
+            cluster.Configuration!,
+            lease.Certificate,
+            state.Header,
+            cluster.KeyOf(replica.Id)
+        );
         return (
             BackupFile.Encode(cluster.File!, certified, state.ReadAll()),
-            Math.Max(0, wanted - state.Sequence.Value)
+            Math.Max(0, wanted - state.Sequence.Value),
+            lease
         );
     }
 
@@ -104,6 +105,7 @@ internal sealed class MemberAgent(
                     is PbftException
                         or IOException
                         or InvalidDataException
+                        or DamagedPageException
                         or CryptographicException
                         or UnauthorizedAccessException
             )

@@ -183,7 +183,8 @@ internal sealed class MemberHost(
     }
 
     /// <summary>Starts the replica of the directory's epoch, or says why there is none.</summary>
-    private void Start()
+    /// <param name="unsavedStart">The state with which the epoch starts, if it is only in memory.</param>
+    private void Start(StateSnapshot? unsavedStart = null)
     {
         var (file, directory) = (_directory!.Cluster, _directory);
         Standing = directory.Standing;
@@ -205,7 +206,7 @@ internal sealed class MemberHost(
         var epoch = new SiloEpoch(cluster, provider);
         if (inactive is null)
         {
-            journals.Open(cluster, directory.Journal);
+            journals.Open(cluster, directory, unsavedStart);
             if (options.Value.Durability == Durability.None)
                 directory.MarkUnrecorded();
             var created = machines.Create(epoch, services.Create(cluster, provider), onEnded: () => _wake.Release());
@@ -261,7 +262,7 @@ internal sealed class MemberHost(
         };
 
     /// <summary>Loads the state with which a recovered cluster begins; null for any other cluster or epoch.</summary>
-    private StateSnapshot? LoadRecoveredState()
+    private StateSnapshot? LoadRecoveredState(IPageStorage pages)
     {
         if (folder.File.Current.Epoch > 0 || folder.File.Start == default)
             return null;
@@ -278,7 +279,7 @@ internal sealed class MemberHost(
             using var backup = BackupFile.Open(path, isCertified: false);
             var state =
                 backup.Id == folder.File.Start
-                    ? backup.ToSnapshot()
+                    ? backup.CopyTo(pages)
                     : throw new InvalidDataException("It is not the state that the founding document names.");
             return Program.FindLosses(state) is [_, ..] losses
                 ? throw new JournalMismatchException(
@@ -332,10 +333,15 @@ internal sealed class MemberHost(
             Learn(current.With(ConfigurationService.Certify(current.Current, stable, final, _votingKey!)));
         if (_shared is not null)
             Learn(_shared.Exchange(_newest));
-        if (_isUpgradeUnchecked && replica?.StableState is { } state)
-            CheckUpgrade(current.Current.Epoch, state);
+        using (var lease = _isUpgradeUnchecked ? replica?.LeaseStableState() : null)
+        {
+            if (lease is not null)
+                CheckUpgrade(current.Current.Epoch, lease.State);
+        }
+
+        var hasState = _hasOldJournals && replica?.Inspect(static machine => machine.HasSavedState) == true;
         lock (_gate)
-            _hasOldJournals = _hasOldJournals && !_directory.DeleteOldJournals();
+            _hasOldJournals = _hasOldJournals && !_directory.DeleteOldJournals(hasState);
 
         var newest = _newest;
         if (newest.Current.Epoch == current.Current.Epoch)
@@ -395,9 +401,14 @@ internal sealed class MemberHost(
         }
         else
         {
+            // Without durability the state goes to the disk only if this process must end for the next epoch.
+            var staysInMemory =
+                options.Value.Durability == Durability.None
+                && (state?.Sequence, state?.Digest) == (next.Start.Sequence, next.Start.Digest)
+                && (next.Current.DescribeDifference(OwnProgram) ?? FindProblemWithOptions(next.Current)) is null;
             lock (_gate)
-                _directory!.Advance(next, state);
-            Start();
+                _directory!.Advance(next, staysInMemory ? null : state);
+            Start(staysInMemory ? state : null);
         }
 
         retired?.Dispose(); // not earlier: the last messages of the old replica may still have been on their way

@@ -34,7 +34,8 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
     {
         try
         {
-            var recovery = new StateRecovery(task.Sources);
+            using var pages = new RecoveryPages();
+            var recovery = new StateRecovery(task.Sources, pages);
             var file = recovery.Cluster;
             if (file.Current.Service.Split(',').Except(services.Names).ToArray() is [_, ..] missing)
                 throw new InvalidDataException(
@@ -61,9 +62,12 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
     }
 
     private IEnumerable<string> FindRefusals(ClusterFile file, StateSnapshot state) =>
-        new ReplicatedState(file.Current.Options, file.Id, services.Create(ClusterOf(file), provider)).RestoreSnapshot(
-            state
-        )
+        new ReplicatedState(
+            file.Current.Options,
+            file.Id,
+            new PageStore(state.Storage),
+            services.Create(ClusterOf(file), provider)
+        ).Restore(state)
             ? []
             : ["Its services cannot restore the state. A service must keep its Name, and read what it has stored."];
 

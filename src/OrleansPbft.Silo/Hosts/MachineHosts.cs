@@ -177,7 +177,7 @@ internal sealed class MachineHosts : IDisposable
         var sessions = cluster.CreateSessions(id, new() { Lifetime = _options.SessionKeyLifetime }, _time);
         var keys = new ReplicaKeys(cluster.SignerOf(id), sessions, cluster.FaultSignerOf(id));
         var faults = _options.FaultInjection.Enabled ? new FaultSwitch(id, new PeerSink(id, peers), _time) : null;
-        var state = new ReplicatedState(cluster.Options, cluster.Id, services);
+        var state = new ReplicatedState(cluster.Options, cluster.Id, _journals.CreatePages(id), services);
         var machine = new Replica(id, cluster.Options, state);
         var journal = _journals.Recover(id, machine);
         // Not for what was executed again: that was logged the first time.

@@ -32,6 +32,7 @@ internal sealed class ReplicaHost : MachineHost
     private ImmutableArray<string> _evidence = [];
     private long _accusations;
     private long _refusedBusy;
+    private long _repairs;
     private long _view;
     private long _lastExecuted;
     private long _stableCheckpoint;
@@ -40,6 +41,7 @@ internal sealed class ReplicaHost : MachineHost
     private int _sessionsOpen;
     private ReplicaCondition _condition;
     private volatile DivergenceDocument? _divergence;
+    private volatile StateStorageDocument? _storage;
     private volatile bool _hasStarted;
 
     public ReplicaHost(
@@ -108,7 +110,12 @@ internal sealed class ReplicaHost : MachineHost
             : LacksProgram ? "waits until a quorum of the members runs the same build"
             : _hasStarted ? null
             : "is executing its journal"
-        ) with { Disk = Disk?.Describe(_loop.FlushWait), Divergence = _divergence };
+        ) with
+        {
+            Disk = Disk?.Describe(_loop.FlushWait),
+            Divergence = _divergence,
+            Storage = _storage,
+        };
 
     /// <summary>Gets the status of this replica.</summary>
     public ReplicaStatusDocument GetStatus()
@@ -153,6 +160,22 @@ internal sealed class ReplicaHost : MachineHost
         {
             lock (_loop.Stepping)
                 return _machine.StableState;
+        }
+    }
+
+    /// <summary>Lets the caller read the <see cref="StableState"/> for as long as it needs. Null if there is none.</summary>
+    public StateLease? LeaseStableState()
+    {
+        lock (_loop.Stepping)
+        {
+            if (Halted is not null || _machine.StableState is not { } state)
+                return null;
+            _machine.Lease(state);
+            return new(state, _machine.Stable, () =>
+            {
+                lock (_loop.Stepping)
+                    _machine.Release(state);
+            });
         }
     }
 
@@ -253,6 +276,15 @@ internal sealed class ReplicaHost : MachineHost
         Volatile.Write(ref _inFlight, _machine.InFlight);
         Volatile.Write(ref _sessionsOpen, _machine.Sessions);
         _condition = _machine.Condition;
+        _storage = new()
+        {
+            SizeBytes = _machine.StateSize,
+            QuotaBytes = _options.MaxStateBytes,
+            IsDamaged = _machine.IsStateDamaged,
+            Repairs = _repairs,
+            TransferredBytes = _machine.TransferProgress?.Present,
+            TransferBytes = _machine.TransferProgress?.Total,
+        };
         // It leaves with the votes, so whatever holds those up also silences this.
         var progress = new ReplicaProgress(
             _condition,
@@ -292,6 +324,8 @@ internal sealed class ReplicaHost : MachineHost
             _ignored[(int)what.Amount]++;
         else if (what.Kind == ProtocolEventKind.RefusedBusy)
             _refusedBusy++;
+        else if (what.Kind == ProtocolEventKind.StateRepaired)
+            _repairs++;
         else if (what.Kind == ProtocolEventKind.StateDiverged)
             _divergence = new() { Sequence = what.Sequence.Value };
         else if (what.Kind == ProtocolEventKind.DifferenceFound)

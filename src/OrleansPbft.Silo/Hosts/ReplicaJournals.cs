@@ -3,6 +3,7 @@ using Microsoft.Extensions.Options;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Journal;
+using OrleansPbft.Journal.Pages;
 using OrleansPbft.Journal.Storage;
 using OrleansPbft.Silo.Programs;
 
@@ -28,7 +29,9 @@ internal sealed class ReplicaJournals(
     >.Empty;
     private string? _memberPath; // of a member's journal in the current epoch
 
-    // Each only until its replica has recovered, because it holds the whole state.
+    private StateSnapshot? _unsavedStart; // of a member without durability
+
+    // Each only until its replica has recovered.
     private readonly Dictionary<ReplicaId, RecoveredJournal> _recovered = [];
 
     /// <summary>
@@ -49,7 +52,10 @@ internal sealed class ReplicaJournals(
             return;
         }
 
-        var (present, identity) = (cluster.Hosted.Where(Exists).ToArray(), program.Identify());
+        var (present, identity) = (
+            cluster.Hosted.Where(Exists).ToArray(),
+            program.Identify().WithQuota(cluster.Options.MaxStateMiB)
+        );
         foreach (var replica in present)
             Acquire(cluster.Id, replica);
         foreach (var replica in present)
@@ -70,16 +76,18 @@ internal sealed class ReplicaJournals(
             Access(replica, new BootstrapMarker(PathOf(replica)).Delete);
         foreach (var (replica, directory) in _directories)
             Access(replica, () => Record(directory, identity));
-        HasProgram = !identity.IsEmpty;
     }
 
     /// <summary>Opens the journal that a member has for one epoch.</summary>
+    /// <param name="cluster">The epoch.</param>
+    /// <param name="member">The member's directory.</param>
+    /// <param name="unsavedStart">The state with which the epoch starts, if it is only in memory.</param>
     /// <exception cref="JournalException">It is damaged or unreadable. Or it has votes, but durability is off.</exception>
-    public void Open(PbftCluster cluster, IJournalStorage storage)
+    public void Open(PbftCluster cluster, MemberDirectory member, StateSnapshot? unsavedStart)
     {
         var replica = cluster.Hosted[0];
-        _memberPath = storage.Name;
-        Acquire(cluster.Membership.Id, replica);
+        (_memberPath, _unsavedStart) = (member.Journal.Name, unsavedStart);
+        Acquire(cluster.Membership.Id, replica, member.Pages);
         Open(replica);
         if (
             options.Value.Durability == Durability.None
@@ -107,6 +115,15 @@ internal sealed class ReplicaJournals(
         }
     }
 
+    /// <summary>Makes the store for the pages of a replica that has yet to recover.</summary>
+    public PageStore CreatePages(ReplicaId replica) =>
+        new(
+            options.Value.Durability == Durability.None
+                ? _unsavedStart?.Storage ?? new MemoryPageStorage()
+                : _recovered[replica].Pages,
+            (long)options.Value.StateCacheMiB << 20
+        );
+
     /// <summary>Restores a replica from its journal.</summary>
     /// <returns>The journal to go on with. It keeps nothing if durability is off.</returns>
     /// <exception cref="JournalException">
@@ -122,7 +139,10 @@ internal sealed class ReplicaJournals(
             );
         try
         {
-            machine.Recover(recovered.Records);
+            JournalRecord[] start = _unsavedStart is { } state
+                ? [new(JournalRecordKind.StableState, View.Initial, state.Sequence, state.Digest, state)]
+                : [];
+            Access(replica, () => machine.Recover(start.Concat(recovered.Records)));
             return options.Value.Durability == Durability.None ? new NullJournal() : recovered.Journal;
         }
         catch (ArgumentException refused)
@@ -132,11 +152,6 @@ internal sealed class ReplicaJournals(
             );
         }
     }
-
-    /// <summary>
-    /// True if the journals name application code, so that a clean stop should save the state for its next version.
-    /// </summary>
-    public bool HasProgram { get; private set; }
 
     /// <summary>The open journals and their folders, in the order of their replicas.</summary>
     public IEnumerable<(ReplicaId Replica, ReplicaJournal Journal, string Directory)> Opened =>
@@ -234,8 +249,11 @@ internal sealed class ReplicaJournals(
         );
     }
 
-    private void Acquire(ClusterId cluster, ReplicaId replica) =>
-        _directories.Add(replica, Access(replica, () => JournalDirectory.Acquire(MediumOf(replica), cluster, replica)));
+    private void Acquire(ClusterId cluster, ReplicaId replica, BufferedPageStorage? pages = null) =>
+        _directories.Add(
+            replica,
+            Access(replica, () => JournalDirectory.Acquire(MediumOf(replica), cluster, replica, sharedPages: pages))
+        );
 
     private void Open(ReplicaId replica)
     {
@@ -267,7 +285,7 @@ internal sealed class ReplicaJournals(
         {
             return use();
         }
-        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or DamagedPageException)
         {
             throw new JournalAccessException(PathOf(replica), failure);
         }

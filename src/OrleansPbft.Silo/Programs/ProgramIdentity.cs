@@ -21,6 +21,13 @@ internal sealed class ProgramIdentity
     /// <summary>True if the replicas run only services that come with the library.</summary>
     public bool IsEmpty => _digests.Count == 0;
 
+    /// <summary>The same with the quota. That decides what calls do too, and a local cluster has no epochs to change it.</summary>
+    public ProgramIdentity WithQuota(int mebibytes) =>
+        new([
+            .. _digests.Select(static one => (one.Key, one.Value)),
+            (nameof(Core.ProtocolOptions.MaxStateMiB), $"{mebibytes}"),
+        ]);
+
     /// <summary>Says which assemblies differ, such as "Bank.Grains has changed, Bank.Fees is new".</summary>
     /// <param name="earlier">The text of another identity.</param>
     public string DescribeChangeFrom(string earlier)

@@ -5,7 +5,7 @@ namespace OrleansPbft.Silo;
 
 /// <summary>
 /// Brings all replicas of a local cluster to one checkpoint before it stops, and saves the state there. The next start
-/// then executes nothing again, so it may have other code (ADR 0039).
+/// then executes nothing again, so it may have other code or another quota (ADR 0039).
 /// </summary>
 internal sealed class FinalCheckpoint(
     PbftCluster cluster,
@@ -23,13 +23,13 @@ internal sealed class FinalCheckpoint(
     private const int MaxPollsWithoutProgress = 200;
 
     /// <summary>
-    /// Saves the state, if the cluster is local, durable and has application code. If it cannot, it logs why. The
+    /// Saves the state, if the cluster is local and durable. If it cannot, it logs why. The
     /// journals are complete either way.
     /// </summary>
     /// <param name="cancellationToken">The host's shutdown time-out.</param>
     public async Task SaveAsync(CancellationToken cancellationToken)
     {
-        if (!cluster.IsLocal || !journals.HasProgram)
+        if (!cluster.IsLocal || !journals.Opened.Any())
             return;
         try
         {

@@ -75,6 +75,13 @@ public sealed class PbftOptions
     /// </value>
     public string JournalDirectory { get; set; } = "";
 
+    /// <summary>
+    /// About how many MiB of its state each replica keeps in memory, if it is durable. Half of it is for what has changed
+    /// since the last checkpoint. Replicas may differ in this.
+    /// </summary>
+    /// <value>96 by default; 1 or more.</value>
+    public int StateCacheMiB { get; set; } = (int)(PageStore.DefaultBytes >> 20);
+
     /// <summary>Traces and metrics.</summary>
     public TelemetryOptions Telemetry { get; set; } = new();
 

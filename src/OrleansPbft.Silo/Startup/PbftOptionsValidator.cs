@@ -29,6 +29,7 @@ internal sealed class PbftOptionsValidator(AddedServices services) : IValidateOp
             options.ClientTimeout > TimeSpan.Zero && options.ClientTimeout <= TimeSpan.FromHours(1),
             $"ClientTimeout ({options.ClientTimeout}) must be above 0, and at most 1 h."
         );
+        Require(options.StateCacheMiB >= 1, $"StateCacheMiB ({options.StateCacheMiB}) must be 1 or more.");
         Require(
             options.Durability == Durability.None || options.JournalDirectory.Trim().Length > 0,
             $"JournalDirectory must name a directory, since Durability is {options.Durability}."

@@ -14,9 +14,6 @@ internal sealed record DiskConditions
     /// <summary>How many bytes must be appended before the next snapshot is written.</summary>
     public long MinSnapshotLogBytes { get; init; }
 
-    /// <summary>How many bytes of a snapshot are written with each flush.</summary>
-    public int SnapshotStepBytes { get; init; } = 4096;
-
     /// <summary>Wraps the disk of the journal.</summary>
     public Func<IJournalStorage, IJournalStorage> Medium { get; init; } = static medium => medium;
 
@@ -29,5 +26,5 @@ internal sealed record DiskConditions
 
     /// <inheritdoc/>
     public override string ToString() =>
-        $"journals in segments of {SegmentBytes} B, a snapshot each {MinSnapshotLogBytes} B in steps of {SnapshotStepBytes} B";
+        $"journals in segments of {SegmentBytes} B, a snapshot each {MinSnapshotLogBytes} B";
 }

@@ -35,8 +35,6 @@ internal sealed class ForeignCultureService(IStateMachine service, int variant) 
 
     public bool Restore(StateTree state) => service.Restore(state);
 
-    public void Rehash() => service.Rehash();
-
     private static CultureInfo Make(string negative, string separator)
     {
         var culture = (CultureInfo)CultureInfo.InvariantCulture.Clone();

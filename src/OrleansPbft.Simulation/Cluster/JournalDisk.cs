@@ -15,6 +15,7 @@ internal sealed class JournalDisk(ClusterId cluster, ReplicaId replica, DiskCond
     private static readonly CrashOutcome[] Outcomes = Enum.GetValues<CrashOutcome>();
 
     private CrashOutcome? _outcome;
+    private IPageStorage? _pages;
 
     /// <summary>The disk itself.</summary>
     public SimulatedStorage Storage { get; private set; } = new($"disk of {replica}");
@@ -22,8 +23,8 @@ internal sealed class JournalDisk(ClusterId cluster, ReplicaId replica, DiskCond
     /// <summary>What was cut off when the journal was last opened; null if nothing was.</summary>
     public TornTail? Torn { get; private set; }
 
-    /// <summary>True if there is a snapshot to start from.</summary>
-    public bool HasSnapshot => Storage.List().Any(static name => name.EndsWith(".snapshot", StringComparison.Ordinal));
+    /// <summary>True if there was a snapshot to start from when the journal was last opened.</summary>
+    public bool HasSnapshot { get; private set; }
 
     /// <summary>
     /// What happens to unflushed data at the next crash. It is drawn at that time, unless it was set.
@@ -56,10 +57,13 @@ internal sealed class JournalDisk(ClusterId cluster, ReplicaId replica, DiskCond
         var recovered = JournalDirectory
             .Acquire(conditions.Medium(Storage), cluster, replica, Options(random.Next))
             .Open();
-        Torn = recovered.Torn;
+        (Torn, _pages) = (recovered.Torn, recovered.Pages);
+        HasSnapshot = recovered.Records.FirstOrDefault().Subject is StateSnapshot;
         records = conditions.Recovery(recovered.Records);
         return conditions.Journal(recovered.Journal);
     }
+
+    public override IPageStorage OpenPages() => _pages!;
 
     public override void Crash()
     {
@@ -100,7 +104,6 @@ internal sealed class JournalDisk(ClusterId cluster, ReplicaId replica, DiskCond
             SegmentBytes = conditions.SegmentBytes,
             MinSnapshotLogBytes = conditions.MinSnapshotLogBytes,
             Inline = true,
-            InlineSnapshotBytes = conditions.SnapshotStepBytes,
             DrawNonce = drawNonce,
             Owner = "a simulated replica",
         };

@@ -41,8 +41,6 @@ internal sealed class ObservedService(IStateMachine service, ObservedService.App
         return true;
     }
 
-    public void Rehash() => service.Rehash();
-
     /// <summary>Makes the state corrupt, until a state is restored.</summary>
     public void Corrupt() => IsCorrupted = true;
 }

@@ -11,6 +11,9 @@ internal abstract class ReplicaDisk
     /// <returns>The journal for the records of this start.</returns>
     public abstract IReplicaJournal Open(out IEnumerable<JournalRecord> records);
 
+    /// <summary>Gives the storage for the pages of this start. By default, a saved state is copied into a new one.</summary>
+    public virtual IPageStorage OpenPages() => new MemoryPageStorage();
+
     /// <summary>Ends the use of the disk by a crash. What was not durable may be lost.</summary>
     public abstract void Crash();
 

@@ -258,7 +258,13 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
         Service = new(_service(), (in OperationContext context, ReadOnlySpan<byte> operation) =>
             _cluster.Observer.OnApplied(this, context, operation)
         );
-        State = new(_cluster.Options, _cluster.Wire.Cluster, Service);
+        // Replicas differ in their caches, and the first has none.
+        State = new(
+            _cluster.Options,
+            _cluster.Wire.Cluster,
+            new PageStore(Disk.OpenPages(), 4096L * Id.Index * Id.Index),
+            Service
+        );
         Machine = new(Id, _cluster.Options, State);
         Leader = new(Id, _cluster.Options);
         var end = _cluster.Wire.Boot(Id, _clocks, this);

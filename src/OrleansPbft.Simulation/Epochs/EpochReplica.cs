@@ -29,7 +29,13 @@ internal sealed class EpochReplica : IEnvelopeSink, ILeaderLink, ILoopObserver
         (_run, _member, File, Key) = (run, member, directory.Cluster, key);
         var (membership, options) = (File.Current.Membership, run.OptionsOf(File.Current) with { Start = File.Start });
         Id = File.Current.ReplicaOf(member.Name)!.Value;
-        _directory = JournalDirectory.Acquire(directory.Journal, membership.Id, Id, run.JournalOptions);
+        _directory = JournalDirectory.Acquire(
+            directory.Journal,
+            membership.Id,
+            Id,
+            run.JournalOptions,
+            directory.Pages
+        );
         var recovered = _directory.Open();
         _journal = recovered.Journal;
 
@@ -37,7 +43,11 @@ internal sealed class EpochReplica : IEnvelopeSink, ILeaderLink, ILoopObserver
         var service = new ObservedService(_counter, (in OperationContext context, ReadOnlySpan<byte> operation) =>
             run.Checker.Applied(Epoch, context, operation)
         );
-        Machine = new(Id, options, new(options, membership.ClusterId, service, Configuration));
+        Machine = new(
+            Id,
+            options,
+            new(options, membership.ClusterId, new PageStore(recovered.Pages, maxBytes: 0), service, Configuration)
+        );
         Machine.Recover(recovered.Records);
 
         _clock = new(run.Clock);

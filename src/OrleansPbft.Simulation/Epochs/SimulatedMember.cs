@@ -221,7 +221,7 @@ internal sealed class SimulatedMember
             _run.OnCertified(this, _newest);
         }
 
-        if (_hasOldJournals && _directory.DeleteOldJournals())
+        if (_hasOldJournals && _directory.DeleteOldJournals(Replica?.Machine.HasSavedState == true))
             (_hasOldJournals, _outcome, _disk.CrashAt) = (false, null, long.MaxValue);
         if (_newest.Current.Epoch > current.Current.Epoch)
             HandOver(current.Current.Epoch);

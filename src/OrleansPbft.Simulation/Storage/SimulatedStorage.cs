@@ -1,3 +1,4 @@
+using OrleansPbft.Journal.Pages;
 using OrleansPbft.Journal.Storage;
 
 namespace OrleansPbft.Simulation.Storage;
@@ -147,6 +148,9 @@ internal sealed class SimulatedStorage : IJournalStorage
 
     /// <inheritdoc/>
     public IJournalStorage Subdirectory(string name) => new Nested(this, name + "/");
+
+    /// <inheritdoc/>
+    public IStorageEngine CreateEngine(bool isReadOnly = false) => new SimulatedEngine(this);
 
     /// <inheritdoc/>
     public IDisposable? TryLock(string name)
@@ -367,6 +371,8 @@ internal sealed class SimulatedStorage : IJournalStorage
         public void FlushDirectory() => disk.FlushDirectory();
 
         public IJournalStorage Subdirectory(string name) => disk.Subdirectory(prefix + name);
+
+        public IStorageEngine CreateEngine(bool isReadOnly = false) => new SimulatedEngine(this);
 
         public IDisposable? TryLock(string name) => disk.TryLock(prefix + name);
     }

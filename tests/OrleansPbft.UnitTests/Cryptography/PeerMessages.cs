@@ -67,17 +67,17 @@ internal static class PeerMessages
     /// <summary>The encoded address of a chunk, canonical or not.</summary>
     public static byte[] IdBytes(byte section, byte whole, byte depth, params byte[] digits)
     {
-        var bytes = new byte[ChunkId.EncodedBytes];
+        var bytes = new byte[PageId.EncodedBytes];
         (bytes[0], bytes[1], bytes[2]) = (section, whole, depth);
         digits.CopyTo(bytes, 3);
         return bytes;
     }
 
     /// <summary>The address of a chunk.</summary>
-    public static ChunkId Id(byte section, byte whole, byte depth, params byte[] digits)
+    public static PageId Id(byte section, byte whole, byte depth, params byte[] digits)
     {
         var reader = new WireReader(IdBytes(section, whole, depth, digits));
-        Assert.True(ChunkId.TryRead(ref reader, out var id));
+        Assert.True(PageId.TryRead(ref reader, out var id));
         return id;
     }
 }

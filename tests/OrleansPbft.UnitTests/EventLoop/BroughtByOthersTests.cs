@@ -46,7 +46,7 @@ public sealed class BroughtByOthersTests : IDisposable
         IPeerMessage message =
             kind == MessageKind.Checkpoint
                 ? new Checkpoint(new(128), default, new(2))
-                : new FetchChunks(new(128), [ChunkId.Header], new(2));
+                : new FetchChunks(new(128), [PageId.Header], new(2));
         var envelope = new ReplicaSigner(membership.Id, new(2), _keys[2]).Sign(message);
 
         Assert.True(pipeline.TryEnqueue(3, new(envelope, bringer)));

@@ -12,7 +12,7 @@ public sealed class StateChunkTests
     /// <summary>
     /// Chunks of every kind: the header, inner nodes, the digests of buckets, and one or many entries.
     /// </summary>
-    private static readonly Lazy<(StateSnapshot Snapshot, List<(ChunkId Id, byte[] Bytes)> Chunks)> Donor = new(
+    private static readonly Lazy<(StateSnapshot Snapshot, List<(PageId Id, byte[] Bytes)> Chunks)> Donor = new(
         static () =>
         {
             var donor = new StateUnderTest();
@@ -29,13 +29,13 @@ public sealed class StateChunkTests
 
         Assert.Equal([0, 1, 2], chunks.Skip(1).Select(static c => (int)c.Bytes[0]).Distinct().Order());
         Assert.Equal(
-            [0, ChunkId.Sessions, ChunkId.Service],
+            [0, PageId.Sessions, PageId.Service],
             chunks.Select(static c => (int)c.Id.Tree).Distinct().Order()
         );
-        Assert.Contains(chunks, static c => c.Id.Depth == ChunkId.EntryDepth && c.Id.Tree == ChunkId.Sessions);
-        Assert.Contains(chunks, static c => c.Id.Depth == ChunkId.EntryDepth && c.Id.Tree == ChunkId.Service);
+        Assert.Contains(chunks, static c => c.Id.Depth == PageId.EntryDepth && c.Id.Tree == PageId.Sessions);
+        Assert.Contains(chunks, static c => c.Id.Depth == PageId.EntryDepth && c.Id.Tree == PageId.Service);
         Assert.Contains(chunks, static c =>
-            c.Id.Depth is > 0 and < ChunkId.EntryDepth && c.Bytes[0] == StateChunk.EntriesTag && c.Bytes.Length > 100
+            c.Id.Depth is > 0 and < PageId.EntryDepth && c.Bytes[0] == StateChunk.EntriesTag && c.Bytes.Length > 100
         );
     }
 
@@ -108,7 +108,7 @@ public sealed class StateChunkTests
         var (snapshot, _) = Donor.Value;
         var download = snapshot.To(new());
         download.Fetch(snapshot, chunks: 1);
-        var id = Next(download, static id => id.Tree == ChunkId.Service);
+        var id = Next(download, static id => id.Tree == PageId.Service);
         Assert.True(snapshot.TryRead(new(id.Tree, 0, default, isWhole: true), int.MaxValue, out var chunk));
 
         var entries = new List<StateEntry>();
@@ -149,7 +149,7 @@ public sealed class StateChunkTests
                 continue;
             var reader = new WireReader(bytes.AsMemory(1));
             Assert.NotNull(StateEntry.Read(ref reader));
-            Assert.Equal((0, id.Tree), (reader.Remaining, ChunkId.Service));
+            Assert.Equal((0, id.Tree), (reader.Remaining, PageId.Service));
             single++;
         }
 
@@ -165,7 +165,7 @@ public sealed class StateChunkTests
             var elsewhere =
                 id.Depth == 0
                     ? id.Child(0, false).Child(0, false).Child(0, false).Child(0, false).Child(0, false)
-                    : new ChunkId(id.Tree, id.Depth, Digest.Of([id.Depth]).Prefix(id.Depth), isWhole: false);
+                    : new PageId(id.Tree, id.Depth, Digest.Of([id.Depth]).Prefix(id.Depth), isWhole: false);
             if (chunks.Any(c => c.Id.Prefix == elsewhere.Prefix))
                 continue;
             var found = snapshot.TryRead(elsewhere, 1000, out var chunk);
@@ -173,7 +173,7 @@ public sealed class StateChunkTests
         }
 
         Assert.False(
-            snapshot.TryRead(new(ChunkId.Service, ChunkId.EntryDepth, Digest.Of("no such key"u8), false), 1000, out _)
+            snapshot.TryRead(new(PageId.Service, PageId.EntryDepth, Digest.Of("no such key"u8), false), 1000, out _)
         );
     }
 
@@ -183,7 +183,7 @@ public sealed class StateChunkTests
         var (snapshot, _) = Donor.Value;
         var download = snapshot.To(new());
         Assert.True(download.TryNextWanted(out var id));
-        Assert.Equal((ChunkId.Header, 1, 1), (id, download.ChunksWanted, download.ChunksOutstanding));
+        Assert.Equal((PageId.Header, 1, 1), (id, download.ChunksWanted, download.ChunksOutstanding));
         Assert.False(download.TryNextWanted(out _));
         Assert.True(snapshot.TryRead(id, 1000, out var header));
 
@@ -199,7 +199,7 @@ public sealed class StateChunkTests
         Assert.Equal(ChunkOutcome.NotWanted, download.Offer(id, header));
         Assert.Equal(
             ChunkOutcome.NotWanted,
-            download.Offer(new(ChunkId.Service, ChunkId.EntryDepth, Digest.Of("x"u8), false), header)
+            download.Offer(new(PageId.Service, PageId.EntryDepth, Digest.Of("x"u8), false), header)
         );
         Assert.Equal((1, header.Length), (download.ChunksTaken, download.BytesTaken));
         download.GiveBack(id);
@@ -226,8 +226,8 @@ public sealed class StateChunkTests
         var donor = new StateUnderTest();
         donor.Execute(Make.Batch(Make.Noon, StateUnderTest.Write(1, KeyValueOperation.Put("key", "value"u8))));
         var chunks = donor.State.TakeSnapshot().AllChunks(1 << 16);
-        var service = chunks.Single(static c => c.Id.Tree == ChunkId.Service).Bytes;
-        var session = chunks.Single(static c => c.Id.Tree == ChunkId.Sessions).Bytes;
+        var service = chunks.Single(static c => c.Id.Tree == PageId.Service).Bytes;
+        var session = chunks.Single(static c => c.Id.Tree == PageId.Sessions).Bytes;
 
         var (key, value) = ("key"u8.ToArray(), "value"u8.ToArray());
         Assert.Equal([2, .. U32(3), .. key, .. I64(1), .. U32(5), .. value], service);
@@ -272,7 +272,7 @@ public sealed class StateChunkTests
             0,
             .. I64(1),
         ];
-        Assert.Equal(header, chunks.Single(static c => c.Id == ChunkId.Header).Bytes);
+        Assert.Equal(header, chunks.Single(static c => c.Id == PageId.Header).Bytes);
 
         var configuration = new byte[Digest.Bytes];
         donor.State.Configuration.CopyTo(configuration);
@@ -297,7 +297,7 @@ public sealed class StateChunkTests
         foreach (var (id, _) in Donor.Value.Chunks)
             Assert.Equal(id, Read(Encode(id)));
 
-        var valid = Encode(new(ChunkId.Service, 3, Digest.Of("x"u8).Prefix(3), isWhole: true));
+        var valid = Encode(new(PageId.Service, 3, Digest.Of("x"u8).Prefix(3), isWhole: true));
         Assert.NotNull(Read(valid));
         Assert.Null(Read([65, .. valid[1..]])); // too many trees
         Assert.Null(Read([1, 2, .. valid[2..]])); // neither whole nor not whole
@@ -344,7 +344,7 @@ public sealed class StateChunkTests
     /// For each chunk that a download wants, offers every variant that <paramref name="attacks"/> creates, and then the
     /// chunk itself.
     /// </summary>
-    private static void Assault(Func<ChunkId, byte[], IEnumerable<byte[]>> attacks)
+    private static void Assault(Func<PageId, byte[], IEnumerable<byte[]>> attacks)
     {
         var (snapshot, chunks) = Donor.Value;
         var receiver = new StateUnderTest();
@@ -367,7 +367,7 @@ public sealed class StateChunkTests
         Assert.Equal(snapshot.Digest, receiver.Digest);
     }
 
-    private static ChunkId Next(StateDownload download, Func<ChunkId, bool> which)
+    private static PageId Next(StateDownload download, Func<PageId, bool> which)
     {
         while (download.TryNextWanted(out var id))
         {
@@ -378,18 +378,18 @@ public sealed class StateChunkTests
         throw new InvalidOperationException("No such chunk is wanted.");
     }
 
-    private static byte[] Encode(ChunkId id)
+    private static byte[] Encode(PageId id)
     {
-        var bytes = new byte[ChunkId.EncodedBytes];
+        var bytes = new byte[PageId.EncodedBytes];
         var writer = new WireWriter(bytes);
         id.Write(ref writer);
         Assert.Equal(bytes.Length, writer.Position);
         return bytes;
     }
 
-    private static ChunkId? Read(byte[] bytes)
+    private static PageId? Read(byte[] bytes)
     {
         var reader = new WireReader(bytes);
-        return ChunkId.TryRead(ref reader, out var id) ? id : null;
+        return PageId.TryRead(ref reader, out var id) ? id : null;
     }
 }

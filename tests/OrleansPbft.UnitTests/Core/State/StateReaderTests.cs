@@ -22,7 +22,7 @@ public sealed class StateReaderTests
 
         Assert.Equal((snapshot.Sequence, snapshot.Digest, snapshot.Bytes), (built.Sequence, built.Digest, built.Bytes));
         Assert.All(chunks, chunk =>
-            Assert.True(chunk.Bytes.Length <= maxBytes || chunk.Id.IsHeader || chunk.Id.Depth == ChunkId.EntryDepth)
+            Assert.True(chunk.Bytes.Length <= maxBytes || chunk.Id.IsHeader || chunk.Id.Depth == PageId.EntryDepth)
         );
         Assert.Equal(chunks.Select(Describe), built.ReadAll(maxBytes).Select(Describe));
         var again = new StateUnderTest();

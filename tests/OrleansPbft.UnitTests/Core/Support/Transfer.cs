@@ -13,7 +13,7 @@ internal static class Transfer
         StateSnapshot donor,
         int maxBytes = StateSnapshot.ChunkBytesDefault,
         int chunks = int.MaxValue,
-        Action<ChunkId, byte[]>? seen = null
+        Action<PageId, byte[]>? seen = null
     )
     {
         for (var i = 0; i < chunks && download.TryNextWanted(out var id); i++)
@@ -27,9 +27,9 @@ internal static class Transfer
     }
 
     /// <summary>Every chunk there is, for a receiver that has nothing.</summary>
-    public static List<(ChunkId Id, byte[] Bytes)> AllChunks(this StateSnapshot snapshot, int maxBytes)
+    public static List<(PageId Id, byte[] Bytes)> AllChunks(this StateSnapshot snapshot, int maxBytes)
     {
-        var chunks = new List<(ChunkId, byte[])>();
+        var chunks = new List<(PageId, byte[])>();
         snapshot.To(new()).Fetch(snapshot, maxBytes, seen: (id, bytes) => chunks.Add((id, bytes)));
         return chunks;
     }

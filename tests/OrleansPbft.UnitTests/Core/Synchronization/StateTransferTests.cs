@@ -177,8 +177,8 @@ public sealed class StateTransferTests
     /// the difference is one chunk.
     /// </summary>
     [Theory]
-    [InlineData(ChunkId.Service)]
-    [InlineData(ChunkId.Sessions)]
+    [InlineData(PageId.Service)]
+    [InlineData(PageId.Sessions)]
     public void Rehashing_finds_a_flipped_byte_and_a_download_repairs_it(int tree)
     {
         var (donor, receiver) = (new StateUnderTest(), new StateUnderTest());
@@ -203,8 +203,8 @@ public sealed class StateTransferTests
     /// Parts that are taken from the local state are hashed again first. Damaged parts are fetched instead.
     /// </summary>
     [Theory]
-    [InlineData(ChunkId.Service)]
-    [InlineData(ChunkId.Sessions)]
+    [InlineData(PageId.Service)]
+    [InlineData(PageId.Sessions)]
     public void A_damaged_part_of_the_local_state_is_not_restored_but_fetched(int tree)
     {
         var (donor, receiver) = (new StateUnderTest(), new StateUnderTest());
@@ -226,7 +226,7 @@ public sealed class StateTransferTests
             Assert.True(receiver.State.Restore(download.Fetch(snapshot)));
         }
 
-        Assert.Equal(tree == ChunkId.Service, damaged); // the session had changed, so it was fetched anyway
+        Assert.Equal(tree == PageId.Service, damaged); // the session had changed, so it was fetched anyway
         receiver.State.Rehash();
         Assert.Equal(snapshot.Digest, receiver.Digest);
     }
@@ -275,7 +275,7 @@ public sealed class StateTransferTests
         Assert.InRange(donor.State.Services[0].State.Map.HashesComputed - hashed, 1, 8);
     }
 
-    private static IEnumerable<string> Text(List<(ChunkId Id, byte[] Bytes)> chunks) =>
+    private static IEnumerable<string> Text(List<(PageId Id, byte[] Bytes)> chunks) =>
         chunks.Select(static c => $"{c.Id} {Convert.ToHexString(c.Bytes)}");
 
     private static StateUnderTest Make(
@@ -322,7 +322,7 @@ public sealed class StateTransferTests
     private static void Flip(StateUnderTest replica, int tree)
     {
         var bytes =
-            tree == ChunkId.Service
+            tree == PageId.Service
                 ? ImmutableCollectionsMarshal.AsArray(
                     replica.State.Services[0].State.Find(Encoding.UTF8.GetBytes(StateUnderTest.Key(77)))!.Value
                 )!

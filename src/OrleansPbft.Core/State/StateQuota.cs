@@ -1,0 +1,16 @@
+namespace OrleansPbft.Core;
+
+/// <summary>The rule of <see cref="ProtocolOptions.MaxStateMiB"/>: while the state is full, no operation may make it larger.</summary>
+internal static class StateQuota
+{
+    /// <summary>What the caller is told.</summary>
+    public const string Refusal =
+        "The state has reached its quota, and this call would make it larger. Reads and deletions work. Delete something, or have MaxStateMiB raised.";
+
+    /// <exception cref="OperationRejectedException">The state is full, and has grown.</exception>
+    public static void Require(in OperationContext context, long sizeBefore, long size)
+    {
+        if (context.IsStateFull && size > sizeBefore)
+            throw new OperationRejectedException(Refusal);
+    }
+}

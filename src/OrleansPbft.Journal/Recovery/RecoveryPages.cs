@@ -1,0 +1,37 @@
+using OrleansPbft.Core;
+using OrleansPbft.Journal.Pages;
+using OrleansPbft.Journal.Storage;
+
+namespace OrleansPbft.Journal.Recovery;
+
+/// <summary>The pages of an offline task: those of all its sources, which it only reads, and its own in a temporary directory.</summary>
+/// <remarks>A page is taken from whichever source has it sound. So journals that are damaged in different places are enough.</remarks>
+internal sealed class RecoveryPages : IPageStorage, IDisposable
+{
+    private readonly DirectoryInfo _temporary = Directory.CreateTempSubdirectory("orleanspbft-state-");
+    private readonly List<IStorageEngine> _sources = [];
+    private readonly BufferedPageStorage _own;
+
+    public RecoveryPages() => _own = new(new DirectoryStorage(_temporary.FullName).CreateEngine());
+
+    public void Add(IJournalStorage source) => _sources.Add(source.CreateEngine(isReadOnly: true));
+
+    public byte[]? Read(PageId id) =>
+        _own.Read(id)
+        ?? _sources
+            .Select(source => source.Read(id))
+            .FirstOrDefault(page => page is not null && Digest.Of(page) == id.Digest);
+
+    public IReadOnlyList<PageId> List(PageId after, int limit) => _own.List(after, limit);
+
+    public void Write(PageId id, byte[] page) => _own.Write(id, page);
+
+    public void Delete(PageId id) => _own.Delete(id);
+
+    public void Dispose()
+    {
+        _sources.ForEach(static source => source.Dispose());
+        _own.Dispose();
+        _temporary.Delete(recursive: true);
+    }
+}
