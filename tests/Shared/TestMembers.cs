@@ -113,7 +113,7 @@ internal static class TestMembers
             [StateHeader.Tree.Of("", trees[0]), StateHeader.Tree.Of(IConfigurationService.TreeName, trees[1])]
         );
         var sequence = new SequenceNumber(file.Start.Sequence.Value + file.Current.Options.CheckpointInterval);
-        return new(sequence, header.ComputeDigest(Digest.Zero, sequence), header, trees);
+        return new(sequence, header.ComputeDigest(Digest.Zero, sequence), header, new MemoryPageStorage());
     }
 
     /// <summary>Makes a certificate that ends the current epoch with its <see cref="FinalState"/>.</summary>

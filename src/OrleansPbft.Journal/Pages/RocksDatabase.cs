@@ -7,7 +7,7 @@ namespace OrleansPbft.Journal.Pages;
 
 /// <summary>One open RocksDB, with pages as values and their ids as keys. Thread-safe, until it is disposed of.</summary>
 /// <remarks>
-/// Each member throws <see cref="InvalidDataException"/> if RocksDB finds its files corrupt,
+/// Each member throws <see cref="InvalidDataException"/> if RocksDB finds its files corrupt or missing,
 /// <see cref="StorageFullException"/> if there is no room, and <see cref="IOException"/> for anything else.
 /// </remarks>
 internal sealed unsafe class RocksDatabase : IDisposable
@@ -25,6 +25,9 @@ internal sealed unsafe class RocksDatabase : IDisposable
         filter_policy=bloomfilter:10:false; cache_index_and_filter_blocks=true}
         """;
 
+    // It makes no directory, and opens a database of which files are missing: the others may have what a recovery needs.
+    private const string ReadOnlySettings = Settings + "; create_if_missing=false; paranoid_checks=false";
+
     private static readonly nint Reading = rocksdb_readoptions_create();
     private static readonly nint Flushing = rocksdb_flushoptions_create();
     private static readonly nint Writing = WithoutLog();
@@ -34,11 +37,10 @@ internal sealed unsafe class RocksDatabase : IDisposable
     public RocksDatabase(string path, bool isReadOnly)
     {
         nint db = 0;
-        WithOptions(
-            (nint options, ref nint error) =>
-                db = isReadOnly
-                    ? rocksdb_open_for_read_only(options, path, 0, ref error)
-                    : rocksdb_open(options, path, ref error)
+        WithOptions(isReadOnly ? ReadOnlySettings : Settings, (nint options, ref nint error) =>
+            db = isReadOnly
+                ? rocksdb_open_for_read_only(options, path, 0, ref error)
+                : rocksdb_open(options, path, ref error)
         );
         _db = db;
     }
@@ -47,7 +49,7 @@ internal sealed unsafe class RocksDatabase : IDisposable
 
     /// <summary>Makes a database that cannot be opened usable again, from the files that are sound.</summary>
     public static void Repair(string path) =>
-        WithOptions((nint options, ref nint error) => rocksdb_repair_db(options, path, ref error));
+        WithOptions(Settings, (nint options, ref nint error) => rocksdb_repair_db(options, path, ref error));
 
     public byte[]? Get(PageId id)
     {
@@ -68,28 +70,17 @@ internal sealed unsafe class RocksDatabase : IDisposable
         }
     }
 
-    /// <summary>Adds ids to a list, up to a limit. If this throws, the list has those before the damage.</summary>
-    /// <param name="from">It begins at the first id that is not below this one.</param>
-    /// <param name="isBackwards">True to go down from there.</param>
-    /// <param name="limit">The most ids of the list.</param>
-    /// <param name="ids">The list.</param>
-    public void List(PageId from, bool isBackwards, int limit, List<PageId> ids)
+    /// <summary>Lists the ids in ascending order, from the first that is not below a given one.</summary>
+    public IEnumerable<PageId> ListFrom(PageId from)
     {
-        Span<byte> key = stackalloc byte[PageId.EncodedBytes];
+        var key = new byte[PageId.EncodedBytes];
         from.CopyTo(key);
         var iterator = rocksdb_create_iterator(_db, Reading);
         try
         {
             rocksdb_iter_seek(iterator, key, PageId.EncodedBytes);
-            while (ids.Count < limit && rocksdb_iter_valid(iterator) != 0)
-            {
-                ids.Add(PageId.Read(new(rocksdb_iter_key(iterator, out var length), (int)length)));
-                if (isBackwards)
-                    rocksdb_iter_prev(iterator);
-                else
-                    rocksdb_iter_next(iterator);
-            }
-
+            for (; rocksdb_iter_valid(iterator) != 0; rocksdb_iter_next(iterator))
+                yield return IdAt(iterator);
             nint error = 0;
             rocksdb_iter_get_error(iterator, ref error); // a damaged block looks like the end otherwise
             ThrowIf(error);
@@ -143,6 +134,9 @@ internal sealed unsafe class RocksDatabase : IDisposable
 
     public void Dispose() => rocksdb_close(_db);
 
+    private static PageId IdAt(nint iterator) =>
+        PageId.Read(new(rocksdb_iter_key(iterator, out var length), (int)length));
+
     /// <summary>The journal is the log: what a crash takes from here is executed again.</summary>
     private static nint WithoutLog()
     {
@@ -151,13 +145,13 @@ internal sealed unsafe class RocksDatabase : IDisposable
         return options;
     }
 
-    private static void WithOptions(OptionsUser use)
+    private static void WithOptions(string settings, OptionsUser use)
     {
         var (defaults, options) = (rocksdb_options_create(), rocksdb_options_create());
         try
         {
             nint error = 0;
-            rocksdb_get_options_from_string(defaults, Settings, options, ref error);
+            rocksdb_get_options_from_string(defaults, settings, options, ref error);
             ThrowIf(error);
             // Deletions free room only when they meet their pages, so files that have many are compacted early.
             rocksdb_options_add_compact_on_deletion_collector_factory(options, 16_384, 8192);
@@ -179,7 +173,9 @@ internal sealed unsafe class RocksDatabase : IDisposable
         var text = Marshal.PtrToStringUTF8(error)!;
         rocksdb_free(error);
         var message = $"RocksDB says: {text.TrimEnd('.')}.";
-        throw text.StartsWith("Corruption", StringComparison.Ordinal) ? new InvalidDataException(message)
+        throw text.StartsWith("Corruption", StringComparison.Ordinal)
+        || text.Contains("No such file", StringComparison.Ordinal)
+            ? new InvalidDataException(message)
         : text.Contains("No space left on device", StringComparison.Ordinal)
         || text.Contains("quota exceeded", StringComparison.Ordinal)
             ? new StorageFullException(message)

@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Journal.Storage;
@@ -18,11 +17,9 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
     /// <summary>The name of the subdirectory.</summary>
     public const string DirectoryName = "state";
 
-    private const int IdsPerList = 1024;
-
     private readonly string _path = Path.Combine(parent, DirectoryName);
     private readonly ReaderWriterLockSlim _gate = new(); // held for reading while the database is used
-    private readonly Lock _salvaging = new();
+    private readonly ReaderWriterLockSlim _changing = new(); // held for reading while it is changed; taken before the gate
     private RocksDatabase? _database;
     private bool _isDisposed;
     private volatile bool _isDamaged;
@@ -35,13 +32,10 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
     public byte[]? Read(PageId id) => TryUse(id, static (database, id) => database.Get(id));
 
     /// <inheritdoc/>
-    public IReadOnlyList<PageId> List(PageId after, int limit) => TryUse((after, limit), static (database, range) =>
-        {
-            List<PageId> ids = [];
-            database.List(range.after, isBackwards: false, range.limit + 1, ids);
-            ids.Remove(range.after);
-            return ids;
-        }) ?? [];
+    public IReadOnlyList<PageId> List(PageId after, int limit) =>
+        TryUse((after, limit), static (database, range) =>
+            database.ListFrom(range.after).SkipWhile(id => id == range.after).Take(range.limit).ToArray()
+        ) ?? [];
 
     /// <inheritdoc/>
     public void Write(IReadOnlyDictionary<PageId, byte[]?> pages) => Change(database => database.Write(pages));
@@ -57,70 +51,12 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
         Change(database => database.CopyTo(copy));
     }
 
-    public void Dispose()
-    {
-        lock (_salvaging)
-            Exclusively(() => _isDisposed = true);
-    }
+    public void Dispose() => WithoutChanges(() => Exclusively(() => _isDisposed = true));
 
     private static void Delete(string path)
     {
         if (Directory.Exists(path))
             Directory.Delete(path, recursive: true);
-    }
-
-    /// <summary>Lists all ids that can be read, and those of some pages more than once.</summary>
-    private static IEnumerable<PageId> ListReadable(RocksDatabase database)
-    {
-        // After a bad block it seeks ever further ahead, and then goes back to that block's end.
-        var (from, distance) = (default(PageId), UInt128.Zero);
-        while (true)
-        {
-            List<PageId> ids = [];
-            var isSound = TryList(from, isBackwards: false, ids);
-            var hasSkipped = distance > 0 && ids.Count > 0;
-            for (List<PageId> before = ids; hasSkipped; )
-            {
-                var first = before == ids ? ids[0] : before[^1];
-                hasSkipped = TryList(first, isBackwards: true, before = []) && before.Count == IdsPerList;
-                foreach (var id in before)
-                    yield return id;
-            }
-
-            foreach (var id in ids)
-                yield return id;
-            if (isSound && ids.Count < IdsPerList)
-                yield break;
-            distance =
-                isSound ? 0
-                : ids.Count > 0 || distance == 0 ? UInt128.One << 48
-                : 2 * distance;
-            if (Plus(ids is [.., var last] ? last : from, distance) is not { } next)
-                yield break;
-            from = next;
-        }
-
-        bool TryList(PageId start, bool isBackwards, List<PageId> ids)
-        {
-            try
-            {
-                database.List(start, isBackwards, IdsPerList, ids);
-                return true;
-            }
-            catch (Exception damage) when (damage is InvalidDataException or IOException)
-            {
-                return false;
-            }
-        }
-    }
-
-    /// <summary>Adds to the first 16 bytes of an id. Null if no id is that large.</summary>
-    private static PageId? Plus(PageId id, UInt128 distance)
-    {
-        Span<byte> key = stackalloc byte[PageId.EncodedBytes];
-        id.CopyTo(key);
-        BinaryPrimitives.WriteUInt128BigEndian(key, BinaryPrimitives.ReadUInt128BigEndian(key) + distance);
-        return PageId.Read(key) is { Sequence.Value: >= 0 } sum ? sum : null;
     }
 
     /// <summary>Reads. What cannot be read is missing, which the replica reports and repairs.</summary>
@@ -144,14 +80,12 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
         {
             try
             {
-                SalvageIfDamaged();
-                Use(change, Invoke);
+                Attempt();
             }
             catch (InvalidDataException)
             {
                 _isDamaged = true; // a compaction has met a bad block
-                SalvageIfDamaged();
-                Use(change, Invoke);
+                Attempt();
             }
         }
         catch (InvalidDataException damaged)
@@ -162,12 +96,27 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
             );
         }
 
-        static bool Invoke(RocksDatabase database, Action<RocksDatabase> change)
+        void Attempt()
         {
-            change(database);
-            return true;
+            if (_isDamaged)
+                WithoutChanges(Salvage);
+            _changing.EnterReadLock();
+            try
+            {
+                Use(change);
+            }
+            finally
+            {
+                _changing.ExitReadLock();
+            }
         }
     }
+
+    private void Use(Action<RocksDatabase> use) => Use(use, static (database, use) =>
+        {
+            use(database);
+            return true;
+        });
 
     private TResult Use<TArgument, TResult>(TArgument argument, Func<RocksDatabase, TArgument, TResult> use)
     {
@@ -208,10 +157,10 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
         // A crash may have interrupted a salvage. Its copy was complete if the original is gone.
         if (!Directory.Exists(_path) && Directory.Exists(NewPath))
             Directory.Move(NewPath, _path);
-        Delete(NewPath);
-        Delete(OldPath);
         new DirectoryStorage(_path).MakeDirectory();
         FileSync.FlushDirectory(parent);
+        Delete(NewPath);
+        Delete(OldPath);
         try
         {
             return new(_path, isReadOnly: false);
@@ -224,38 +173,32 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
     }
 
     /// <summary>Reads go on meanwhile. Writes wait, so the replica does not vote.</summary>
-    private void SalvageIfDamaged()
+    private void Salvage()
     {
-        lock (_salvaging)
+        if (!_isDamaged)
+            return; // another thread was quicker
+        Use(database =>
         {
-            if (!_isDamaged)
-                return;
             Delete(NewPath);
             new DirectoryStorage(NewPath).MakeDirectory();
-            using (var copy = new RocksDatabase(NewPath, isReadOnly: false))
-            {
-                Use(copy, static (database, copy) =>
-                {
-                    copy.Write(ListReadable(database).Select(id => KeyValuePair.Create(id, TryGet(database, id))));
-                    return true;
-                });
-                copy.Flush();
-            }
+            using var copy = new RocksDatabase(NewPath, isReadOnly: false);
+            copy.Write(RocksSalvage.ReadAll(database));
+            copy.Flush();
+        });
+        Exclusively(() => Directory.Move(_path, OldPath)); // opening it again completes the swap
+        _isDamaged = false;
+    }
 
-            Exclusively(() => Directory.Move(_path, OldPath));
-            _isDamaged = false;
-        }
-
-        static byte[]? TryGet(RocksDatabase database, PageId id)
+    private void WithoutChanges(Action action)
+    {
+        _changing.EnterWriteLock();
+        try
         {
-            try
-            {
-                return database.Get(id);
-            }
-            catch (Exception damage) when (damage is InvalidDataException or IOException)
-            {
-                return null;
-            }
+            action();
+        }
+        finally
+        {
+            _changing.ExitWriteLock();
         }
     }
 

@@ -108,9 +108,6 @@ internal static unsafe partial class RocksNative
     public static partial void rocksdb_iter_next(nint iterator);
 
     [LibraryImport(Library)]
-    public static partial void rocksdb_iter_prev(nint iterator);
-
-    [LibraryImport(Library)]
     public static partial byte* rocksdb_iter_key(nint iterator, out nuint length);
 
     [LibraryImport(Library)]
