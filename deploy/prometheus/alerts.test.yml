@@ -23,6 +23,9 @@ tests:
       - { series: 'pbft_journal_flush_wait_seconds', values: 1x150 }
       - { series: 'pbft_journal_disk_available_bytes', values: 20x150 }
       - { series: 'pbft_journal_disk_capacity_bytes', values: 100x150 }
+      - { series: 'pbft_state_size_bytes', values: 79x150 }
+      - { series: 'pbft_state_quota_bytes', values: 100x150 }
+      - { series: 'pbft_state_repairs', values: 0x150 }
       - { series: 'pbft_link_dials_total{pbft_outcome="Opened"}', values: 1x150 }
       - { series: 'pbft_link_dials_total{pbft_outcome="Failed"}', values: 3x150 }
       - { series: 'pbft_link_queue_bytes', values: 100000x150 }
@@ -245,6 +248,42 @@ tests:
         expr: *firing
         exp_samples:
           - { labels: '{alertname="PbftDiskFillingUp"}', value: 2 }
+
+  - name: The state nears its quota, reaches it, and gets a larger one
+    interval: 1m
+    input_series:
+      - { series: 'up{job="orleanspbft"}', values: 1x150 }
+      - { series: 'pbft_state_size_bytes{instance="a"}', values: 80x9 100x19 }
+      - { series: 'pbft_state_size_bytes{instance="behind"}', values: 0x29 }
+      - { series: 'pbft_state_quota_bytes{instance="a"}', values: 100x19 200x9 }
+      - { series: 'pbft_state_quota_bytes{instance="behind"}', values: 100x29 }
+    promql_expr_test:
+      - eval_time: 3m
+        expr: *firing
+        exp_samples: []
+      - eval_time: 8m
+        expr: *firing
+        exp_samples:
+          - { labels: '{alertname="PbftStateNearQuota"}', value: 1 }
+      - eval_time: 15m
+        expr: *firing
+        exp_samples:
+          - { labels: '{alertname="PbftStateFull"}', value: 1 }
+      - eval_time: 28m
+        expr: *firing
+        exp_samples: []
+
+  - name: One replica finds a damaged page
+    interval: 1m
+    input_series:
+      - { series: 'up{job="orleanspbft"}', values: 1x150 }
+      - { series: 'pbft_state_repairs{instance="a"}', values: 0x4 1x10 }
+      - { series: 'pbft_state_repairs{instance="b"}', values: 0x15 }
+    promql_expr_test:
+      - eval_time: 10m
+        expr: *firing
+        exp_samples:
+          - { labels: '{alertname="PbftStateDamaged"}', value: 1 }
 
   - name: Requests are refused, and messages rejected
     interval: 1m

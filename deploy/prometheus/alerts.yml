@@ -205,6 +205,35 @@ groups:
           summary: The disk of replica {{ $labels.pbft_replica }} at {{ $labels.instance }} is full, so it does not vote.
           remedy: Enlarge it, or delete other files. Never delete files of the journal. The replica then continues by itself.
 
+  - name: orleanspbft-state
+    rules:
+      # "max", because a replica that is behind has an older size.
+      - alert: PbftStateNearQuota
+        expr: max by (job, pbft_cluster) (pbft_state_size_bytes / pbft_state_quota_bytes) >= 0.8 < 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The state of cluster {{ $labels.pbft_cluster }} takes {{ $value | humanizePercentage }} of its quota.
+          remedy: Delete something. Or make sure that each disk has room, and raise MaxStateMiB (docs/guides/storage.md).
+
+      - alert: PbftStateFull
+        expr: max by (job, pbft_cluster) (pbft_state_size_bytes / pbft_state_quota_bytes) >= 1
+        labels:
+          severity: critical
+        annotations:
+          summary: The state of cluster {{ $labels.pbft_cluster }} has reached its quota, so calls that would make it larger are refused.
+          remedy: Delete something. Or make sure that each disk has room, and raise MaxStateMiB (docs/guides/storage.md).
+
+      # The replica repairs its state by itself, but the cause remains. So this lasts until a restart or the next epoch.
+      - alert: PbftStateDamaged
+        expr: pbft_state_repairs > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: Replica {{ $labels.pbft_replica }} at {{ $labels.instance }} has found damaged pages of its state.
+          remedy: '"pbft doctor" says whether the repair has ended. Check the disk and the memory of that machine.'
+
   - name: orleanspbft-traffic
     rules:
       - alert: PbftOverloaded
