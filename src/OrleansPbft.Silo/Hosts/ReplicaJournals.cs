@@ -223,7 +223,9 @@ internal sealed class ReplicaJournals(
             );
         }
 
-        if (program.FindLosses(state) is [_, ..] losses)
+        // Merely to open the engine for writing would change its files.
+        using var pages = new BufferedPageStorage(MediumOf(replica).CreateEngine(isReadOnly: true));
+        if (program.FindLosses(state with { Storage = pages }) is [_, ..] losses)
         {
             throw new JournalMismatchException(
                 $"{refusal} This build would lose some of it:{string.Concat(losses.Select(static loss => $"\n  * {loss}"))}\n"
