@@ -216,7 +216,8 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture)
         public JournalCopy(string source)
         {
             Path = System.IO.Path.Combine(Folder, "epoch-0");
-            Directory.CreateDirectory(Path);
+            foreach (var directory in Directory.GetDirectories(source))
+                Directory.CreateDirectory(System.IO.Path.Combine(Folder, System.IO.Path.GetFileName(directory)));
             foreach (var file in Directory.GetFiles(source, "*", SearchOption.AllDirectories))
                 File.Copy(file, System.IO.Path.Combine(Folder, System.IO.Path.GetRelativePath(source, file)));
         }

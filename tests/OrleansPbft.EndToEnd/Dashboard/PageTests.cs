@@ -25,6 +25,7 @@ public sealed class PageTests(SiloFixture fixture, BrowserFixture browser) : ICl
         await Expect(page.Page.Locator("#replica-rows tr:visible")).ToHaveCountAsync(4);
         await Expect(page.Page.Locator("#quorum-left")).ToHaveTextAsync("1");
         await Expect(page.Page.Locator("#pips li[data-works=true]")).ToHaveCountAsync(4);
+        await Expect(page.Page.Locator("#state-note")).ToContainTextAsync(" of 8.0 GiB.");
         await Expect(page.Diagram).ToBeVisibleAsync();
         Assert.Empty(page.Complaints);
     }

@@ -169,6 +169,9 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
         _process.StandardInput.Close();
     }
 
+    /// <summary>Writes a line to its standard input, which stays open.</summary>
+    public Task TypeLineAsync(string line) => _process.StandardInput.WriteLineAsync(line);
+
     public void Signal(int signal) => Assert.Equal(0, Send(_process.Id, signal));
 
     /// <summary>Waits until it ends.</summary>

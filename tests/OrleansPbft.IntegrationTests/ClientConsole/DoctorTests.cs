@@ -81,6 +81,45 @@ public sealed class DoctorTests
             cause
         );
 
+    [Theory]
+    [InlineData(799, null)]
+    [InlineData(800, "The state takes 800 of 1,000 MiB.")]
+    [InlineData(1001, "The state takes 1,001 of 1,000 MiB.")]
+    public void A_state_near_its_quota_is_reported_once_for_the_cluster(long mebibytes, string? cause)
+    {
+        // The replicas are never at quite the same batch.
+        var replicas = Enumerable
+            .Range(0, 4)
+            .Select(Healthy)
+            .Select(one =>
+                one with
+                {
+                    Health = one.Health! with
+                    {
+                        Storage = new() { SizeBytes = (mebibytes - one.Id) << 20, QuotaBytes = 1000L << 20 },
+                    },
+                }
+            );
+
+        AssertWarning(DoctorVerb.Describe(Status([.. replicas])), "quota", cause);
+    }
+
+    [Theory]
+    [InlineData(false, 0, null)]
+    [InlineData(true, 0, "Replica 3 has found damaged pages of its state, and is fetching them")]
+    [InlineData(false, 1, "Replica 3 had damaged pages of its state, and has repaired them.")]
+    public void Damaged_pages_are_reported_also_after_their_repair(bool isDamaged, long repairs, string? cause) =>
+        AssertWarning(
+            ExamineHealth(health =>
+                health with
+                {
+                    Storage = new() { SizeBytes = 0, QuotaBytes = GiB, IsDamaged = isDamaged, Repairs = repairs },
+                }
+            ),
+            "damaged",
+            cause
+        );
+
     [Fact]
     public void A_broken_link_is_reported_although_all_are_ready()
     {

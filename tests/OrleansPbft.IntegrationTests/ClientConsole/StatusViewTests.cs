@@ -1,3 +1,4 @@
+using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Verbs;
 using static OrleansPbft.ClientConsole.Tests.StatusDocuments;
 
@@ -98,6 +99,38 @@ public sealed class StatusViewTests
 
         Assert.Contains("replica 1 accuses: two votes \\u001b[31m", text, StringComparison.Ordinal);
         Assert.Contains("replica 1 stopped for good: broken", text, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void The_size_of_the_state_is_the_median_and_a_transfer_shows_its_progress()
+    {
+        var text = StatusView.Describe(Status(Of(0, 9999), Of(1, 1500), Of(2, 1500), Of(3, 0, fetched: 300)), Elsewhere).Text;
+
+        Assert.EndsWith(
+            "\nThe state takes 1,500.0 of 8,192 MiB.\nReplica 3 has 300 of 1,500 MiB of the state that it fetches.",
+            text,
+            StringComparison.Ordinal
+        );
+
+        static ReplicaStatusDocument Of(int id, long mebibytes, long? fetched = null) =>
+            Replica(id, 5, "aa") with
+            {
+                Health = new()
+                {
+                    IsReady = true,
+                    Detail = "",
+                    FaultTolerance = 1,
+                    IsSafeToStop = true,
+                    MaxClockSkewSeconds = 30,
+                    Storage = new()
+                    {
+                        SizeBytes = mebibytes << 20,
+                        QuotaBytes = 8192L << 20,
+                        TransferredBytes = fetched << 20,
+                        TransferBytes = fetched is null ? null : 1500L << 20,
+                    },
+                },
+            };
     }
 
     [Fact]

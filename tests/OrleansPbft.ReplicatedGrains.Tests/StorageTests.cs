@@ -1,0 +1,225 @@
+using System.Collections.Immutable;
+using System.Text.Json;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Concurrency;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Silo;
+
+namespace OrleansPbft.ReplicatedGrains.Tests;
+
+/// <summary>What grains can do while the state is full, and what they cannot do with a damaged page.</summary>
+public sealed class StorageTests : IDisposable
+{
+    private const int MiB = 1 << 20;
+    private const long Second = 1_000_000;
+    private const string Refused = $"Rejected: {StateQuota.Refusal}";
+
+    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("orleanspbft-quota-");
+    private readonly MemoryPageStorage _storage = new();
+    private readonly ReplicatedState _state;
+    private long _now = Second;
+
+    // Without a cache, so each use of a saved page reads it.
+    public StorageTests() =>
+        _state = new(
+            new() { Cluster = new(4), MaxStateMiB = 1 },
+            default,
+            new PageStore(_storage, maxBytes: 0),
+            new ReplicatedGrainService(new([typeof(Pantry)], new ServiceCollection().BuildServiceProvider()))
+        );
+
+    public void Dispose() => _directory.Delete(recursive: true);
+
+    [Fact]
+    public void A_full_state_refuses_calls_that_grow_it_until_something_is_deleted()
+    {
+        Execute(Call("a", "Stock", 100));
+        Execute(Call("large", "Stock", MiB));
+        var size = _state.Size;
+
+        Assert.Equal([Refused], Execute(Call("new", "Stock", 1)));
+        Assert.Equal([Refused], Execute(Call("a", "Stock", 101)));
+        Assert.Equal(size, _state.Size);
+        Assert.Equal(["100", Refused, "99"], Execute(Call("a", "Length"), Call("a", "Stock", 101), Call("a", "Stock", 99)));
+        Assert.Equal(["99"], Query(Call("a", "Length")));
+
+        Execute(Call("large", "Clear"));
+        Assert.Equal(["101"], Execute(Call("a", "Stock", 101)));
+    }
+
+    [Fact]
+    public void A_refused_call_does_not_use_up_its_id_and_an_earlier_one_keeps_its_answer()
+    {
+        var (earlier, later) = (Call("a", "Stock", 1) with { Id = "1" }, Call("a", "Stock", 2) with { Id = "2" });
+        Execute(earlier, Call("large", "Stock", MiB));
+
+        Assert.Equal(["1", Refused], Execute(earlier, later));
+
+        Execute(Call("large", "Clear"));
+        Assert.Equal(["2"], Execute(later));
+    }
+
+    [Fact]
+    public void A_reminder_that_grows_a_full_state_fails_alone_and_comes_again()
+    {
+        Execute(Call("grows", "StockLater", 500), Call("shrinks", "Stock", 9), Call("shrinks", "StockLater", 5));
+        Execute(Call("large", "Stock", MiB));
+
+        Execute(GrainCall.Remind);
+        Assert.Equal(["0", "5"], Query(Call("grows", "Length"), Call("shrinks", "Length")));
+
+        Execute(Call("large", "Clear"));
+        Execute(GrainCall.Remind);
+        Assert.Equal(["500"], Query(Call("grows", "Length")));
+    }
+
+    [Fact]
+    public void A_one_way_call_that_was_accepted_runs_although_the_state_is_full()
+    {
+        Execute(Call("a", "Order", "b", 500), Call("large", "Stock", MiB));
+
+        Assert.Equal([Refused], Execute(Call("a", "Order", "c", 500)));
+        Execute(GrainCall.Remind);
+
+        Assert.Equal(["500", "0"], Query(Call("b", "Length"), Call("c", "Length")));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_grain_that_catches_the_exception_of_a_damaged_page_gives_no_result(bool isOrdered)
+    {
+        var peek = Call("a", "Peek", "m");
+        Execute(Call("a", "Stock", 3000), Call("b", "Stock", 3000), Call("m", "Stock", 9000), Call("z", "Stock", 3000));
+        var sound = _state.TakeSnapshot();
+        Assert.True(_state.Restore(sound));
+        var page = sound.ReadAll().Single(static one => one.Bytes.Length > 9000);
+        _storage.Delete(page.Id);
+        Assert.Equal(["3000"], Query(Call("a", "Length"))); // so the grain itself can run
+
+        Assert.Empty(isOrdered ? Execute(peek) : Query(peek));
+
+        Assert.True(_state.IsLost);
+        _storage.Write(page.Id, page.Bytes.ToArray());
+        Assert.True(_state.Restore(sound));
+        Assert.Equal(["9000"], isOrdered ? Execute(peek) : Query(peek));
+    }
+
+    [Fact]
+    public async Task A_local_cluster_gets_a_larger_quota_by_a_restart()
+    {
+        await RunAsync(quota: 1, static async pantry =>
+        {
+            await pantry.Stock(MiB);
+            var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => pantry.Stock(MiB + 1));
+            Assert.Equal(StateQuota.Refusal, refusal.Message);
+        });
+
+        await RunAsync(quota: 2, static async pantry =>
+        {
+            Assert.Equal(MiB, await pantry.Length()); // the refused call was not executed again
+            Assert.Equal(MiB + 1, await pantry.Stock(MiB + 1));
+        });
+
+        async Task RunAsync(int quota, Func<IPantry, Task> use)
+        {
+            using var silo = await HostTests.StartAsync(typeof(Pantry), options =>
+            {
+                (options.Durability, options.JournalDirectory) = (Durability.Sync, _directory.FullName);
+                options.Protocol = options.Protocol with { MaxStateMiB = quota, CheckpointInterval = 8, LogWindow = 16 };
+            });
+            await use(silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IPantry>("a"));
+            await silo.StopAsync(TestContext.Current.CancellationToken);
+        }
+    }
+
+    private static GrainCall Call(string key, string method, params object[] args) =>
+        new(nameof(Pantry), key, method, [.. args.Select(static one => JsonSerializer.SerializeToElement(one))]);
+
+    private static ImmutableArray<ReadOnlyMemory<byte>> Encode(GrainCall[] calls) =>
+        [.. calls.Select(ReplicatedGrainService.Encode)];
+
+    private static string[] Decode(ReadOnlyMemory<byte> bytes)
+    {
+        Assert.True(OperationResults.TryRead(bytes, out var results));
+        return [.. results.Select(static result => result.ToString())];
+    }
+
+    /// <summary>Executes calls as one batch, a second after the last. Without a reply there are no results.</summary>
+    private string[] Execute(params GrainCall[] calls)
+    {
+        var (now, outbox) = (new Instant(_now += Second), new Outbox());
+        var id = new RequestId(new(1), SessionId.Create(now.Plus(TimeSpan.FromMinutes(1)), 0), 1);
+        var batch = BatchEncoding.Encode(now, [new(id, Encode(calls), default)]);
+        var isExecuted = _state.Execute(_state.LastExecuted.Next, batch, View.Initial, default, outbox);
+        Assert.Equal(isExecuted ? 1 : 0, outbox.Count);
+        return isExecuted ? Decode(_state.Answer(batch.Requests[0], View.Initial, default)!.Results) : [];
+    }
+
+    private string[] Query(params GrainCall[] calls) =>
+        _state.Query(new(new(1), 1, Encode(calls), default), out _) is { } results ? Decode(results) : [];
+}
+
+public interface IPantry : IReplicatedGrain, IGrainWithStringKey
+{
+    Task<int> Stock(int length);
+
+    /// <summary>Stocks it in a reminder.</summary>
+    Task StockLater(int length);
+
+    /// <summary>Stocks another pantry in a one-way call.</summary>
+    Task Order(string other, int length);
+
+    [OneWay]
+    Task Deliver(int length);
+
+    Task Clear();
+
+    [ReadOnly]
+    Task<int> Length();
+
+    /// <summary>The length of another pantry; -1 after any exception.</summary>
+    [ReadOnly]
+    Task<int> Peek(string other);
+}
+
+public sealed class PantryState
+{
+    public string Goods { get; set; } = "";
+
+    public int Planned { get; set; }
+}
+
+public sealed class Pantry : ReplicatedGrain<PantryState>, IPantry, IRemindable
+{
+    public Task<int> Stock(int length) => Task.FromResult((State.Goods = new('x', length)).Length);
+
+    public Task StockLater(int length)
+    {
+        State.Planned = length;
+        return RegisterOrUpdateReminder("stock", TimeSpan.Zero, Timeout.InfiniteTimeSpan);
+    }
+
+    public Task ReceiveReminder(string reminderName, TickStatus status) => Stock(State.Planned);
+
+    public Task Order(string other, int length) => GrainFactory.GetGrain<IPantry>(other).Deliver(length);
+
+    public Task Deliver(int length) => Stock(length);
+
+    public Task Clear() => ClearStateAsync();
+
+    public Task<int> Length() => Task.FromResult(State.Goods.Length);
+
+    public async Task<int> Peek(string other)
+    {
+        try
+        {
+            return await GrainFactory.GetGrain<IPantry>(other).Length();
+        }
+        catch (Exception)
+        {
+            return -1;
+        }
+    }
+}
