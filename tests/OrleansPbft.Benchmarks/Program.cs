@@ -10,11 +10,20 @@ using OrleansPbft.Client;
 // Where: the address of a silo, or a client's folder of a federation. grains [where] [clients] [pairs]: what calling a
 // replicated grain costs, compared with the key-value store, in alternating runs. It needs this silo, once it says that
 // the invented money is gone: dotnet run -c Release --project samples/Bank -- --Pbft:Service=Grains,KeyValueStore
-// telemetry [pairs] [seconds] [ratio]: what exporting traces, metrics and logs costs, in alternating runs. Anything
-// else goes to BenchmarkDotNet.
+// telemetry [pairs] [seconds] [ratio]: what exporting traces, metrics and logs costs, in alternating runs. storage: see
+// eng/measure-storage. Anything else goes to BenchmarkDotNet.
 if (args is ["cost", .. var rest])
 {
     CostReport.Print(rest.Length > 0 ? int.Parse(rest[0]) : 4, rest.Length > 1 ? int.Parse(rest[1]) : 0);
+    return 0;
+}
+
+if (args is ["storage", "compare" or "scale", .. var entries])
+{
+    long[] sizes = [.. entries.Select(long.Parse)];
+    await (args[1] == "compare"
+        ? StorageReport.CompareAsync(sizes is [] ? [200_000, 3_000_000] : sizes)
+        : StorageReport.ScaleAsync(sizes is [] ? [1_000_000, 3_000_000, 10_000_000, 20_000_000] : sizes));
     return 0;
 }
 

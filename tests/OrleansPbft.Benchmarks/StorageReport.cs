@@ -1,0 +1,143 @@
+using System.Text;
+using static System.FormattableString;
+
+namespace OrleansPbft.Benchmarks;
+
+/// <summary>What the state on disk costs. eng/measure-storage builds everything, and runs this in the repository's root.</summary>
+internal static class StorageReport
+{
+    private const int Callers = 1024;
+    private const int Rounds = 3;
+    private const int Seconds = 12;
+
+    /// <summary>Runs this version and the baseline in turns, and prints their ratios.</summary>
+    public static async Task CompareAsync(long[] sizes)
+    {
+        using MeasuredFederation now = new(".", 4, 7600, "random"), then = new("artifacts/baseline", 4, 7620, "random");
+        Series[] both = [new(now), new(then)];
+        foreach (var series in both)
+            await series.Federation.StartAsync();
+        foreach (var size in sizes)
+        {
+            foreach (var series in both)
+                await series.FillAsync(size, Callers);
+            for (var round = 0; round < Rounds; round++)
+            {
+                foreach (var series in both)
+                    await series.OverwriteAsync();
+            }
+
+            foreach (var series in both)
+                await series.RestartAsync();
+            var (a, b) = (both[0].Summarize(), both[1].Summarize());
+            Console.WriteLine(Invariant($"\n{size,12:N0} entries   {"now",10} {"baseline",10} {"ratio",7}"));
+            Print("peak memory, MiB", static one => one.Memory);
+            Print("restart, s", static one => one.Restart);
+            Print("slowest call, s", static one => one.Slowest);
+            Print("overwrites a second", static one => one.Writes);
+
+            void Print(string name, Func<Point, double> read) =>
+                Console.WriteLine(Invariant($"{name,-22} {read(a),10:N1} {read(b),10:N1} {read(a) / read(b),7:N2}"));
+        }
+    }
+
+    /// <summary>Lets the state of one replica grow, and draws what that does.</summary>
+    public static async Task ScaleAsync(long[] sizes)
+    {
+        using var federation = new MeasuredFederation(".", 1, 7600, "ordered");
+        await federation.StartAsync("--option", "MaxStateMiB=65536");
+        var (series, points) = (new Series(federation), new List<(Point Point, double Reads)>());
+        foreach (var size in sizes)
+        {
+            await series.FillAsync(size, 8 * Callers);
+            for (var round = 0; round < Rounds; round++)
+            {
+                await series.OverwriteAsync();
+                await series.RestartAsync();
+            }
+
+            var (reads, _) = await federation.LoadAsync(Callers, "get", size, Seconds);
+            var point = series.Summarize();
+            points.Add((point, reads));
+            Console.WriteLine(
+                Invariant(
+                    $"{size:N0} entries: {point.Memory:N0} MiB of memory, {federation.Disk:N0} MiB of disk, restart {point.Restart:N1} s ({point.Restart / points[0].Point.Restart:N2} times the first), {reads:N0} reads and {point.Writes:N0} overwrites a second"
+                )
+            );
+            await File.WriteAllTextAsync("docs/images/storage.svg", Draw(points));
+        }
+    }
+
+    private static string Draw(List<(Point Point, double Reads)> points)
+    {
+        (string Title, double[] Values)[] panels =
+        [
+            ("peak memory, MiB", [.. points.Select(static one => one.Point.Memory)]),
+            ("restart after a kill, s", [.. points.Select(static one => one.Point.Restart)]),
+            ("random reads, 1,000 a second", [.. points.Select(static one => one.Reads / 1000)]),
+            ("random overwrites, 1,000 a second", [.. points.Select(static one => one.Point.Writes / 1000)]),
+        ];
+        double[] sizes = [.. points.Select(static one => one.Point.Size / 1e6)];
+        var svg = new StringBuilder(
+            """<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 760 470" font-family="sans-serif" font-size="12" text-anchor="middle"><rect width="760" height="470" fill="#fff"/>"""
+        );
+        foreach (var (index, (title, values)) in panels.Index())
+        {
+            var (left, bottom) = (50 + (index % 2 * 380), 190 + (index / 2 * 225));
+            var dots = sizes
+                .Zip(values, (size, value) => (Size: size, Value: value, X: left + (290 * Math.Log(size / sizes[0]) / Math.Max(1, Math.Log(sizes[^1] / sizes[0]))), Y: bottom - (125 * value / values.Max())))
+                .ToArray();
+            svg.AppendLine(Invariant($"""<text x="{left + 145}" y="{bottom - 165}" font-weight="bold">{title}</text><path d="M{left - 20} {bottom - 140}v140h330" fill="none" stroke="#888"/><text x="{left - 28}" y="{bottom + 4}">0</text>"""));
+            svg.AppendLine(Invariant($"""<polyline points="{string.Join(' ', dots.Select(static dot => Invariant($"{dot.X:0},{dot.Y:0}")))}" fill="none" stroke="#0b62d6" stroke-width="2"/>"""));
+            foreach (var (size, value, x, y) in dots)
+                svg.AppendLine(Invariant($"""<circle cx="{x:0}" cy="{y:0}" r="3" fill="#0b62d6"/><text x="{x:0}" y="{y - 9:0}">{value.ToString(value < 100 ? "0.0" : "0", null)}</text><text x="{x:0}" y="{bottom + 16}">{size:0.#}</text>"""));
+            svg.AppendLine(Invariant($"""<text x="{left + 145}" y="{bottom + 33}" fill="#555">million entries (logarithmic)</text>"""));
+        }
+
+        return svg.AppendLine("</svg>").ToString();
+    }
+
+    /// <summary>The peaks since the last size, and the medians of the rounds.</summary>
+    private sealed record Point(long Size, double Memory, double Slowest, double Restart, double Writes);
+
+    /// <summary>Collects the measurements of one federation at its current size.</summary>
+    private sealed class Series(MeasuredFederation federation)
+    {
+        private readonly List<double> _writes = [];
+        private readonly List<double> _restarts = [];
+        private long _size;
+        private double _memory;
+        private double _slowest;
+
+        public MeasuredFederation Federation => federation;
+
+        public async Task FillAsync(long size, int callers)
+        {
+            _writes.Clear();
+            _restarts.Clear();
+            (_memory, _slowest) = (0, 0);
+            await LoadAsync(callers, "fill", _size, _size = size);
+        }
+
+        public async Task OverwriteAsync() => _writes.Add(await LoadAsync(Callers, "put", _size, Seconds));
+
+        public async Task RestartAsync()
+        {
+            _restarts.Add(await federation.RestartAsync());
+            await Console.Error.WriteLineAsync(Invariant($"  restart: {_restarts[^1]:N1} s"));
+        }
+
+        public Point Summarize() => new(_size, Math.Max(_memory, federation.PeakMemory), _slowest, Median(_restarts), Median(_writes));
+
+        private static double Median(List<double> values) => values.Order().ElementAt(values.Count / 2);
+
+        private async Task<double> LoadAsync(int callers, string work, long first, long second)
+        {
+            await Console.Error.WriteAsync($"  {work} {first} {second}: ");
+            var (rate, slowest) = await federation.LoadAsync(callers, work, first, second);
+            (_memory, _slowest) = (Math.Max(_memory, federation.PeakMemory), Math.Max(_slowest, slowest));
+            await Console.Error.WriteLineAsync(Invariant($"{rate:N0} a second, slowest {slowest:N2} s, {federation.PeakMemory:N0} MiB, disk {federation.Disk:N0} MiB"));
+            return rate;
+        }
+    }
+}
