@@ -71,7 +71,7 @@ internal interface IReplicaState
     /// <summary>True while it fetches a state, or the damaged pages of its own.</summary>
     bool IsFetchingState { get; }
 
-    /// <summary>The states that peers or the host are reading.</summary>
+    /// <summary>The states that peers, the host or a repair are reading.</summary>
     IEnumerable<StateSnapshot> LeasedStates { get; }
 
     // Executor

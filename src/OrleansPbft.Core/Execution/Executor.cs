@@ -31,7 +31,8 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
     public Digest ComputeDigest() => state.ComputeDigest();
 
     /// <inheritdoc cref="IReplicaState.FindReply"/>
-    public Reply? FindReply(Request request) => state.Answer(request, LastActiveView, Self);
+    /// <remarks>The sessions of a lost state may be half changed.</remarks>
+    public Reply? FindReply(Request request) => IsStateLost ? null : state.Answer(request, LastActiveView, Self);
 
     /// <inheritdoc cref="IReplicaState.IsAllowed"/>
     public bool IsAllowed(ClientId client) => state.Allows(client);

@@ -60,7 +60,7 @@ internal sealed class GarbageCollector(ReplicaContext context, PageStore pages) 
 
         private readonly PageStore _pages;
         private readonly SequenceNumber _horizon;
-        private readonly Stack<PageId> _unread = [];
+        private readonly Stack<(PageId Id, bool IsLeased)> _unread = [];
         private readonly BitArray _marked; // a Bloom filter. It differs in each cycle, so a later one deletes what it spares
         private PageId _swept;
 
@@ -71,19 +71,24 @@ internal sealed class GarbageCollector(ReplicaContext context, PageStore pages) 
             _marked = new(
                 (int)Math.Clamp(roots.Sum(root => (root.Size / leafBytes) + 64) * BitsPerLeaf, 1, int.MaxValue)
             );
-            foreach (var root in roots)
-                Mark(root.Id, hasChildren: true);
+            foreach (var state in states)
+            {
+                foreach (var root in state.Roots)
+                    Mark(root.Id, hasChildren: true, isLeased: state.Sequence < horizon);
+            }
         }
 
         /// <summary>Looks at about so many pages. Returns false when the cycle is over.</summary>
         public bool Step(int budget)
         {
-            while (budget > 0 && _unread.TryPop(out var id))
+            while (budget > 0 && _unread.TryPop(out var next))
             {
-                if (_pages.Verify(id) is not { } page)
+                // Nobody repairs a state that is only leased, so its damage must not stop the collection.
+                var page = next.IsLeased ? _pages.Find(next.Id) : _pages.Verify(next.Id);
+                if (page is null && !next.IsLeased)
                     return false; // what is below it is not known
-                foreach (var child in page.References)
-                    Mark(child.Id, hasChildren: page.Level > 1);
+                foreach (var child in page?.References ?? [])
+                    Mark(child.Id, hasChildren: page!.Level > 1, next.IsLeased);
                 budget -= PagesPerWrite;
             }
 
@@ -104,12 +109,12 @@ internal sealed class GarbageCollector(ReplicaContext context, PageStore pages) 
             return ids.Count > 0;
         }
 
-        private void Mark(PageId id, bool hasChildren)
+        private void Mark(PageId id, bool hasChildren, bool isLeased)
         {
             for (var probe = 0; probe < Probes; probe++)
                 _marked[BitOf(id, probe)] = true;
             if (hasChildren)
-                _unread.Push(id);
+                _unread.Push((id, isLeased));
         }
 
         private bool IsMarked(PageId id)

@@ -12,6 +12,9 @@ internal interface IPageStorage
     /// <summary>True while the buffer is full. The replica then executes nothing.</summary>
     bool IsBacklogged => false;
 
+    /// <summary>How often the storage has found by itself that it is damaged, whoever was reading it.</summary>
+    long Damage => 0;
+
     /// <summary>Reads a page, which the caller must not change. Null if it is missing or cannot be read.</summary>
     byte[]? Read(PageId id);
 

@@ -11,6 +11,7 @@ internal sealed class PageStore(IPageStorage storage, long maxBytes = PageStore.
     private readonly Dictionary<PageId, LinkedListNode<Page>> _cached = [];
     private readonly LinkedList<Page> _byUse = []; // the least recently used one first
     private long _cachedBytes;
+    private long _damage = -storage.Damage; // what it has found before is the matter of an earlier replica
 
     public IPageStorage Storage => storage;
 
@@ -21,7 +22,7 @@ internal sealed class PageStore(IPageStorage storage, long maxBytes = PageStore.
     public long Writes { get; private set; }
 
     /// <summary>How often a page that should be there was missing or wrong.</summary>
-    public long Damage { get; private set; }
+    public long Damage => _damage + storage.Damage;
 
     /// <summary>How often that has made <see cref="Load"/> throw. A service may catch the exception, but cannot hide this.</summary>
     public long FailedLoads { get; private set; }
@@ -50,7 +51,7 @@ internal sealed class PageStore(IPageStorage storage, long maxBytes = PageStore.
     public Page? Verify(PageId id)
     {
         var page = Find(id);
-        Damage += page is null ? 1 : 0;
+        _damage += page is null ? 1 : 0;
         return page;
     }
 

@@ -22,10 +22,8 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     /// </summary>
     public const int MaxRequests = 32;
 
-    /// <summary>How many local pages are read in each <see cref="WalkInterval"/>. Between those the replica votes.</summary>
-    private const int MaxPagesWalked = 1024;
-
-    private static readonly TimeSpan WalkInterval = TimeSpan.FromMilliseconds(20);
+    /// <summary>How many local pages are read at a time. The walk then pauses for as long as that took, and the replica votes.</summary>
+    private const int PagesPerSlice = 256;
 
     private readonly Donor[] _donors =
     [
@@ -39,13 +37,18 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     private long _damage; // as counted when this transfer began
     private long _repairedDamage;
     private (long Chunks, long Bytes) _taken; // by the earlier downloads of this transfer
-    private (int Pages, Instant Until) _walked;
+    private int _sliceLeft = PagesPerSlice;
+    private Instant _sliceBegan; // the step that used up the slice
+    private Instant? _nextSliceAt; // null until a later step shows how long that took
 
     /// <inheritdoc cref="IReplicaState.IsFetchingState"/>
     public bool IsFetching => Replica.NeedsState || IsDamaged;
 
     /// <summary>True from when a damaged page is found, until all are repaired.</summary>
     public bool IsDamaged => state.Pages.Damage != _repairedDamage;
+
+    /// <summary>The state that it fetches or verifies, if it has the header.</summary>
+    public StateSnapshot? Target => _download?.Target;
 
     /// <summary>How many bytes of the state are there, and how many it has. Null if none is being fetched.</summary>
     public (long Present, long Total)? Progress =>
@@ -54,7 +57,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     public override Instant NextDue =>
         _download is null
             ? (IsFetching && !_hasFailed ? Now : Instant.Never)
-            : _donors.Aggregate(_download.CanWalk ? _walked.Until : Instant.Never, (due, donor) =>
+            : _donors.Aggregate(_download.CanWalk ? _nextSliceAt ?? new(Now.Microseconds + 1) : Instant.Never, (due, donor) =>
                 Instant.Min(due, DueOf(donor))
             );
 
@@ -153,6 +156,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     private void Start()
     {
         (_damage, _taken) = (state.Pages.Damage, default);
+        (_sliceLeft, _nextSliceAt) = (PagesPerSlice, null);
         Report(
             IsDamaged ? ProtocolEventKind.StateDamaged : ProtocolEventKind.TransferStarted,
             LowWatermark,
@@ -182,9 +186,17 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
 
     private void Walk()
     {
-        if (Now >= _walked.Until)
-            _walked = (0, Now.Plus(WalkInterval));
-        _walked.Pages += _download!.Walk(MaxPagesWalked - _walked.Pages);
+        if (_sliceLeft == 0 && Now > _sliceBegan)
+        {
+            _nextSliceAt ??= Now.Plus(Now.Since(_sliceBegan));
+            if (Now >= _nextSliceAt)
+                (_sliceLeft, _nextSliceAt) = (PagesPerSlice, null);
+        }
+
+        if (_sliceLeft == 0)
+            return;
+        _sliceLeft -= _download!.Walk(_sliceLeft);
+        _sliceBegan = Now;
     }
 
     /// <summary>Asks every donor without an outstanding request for the next chunks, in turns.</summary>

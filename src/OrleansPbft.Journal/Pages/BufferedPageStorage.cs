@@ -25,6 +25,9 @@ internal sealed class BufferedPageStorage(IStorageEngine engine) : IPageStorage,
     /// <inheritdoc/>
     public bool IsBacklogged => BytesAdded - Volatile.Read(ref _bytesWritten) > MaxBufferedBytes;
 
+    /// <inheritdoc/>
+    public long Damage => engine.Damage;
+
     /// <summary>True if the engine has everything.</summary>
     public bool IsEmpty => BytesAdded == Volatile.Read(ref _bytesWritten);
 

@@ -7,6 +7,9 @@ namespace OrleansPbft.Journal.Pages;
 /// <remarks>It is opened when it is first used. Thread-safe, but only one <see cref="Write"/> at a time.</remarks>
 internal interface IStorageEngine : IDisposable
 {
+    /// <inheritdoc cref="IPageStorage.Damage"/>
+    long Damage => 0;
+
     /// <inheritdoc cref="IPageStorage.Read"/>
     byte[]? Read(PageId id);
 

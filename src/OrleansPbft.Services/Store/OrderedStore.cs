@@ -103,6 +103,7 @@ internal sealed class OrderedStore
         if (state.Header.Length != sizeof(long))
             return false;
         Commit();
+        state.BytesVisited = BytesVisited; // an operation that is taken back has still cost its work
         (_tree, Revision) = (state, BinaryPrimitives.ReadInt64LittleEndian(state.Header));
         return true;
     }
