@@ -101,19 +101,25 @@ internal static class TestMembers
             )
         );
 
+    /// <summary>Makes a state without sessions, whose only service has this content.</summary>
+    public static StateSnapshot StateWith(string service, StateTree content, SequenceNumber sequence, Instant time)
+    {
+        var pages = new PageStore(new MemoryPageStorage());
+        var empty = new StateTree(pages);
+        var tree = empty.Commit(content.Fork(), new(pages, ProtocolOptions.DefaultLeafBytes), sequence);
+        tree.Save();
+        var header = new StateHeader(time, [StateHeader.Tree.Of("", empty), StateHeader.Tree.Of(service, tree)]);
+        return new(sequence, header.ComputeDigest(Digest.Zero, sequence), header, pages.Storage);
+    }
+
     /// <summary>Makes a state with which the current epoch would end.</summary>
     public static StateSnapshot FinalState(this ClusterFile file, ConfigurationChanges changes)
     {
-        StateTree[] trees = [new(), new()];
-        var next = new byte[Digest.Bytes];
+        var (tree, next) = (new StateTree(), new byte[Digest.Bytes]);
         file.Current.Next(changes).Digest.CopyTo(next);
-        trees[1].SetHeader(next);
-        var header = new StateHeader(
-            new(1),
-            [StateHeader.Tree.Of("", trees[0]), StateHeader.Tree.Of(IConfigurationService.TreeName, trees[1])]
-        );
-        var sequence = new SequenceNumber(file.Start.Sequence.Value + file.Current.Options.CheckpointInterval);
-        return new(sequence, header.ComputeDigest(Digest.Zero, sequence), header, trees);
+        tree.SetHeader(next);
+        var sequence = file.Start.Sequence.Plus(file.Current.Options.CheckpointInterval);
+        return StateWith(IConfigurationService.TreeName, tree, sequence, new(1));
     }
 
     /// <summary>Makes a certificate that ends the current epoch with its <see cref="FinalState"/>.</summary>

@@ -245,12 +245,12 @@ public sealed class EnvelopeProperties : IDisposable
 
     private static SequenceNumber Checkpoint(long number) => new(((number >> 7) + 1) << 7);
 
-    /// <summary>One id for each different byte, at most 64: of all depths and both trees, some of them whole.</summary>
+    /// <summary>The header, and one id for each different byte.</summary>
     private static IEnumerable<PageId> Ids(byte[] bytes) =>
         bytes
             .Distinct()
             .Take(FetchChunks.MaxIds - 1)
-            .Select(b => PeerMessages.Id((byte)(1 + (b & 1)), (byte)((b >> 1) & 1), (byte)(2 + (b >> 3)), b))
+            .Select(b => PeerMessages.Id(1L << (b >> 3), b))
             .Prepend(PageId.Header);
 
     /// <summary>
@@ -299,14 +299,14 @@ public sealed class EnvelopeProperties : IDisposable
             signer.Sign(
                 new FetchChunks(
                     new(128),
-                    [PageId.Header, PeerMessages.Id(1, 1, 3, 0xAB, 0xC0), PeerMessages.Id(2, 0, 64, 0xAB)],
+                    [PageId.Header, PeerMessages.Id(1, 0xAB), PeerMessages.Id(2, 0xAB)],
                     R0
                 )
             ),
             signer.Sign(
                 new Chunks(
                     new(128),
-                    [new(PageId.Header, Bytes("header")), new(PeerMessages.Id(2, 0, 1, 0x50), Bytes("c"))],
+                    [new(PageId.Header, Bytes("header")), new(PeerMessages.Id(2, 0x50), Bytes("c"))],
                     R0
                 )
             ),

@@ -53,10 +53,10 @@ public sealed class LargestEnvelopeTests : IDisposable
         var chunks = Enumerable
             .Range(0, count)
             .Select(i => new Chunk(
-                PeerMessages.Id(1, 0, 2, (byte)i),
+                PeerMessages.Id(1, (byte)i),
                 new byte[(most / count) + (i < most % count ? 1 : 0)]
             ));
-        var message = new Chunks(new(128), [.. chunks, new(PeerMessages.Id(2, 0, 64, 1), new byte[last])], R1);
+        var message = new Chunks(new(128), [.. chunks, new(PeerMessages.Id(2, 1), new byte[last])], R1);
 
         var opened = Open(Options, _cluster.Signer(R1).Sign(message)).Chunks;
 
@@ -102,7 +102,7 @@ public sealed class LargestEnvelopeTests : IDisposable
 
         Assert.Equal(403, limits.MaxCertificateBytes);
         Assert.Equal(
-            (61_859, 256_056, 265_589, 530_241, 1_050_777),
+            (61_859, 256_056, 262_159, 535_579, 1_050_777),
             (
                 limits.MaxViewChangeBodyBytes,
                 limits.MaxNewViewBodyBytes,

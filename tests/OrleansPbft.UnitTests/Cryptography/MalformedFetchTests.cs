@@ -69,7 +69,7 @@ public sealed class MalformedFetchTests : IDisposable
     [Theory]
     [InlineData(128, RejectReason.None)]
     [InlineData(WireLimits.MaxNumber - 127, RejectReason.None)]
-    [InlineData(0, RejectReason.Malformed)]
+    [InlineData(0, RejectReason.None)] // the first state can be damaged too
     [InlineData(1, RejectReason.Malformed)]
     [InlineData(64, RejectReason.Malformed)]
     [InlineData(129, RejectReason.Malformed)]
@@ -78,22 +78,22 @@ public sealed class MalformedFetchTests : IDisposable
     [InlineData(long.MinValue, RejectReason.Malformed)]
     internal void Chunks_of_an_impossible_checkpoint_are_refused(long sequence, RejectReason expected)
     {
-        Expect(expected, MessageKind.FetchChunks, Fetch(sequence, PeerMessages.IdBytes(0, 0, 0)));
-        Expect(expected, MessageKind.Chunks, Answer(sequence, (PeerMessages.IdBytes(0, 0, 0), 1)));
+        Expect(expected, MessageKind.FetchChunks, Fetch(sequence, PeerMessages.IdBytes(0)));
+        Expect(expected, MessageKind.Chunks, Answer(sequence, (PeerMessages.IdBytes(0), 1)));
     }
 
     [Fact]
-    public void A_fetch_names_1_to_64_chunks_and_an_answer_has_0_to_64()
+    public void A_fetch_names_1_to_256_chunks_and_an_answer_has_0_to_256()
     {
         var ids = Enumerable
             .Range(0, FetchChunks.MaxIds + 1)
-            .Select(i => PeerMessages.IdBytes(1, 0, 2, (byte)i))
+            .Select(i => PeerMessages.IdBytes(i))
             .ToArray();
 
         Expect(RejectReason.None, MessageKind.FetchChunks, Fetch(128, ids[..^1]));
         Expect(RejectReason.Malformed, MessageKind.FetchChunks, Fetch(128));
         Expect(RejectReason.TooLarge, MessageKind.FetchChunks, Fetch(128, ids));
-        Expect(RejectReason.TooLarge, MessageKind.FetchChunks, [.. Fetch(128)[..8], 65, 0, 0, 0, .. ids[0]]);
+        Expect(RejectReason.TooLarge, MessageKind.FetchChunks, [.. Fetch(128)[..8], 1, 1, 0, 0, .. ids[0]]);
         Expect(RejectReason.TooLarge, MessageKind.FetchChunks, [.. Fetch(128)[..8], 0xFF, 0xFF, 0xFF, 0xFF, .. ids[0]]);
         Expect(RejectReason.None, MessageKind.Chunks, Answer(128));
         Expect(RejectReason.None, MessageKind.Chunks, Answer(128, [.. ids[..^1].Select(static id => (id, 1))]));
@@ -104,7 +104,7 @@ public sealed class MalformedFetchTests : IDisposable
     [Fact]
     public void A_message_that_names_a_chunk_twice_is_refused()
     {
-        var (one, two) = (PeerMessages.IdBytes(1, 0, 2, 0xAB), PeerMessages.IdBytes(1, 1, 2, 0xAB));
+        var (one, two) = (PeerMessages.IdBytes(1, 0xAB), PeerMessages.IdBytes(2, 0xAB));
 
         Expect(RejectReason.None, MessageKind.FetchChunks, Fetch(128, one, two));
         Expect(RejectReason.Malformed, MessageKind.FetchChunks, Fetch(128, one, two, one));
@@ -113,74 +113,14 @@ public sealed class MalformedFetchTests : IDisposable
     }
 
     [Theory]
-    [InlineData(0, 0, 0, new byte[0], RejectReason.None)]
-    [InlineData(1, 0, 0, new byte[0], RejectReason.None)]
-    [InlineData(2, 1, 0, new byte[0], RejectReason.None)]
-    [InlineData(1, 1, 3, new byte[] { 0xAB, 0xC0 }, RejectReason.None)]
-    [InlineData(2, 0, 63, new byte[] { 0xAB }, RejectReason.None)]
-    [InlineData(2, 0, 64, new byte[] { 0xAB }, RejectReason.None)]
-    [InlineData(64, 0, 0, new byte[0], RejectReason.None)]
-    [InlineData(65, 0, 0, new byte[0], RejectReason.Malformed)]
-    [InlineData(255, 0, 0, new byte[0], RejectReason.Malformed)]
-    [InlineData(1, 2, 0, new byte[0], RejectReason.Malformed)]
-    [InlineData(1, 0, 65, new byte[] { 0xAB }, RejectReason.Malformed)]
-    [InlineData(1, 0, 255, new byte[] { 0xAB }, RejectReason.Malformed)]
-    [InlineData(1, 0, 0, new byte[] { 0x10 }, RejectReason.Malformed)]
-    [InlineData(1, 1, 3, new byte[] { 0xAB, 0xC1 }, RejectReason.Malformed)]
-    [InlineData(
-        1,
-        0,
-        2,
-        new byte[]
-        {
-            0xAB,
-            0,
-            0,
-            0,
-            0,
-            0,
-            0,
-            0,
-            0,
-            0,
-            0,
-            0,
-            0,
-            0,
-            0,
-            0,
-            0,
-            0,
-            0,
-            0,
-            0,
-            0,
-            0,
-            0,
-            0,
-            0,
-            0,
-            0,
-            0,
-            0,
-            0,
-            1,
-        },
-        RejectReason.Malformed
-    )]
-    [InlineData(1, 1, 64, new byte[] { 0xAB }, RejectReason.Malformed)]
-    [InlineData(0, 1, 0, new byte[0], RejectReason.Malformed)]
-    [InlineData(0, 0, 1, new byte[] { 0xA0 }, RejectReason.Malformed)]
-    [InlineData(0, 0, 0, new byte[] { 0xA0 }, RejectReason.Malformed)]
-    internal void A_chunk_id_has_only_one_valid_encoding(
-        byte tree,
-        byte whole,
-        byte depth,
-        byte[] digits,
-        RejectReason expected
-    )
+    [InlineData(0, RejectReason.None)]
+    [InlineData(WireLimits.MaxNumber, RejectReason.None)]
+    [InlineData(-1, RejectReason.Malformed)]
+    [InlineData(TooHigh, RejectReason.Malformed)]
+    [InlineData(long.MinValue, RejectReason.Malformed)]
+    internal void The_id_of_a_page_from_an_impossible_batch_is_refused(long sequence, RejectReason expected)
     {
-        var id = PeerMessages.IdBytes(tree, whole, depth, digits);
+        var id = PeerMessages.IdBytes(sequence);
 
         Expect(expected, MessageKind.FetchChunks, Fetch(128, id));
         Expect(expected, MessageKind.Chunks, Answer(128, (id, 5)));
@@ -189,7 +129,7 @@ public sealed class MalformedFetchTests : IDisposable
     [Fact]
     public void A_chunk_that_is_too_long_is_refused()
     {
-        var id = PeerMessages.IdBytes(2, 0, 64, 0xAB);
+        var id = PeerMessages.IdBytes(2);
 
         Expect(RejectReason.None, MessageKind.Chunks, Answer(128, (id, Limits.MaxChunkBytes)));
         Expect(RejectReason.TooLarge, MessageKind.Chunks, Answer(128, (id, Limits.MaxChunkBytes + 1)));
@@ -200,8 +140,8 @@ public sealed class MalformedFetchTests : IDisposable
     [Fact]
     public void The_counts_and_lengths_must_fill_the_body_exactly()
     {
-        var fetch = Fetch(128, PeerMessages.IdBytes(0, 0, 0), PeerMessages.IdBytes(1, 1, 0));
-        var answer = Answer(128, (PeerMessages.IdBytes(0, 0, 0), 3), (PeerMessages.IdBytes(1, 1, 0), 0));
+        var fetch = Fetch(128, PeerMessages.IdBytes(0), PeerMessages.IdBytes(1));
+        var answer = Answer(128, (PeerMessages.IdBytes(0), 3), (PeerMessages.IdBytes(1), 0));
 
         Expect(RejectReason.None, MessageKind.FetchChunks, fetch);
         Expect(RejectReason.None, MessageKind.Chunks, answer);

@@ -64,20 +64,13 @@ internal static class PeerMessages
             Envelope = cluster.Signer(one.Sender).Sign(one),
         };
 
-    /// <summary>The encoded address of a chunk, canonical or not.</summary>
-    public static byte[] IdBytes(byte section, byte whole, byte depth, params byte[] digits)
+    /// <summary>The encoded id of a page, valid or not.</summary>
+    public static byte[] IdBytes(long sequence, byte content = 0)
     {
         var bytes = new byte[PageId.EncodedBytes];
-        (bytes[0], bytes[1], bytes[2]) = (section, whole, depth);
-        digits.CopyTo(bytes, 3);
+        Id(sequence, content).CopyTo(bytes);
         return bytes;
     }
 
-    /// <summary>The address of a chunk.</summary>
-    public static PageId Id(byte section, byte whole, byte depth, params byte[] digits)
-    {
-        var reader = new WireReader(IdBytes(section, whole, depth, digits));
-        Assert.True(PageId.TryRead(ref reader, out var id));
-        return id;
-    }
+    public static PageId Id(long sequence, byte content) => new(new(sequence), Digest.Of([content]));
 }

@@ -361,12 +361,12 @@ public sealed class RejectionTests : IDisposable
                 new FetchedBatch(new(5), Proposal(cluster.Request(1), cluster.Request(2)).Batch, R0)
             ),
             Sample.FetchChunks => signer.Sign(
-                new FetchChunks(new(128), [PageId.Header, PeerMessages.Id(1, 1, 3, 0xAB, 0xC0)], R0)
+                new FetchChunks(new(128), [PageId.Header, PeerMessages.Id(1, 0xAB)], R0)
             ),
             Sample.Chunks => signer.Sign(
                 new Chunks(
                     new(128),
-                    [new(PageId.Header, Bytes("header")), new(PeerMessages.Id(2, 0, 1, 0x50), Bytes("c"))],
+                    [new(PageId.Header, Bytes("header")), new(PeerMessages.Id(2, 0x50), Bytes("c"))],
                     R0
                 )
             ),

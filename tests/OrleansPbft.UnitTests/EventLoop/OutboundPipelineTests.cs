@@ -88,10 +88,5 @@ public sealed class OutboundPipelineTests
         }
 
         public bool Restore(StateTree state) => true;
-
-        public void Rehash()
-        {
-            // This test keeps nothing.
-        }
     }
 }

@@ -54,7 +54,7 @@ public sealed class CertificateRecordTests
         var records = cluster.Records[0];
         var certified = records.Single(static one => one.Kind == JournalRecordKind.Certificate);
         var storage = new SimulatedStorage();
-        var journal = Disk.Open(storage, Disk.Options(inlineSnapshotBytes: 1 << 20)).Journal;
+        var journal = Disk.Open(storage, Disk.Options()).Journal;
         journal.Save([
             .. records.Where(static one => one.Kind != JournalRecordKind.StableState),
             .. Enumerable.Range(0, 200).Select(static _ => Make.Prepared(1)),
@@ -82,7 +82,7 @@ public sealed class CertificateRecordTests
     {
         var cluster = Run(batches: 9);
         var records = cluster.Records[3];
-        var options = Disk.Options(segmentBytes: 64 << 10, inlineSnapshotBytes: 1 << 20);
+        var options = Disk.Options(segmentBytes: 64 << 10);
         var storage = new SimulatedStorage();
         var journal = Disk.Open(storage, options, 3).Journal;
         journal.SaveEach(records.Where(static one => one.Sequence.Value <= 4)); // the state at 4 is stable and saved

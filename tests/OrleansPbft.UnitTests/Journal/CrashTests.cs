@@ -20,18 +20,15 @@ public sealed class CrashTests
         .. Script.Select(static one => (one.Sequence, Make.Describe(WithoutState(one)))),
     ];
 
-    [Theory]
+    [Fact]
     [Trait("Category", "Long")]
-    [InlineData(1 << 20)] // snapshots are written at once
-    [InlineData(700)] // snapshots are written in steps, between the flushes
-    public void A_crash_at_any_point_loses_no_confirmed_record(int inlineSnapshotBytes)
+    public void A_crash_at_any_point_loses_no_confirmed_record()
     {
         var whole = new SimulatedStorage();
-        Assert.Equal(Script.Length, Run(whole, inlineSnapshotBytes, fencingToken: 1));
-        Assert.DoesNotContain("0000000001.segment", whole.List()); // old segments were deleted,
-        // And old snapshots too.
-        Assert.Single(whole.List(), static name => name.EndsWith(".snapshot", StringComparison.Ordinal));
-        Assert.InRange(whole.Operations, 150, 2000);
+        Assert.Equal(Script.Length, Run(whole, fencingToken: 1));
+        Assert.DoesNotContain("0000000001.segment", whole.List()); // old segments were deleted
+ Assert.Equal(32, Disk.SavedIn(whole));
+Assert.InRange(whole.Operations, 150, 2000);
 
         var (torn, unconfirmed, snapshots) = (0, 0, 0);
         for (var crashAt = 0L; crashAt < whole.Operations; crashAt++)
@@ -39,10 +36,10 @@ public sealed class CrashTests
             for (var seed = 0UL; seed < SeedsOfEach; seed++)
             {
                 var storage = new SimulatedStorage { CrashAt = crashAt };
-                var confirmed = Run(storage, inlineSnapshotBytes, fencingToken: 1);
+                var confirmed = Run(storage, fencingToken: 1);
                 storage = storage.AfterCrash(new(((ulong)crashAt * SeedsOfEach) + seed));
 
-                var recovered = Disk.Open(storage, Disk.Options(seed: 2, inlineSnapshotBytes: inlineSnapshotBytes));
+                var recovered = Disk.Open(storage, Disk.Options(seed: 2));
                 JournalRecord[] read = [.. recovered.Records];
                 var length = RequirePrefix(read, confirmed, $"crash at {crashAt}, seed {seed}");
                 if (recovered.Torn is not null)
@@ -52,7 +49,7 @@ public sealed class CrashTests
                 if (read is [{ Subject: StateSnapshot }, ..])
                     snapshots++;
                 RequireState(read, length);
-                GoOn(storage, recovered.Journal, length, inlineSnapshotBytes);
+                GoOn(storage, recovered.Journal, length);
             }
         }
 
@@ -71,7 +68,7 @@ public sealed class CrashTests
         for (var crashAt = 10L; crashAt < 400; crashAt += 13)
         {
             var storage = new SimulatedStorage { CrashAt = crashAt };
-            var confirmed = Run(storage, inlineSnapshotBytes: 700, fencingToken: 1);
+            var confirmed = Run(storage, fencingToken: 1);
             for (var openCrashAt = 0L; ; openCrashAt++)
             {
                 storage = storage.AfterCrash(random.Fork());
@@ -97,14 +94,14 @@ public sealed class CrashTests
 
     /// <summary>Appends the script from the end of the journal on, with a flush for about every third record.</summary>
     /// <returns>How many records were confirmed.</returns>
-    private static int Run(SimulatedStorage storage, int inlineSnapshotBytes, ulong fencingToken)
+    private static int Run(SimulatedStorage storage, ulong fencingToken)
     {
         var confirmed = 0;
         try
         {
             var journal = Disk.Open(
                 storage,
-                Disk.Options(seed: fencingToken, inlineSnapshotBytes: inlineSnapshotBytes)
+                Disk.Options(seed: fencingToken)
             ).Journal;
             confirmed = Append(journal, from: 0, Script.Length);
         }
@@ -144,14 +141,14 @@ public sealed class CrashTests
     }
 
     /// <summary>The reopened journal accepts the next records, and still has them after the next crash.</summary>
-    private static void GoOn(SimulatedStorage storage, ReplicaJournal journal, int length, int inlineSnapshotBytes)
+    private static void GoOn(SimulatedStorage storage, ReplicaJournal journal, int length)
     {
         var to = Math.Min(Script.Length, length + 12);
         var confirmed = Append(journal, length, to);
         Assert.Equal(to, confirmed);
         storage = storage.AfterCrash(new((ulong)length));
         RequirePrefix(
-            [.. Disk.Open(storage, Disk.Options(seed: 3, inlineSnapshotBytes: inlineSnapshotBytes)).Records],
+            [.. Disk.Open(storage, Disk.Options(seed: 3)).Records],
             confirmed,
             "after it went on"
         );

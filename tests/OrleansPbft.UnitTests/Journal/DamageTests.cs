@@ -38,7 +38,7 @@ public sealed class DamageTests
                 .List()
                 .Where(static name =>
                     name.EndsWith(".segment", StringComparison.Ordinal)
-                    || name.EndsWith(".snapshot", StringComparison.Ordinal)
+                    
                 )
         )
         {
@@ -211,18 +211,24 @@ public sealed class DamageTests
         Assert.EndsWith(missing, damage.File, StringComparison.Ordinal);
     }
 
-    [Fact]
-    public void A_missing_snapshot_is_damage()
+    /// <summary>The votes are intact, and the peers have the pages.</summary>
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Missing_or_damaged_pages_are_reported_but_do_not_keep_the_journal_from_opening(bool isMissing)
     {
         var storage = WithSnapshot(out _);
-        var snapshot = storage.List().Single(static name => name.EndsWith(".snapshot", StringComparison.Ordinal));
-        storage.Delete(snapshot);
+        var intact = Disk.Open(storage.Copy()).Records.Described().ToList();
+        if (isMissing)
+            storage.Delete(SimulatedEngine.FileName);
+        else
+            storage.Damage(SimulatedEngine.FileName, Flip(at: 60, bit: 0));
 
-        Assert.EndsWith(
-            snapshot,
-            Assert.Throws<JournalDamagedException>(() => Disk.Open(storage.AfterKill())).File,
-            StringComparison.Ordinal
-        );
+        var report = new JournalInspector(storage).Inspect();
+
+        Assert.Equal(JournalHealth.Damaged, report.Health);
+        Assert.Contains("fetches such pages from the others", report.Problem, StringComparison.Ordinal);
+        Assert.Equal(intact, Disk.Open(storage.AfterKill()).Records.Described());
     }
 
     /// <summary>
@@ -324,10 +330,10 @@ public sealed class DamageTests
     [Fact]
     public void A_newer_version_of_the_format_is_refused()
     {
-        var storage = JournalOfVersion(6);
+        var storage = JournalOfVersion(7);
 
         Assert.Contains(
-            "version 6",
+            "version 7",
             Assert.Throws<JournalDamagedException>(() => Disk.Open(storage)).Message,
             StringComparison.Ordinal
         );
@@ -390,7 +396,7 @@ public sealed class DamageTests
         for (var i = 1; i <= requests; i++)
             cluster.Submit(Make.Put(i, $"key {i % 3}"));
         var storage = new SimulatedStorage();
-        var journal = Disk.Open(storage, Disk.Options(inlineSnapshotBytes: 1 << 20)).Journal;
+        var journal = Disk.Open(storage, Disk.Options()).Journal;
         foreach (var record in cluster.Records[0])
             journal.Save(record);
         appended = cluster.Records[0].Count;

@@ -15,7 +15,7 @@ public sealed class DivergenceTests
     public void The_journal_from_before_a_divergence_can_still_be_opened()
     {
         const int Replica = 2;
-        var options = Disk.Options(inlineSnapshotBytes: 1 << 20);
+        var options = Disk.Options();
         var journal = Disk.Open(_storage, options, Replica).Journal;
         var cluster = new TestCluster
         {

@@ -39,7 +39,7 @@ public sealed class FetchedStateTests
     {
         var whole = new SimulatedStorage();
         Assert.Equal((Script.Length, Fetched), Run(whole));
-        Assert.Contains("0000000000000000016.snapshot", whole.List());
+        Assert.Equal(Fetched, Disk.SavedIn(whole));
         Assert.DoesNotContain("0000000001.segment", whole.List()); // it contained nothing above the fetched state
         var withState = 0;
         for (var crashAt = 0L; crashAt < whole.Operations; crashAt++)
@@ -73,7 +73,7 @@ public sealed class FetchedStateTests
     public void A_fetched_state_is_saved_at_once_even_if_no_snapshot_is_due()
     {
         var storage = new SimulatedStorage();
-        var journal = Disk.Open(storage, Disk.Options(snapshotLogBytes: long.MaxValue, inlineSnapshotBytes: 1)).Journal;
+        var journal = Disk.Open(storage, Disk.Options(snapshotLogBytes: long.MaxValue)).Journal;
         var kept = new List<SequenceNumber>();
         journal.OnStateSaved = kept.Add;
 
@@ -117,11 +117,9 @@ public sealed class FetchedStateTests
         var options = Disk.Options(snapshotLogBytes: snapshotLogBytes);
         var whole = new SimulatedStorage();
         Assert.Equal(15, Append(whole));
-        Assert.Equal(
-            ["0000000000000000012.snapshot"],
-            whole.List().Where(static name => name.EndsWith(".snapshot", StringComparison.Ordinal))
-        );
-        for (var crashAt = 0L; crashAt <= whole.Operations; crashAt++)
+        Assert.Equal(12, Disk.SavedIn(whole));
+
+for (var crashAt = 0L; crashAt <= whole.Operations; crashAt++)
         {
             var storage = new SimulatedStorage { CrashAt = crashAt };
             var confirmed = Append(storage);
@@ -212,7 +210,7 @@ public sealed class FetchedStateTests
         again.Journal.Save(records[^1]);
 
         Assert.Equal(0, again.Journal.Statistics.SnapshotsWritten);
-        Assert.DoesNotContain(storage.List(), static name => name.Contains("snapshot", StringComparison.Ordinal));
+        Assert.Equal(0, Disk.SavedIn(storage));
         Assert.Contains(new JournalInspector(storage).Records(), static one =>
             one.Detail.StartsWith("with its batch: 1 requests", StringComparison.Ordinal)
         );

@@ -20,7 +20,7 @@ public sealed class FormatPageTests
         var storage = new SimulatedStorage();
         var journal = Disk.Open(
             storage,
-            Disk.Options(inlineSnapshotBytes: 1 << 20) with
+            Disk.Options() with
             {
                 DrawNonce = Counted(0x1122334455667788),
             }
@@ -35,14 +35,17 @@ public sealed class FormatPageTests
         return storage;
     });
 
-    [Theory]
-    [InlineData("0000000001.segment")]
-    [InlineData("0000000000000000001.snapshot")]
-    public void The_documented_example_matches_the_bytes_that_are_written(string name)
+    [Fact]
+    public void The_documented_example_matches_the_bytes_that_are_written()
     {
-        var written = Dump(Example.Value.Contents(name));
+        var written = Dump(Example.Value.Contents("0000000001.segment"));
+        var engine = Example.Value.CreateEngine();
+        string[] pages = [.. engine.List(default, 9).Select(id => $"{id.Sequence} {id.Digest.ToHex()} {Convert.ToHexStringLower(engine.Read(id)!)}")];
 
-        Assert.True(written.SequenceEqual(Block(name)), $"{name} is\n{string.Join('\n', written)}");
+        Assert.True(
+            written.SequenceEqual(Block("0000000001.segment")) && pages.SequenceEqual(Block("pages")),
+            string.Join('\n', [.. written, .. pages])
+        );
     }
 
     [Fact]
@@ -50,12 +53,8 @@ public sealed class FormatPageTests
     {
         var storage = new SimulatedStorage();
         storage.Create("0000000001.segment").Write(0, Parse(Block("0000000001.segment"), length: 8192));
-        var snapshot = Block("0000000000000000001.snapshot");
-        storage
-            .Create("0000000000000000001.snapshot")
-            .Write(0, Parse(snapshot, Example.Value.Contents("0000000000000000001.snapshot").Length));
-
-        var inspector = new Inspection.JournalInspector(storage);
+        Example.Value.CreateEngine().CopyTo(storage);
+var inspector = new Inspection.JournalInspector(storage);
         var report = inspector.Inspect();
         var lines = inspector
             .Records()
@@ -90,7 +89,7 @@ public sealed class FormatPageTests
         foreach (
             var kind in Enum.GetNames<JournalRecordKind>()
                 .Where(static name => name != nameof(JournalRecordKind.None))
-                .Concat(["Snapshot", "Mark", "Chunk", "End"])
+                .Concat(["Snapshot", "Mark"])
         )
         {
             Assert.Contains($"| {kind} |", page, StringComparison.Ordinal);

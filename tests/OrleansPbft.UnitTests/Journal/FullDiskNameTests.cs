@@ -34,7 +34,7 @@ public sealed class FullDiskNameTests
         while (journal.State == JournalState.Healthy && !kept.Task.IsCompleted)
             await Task.Yield();
         Assert.Equal((JournalState.OutOfSpace, false), (journal.State, kept.Task.IsCompleted));
-        Assert.Contains("0000000000000000016.snapshot", storage.List());
+        Assert.Contains(SimulatedEngine.FileName, storage.List());
 
         // 3. The disk has room again. The replica has nothing to append, and waits for the report.
         storage.MaxBytes = long.MaxValue;

@@ -173,7 +173,7 @@ public sealed class MemberDirectoryTests : IDisposable
         directory.Advance(Founded.Then(changes).After(missed), Founded.FinalState(changes));
 
         Assert.Equal(hasState, RecordsOf(directory).Contains(JournalRecordKind.StableState));
-        Assert.Equal(hasState, directory.DeleteOldJournals());
+        Assert.Equal(hasState, directory.DeleteOldJournals(hasState));
         Assert.Equal(hasState, MemberDirectory.JournalOf(_disk, 0).List().Count == 0);
     }
 
@@ -202,7 +202,7 @@ public sealed class MemberDirectoryTests : IDisposable
             {
                 var moving = Open(Founded);
                 moving.Advance(Renewed, Founded.FinalState(Renew));
-                moving.DeleteOldJournals();
+                moving.DeleteOldJournals(hasState: true);
             },
             static after =>
             {
@@ -235,7 +235,7 @@ public sealed class MemberDirectoryTests : IDisposable
     }
 
     private static JournalRecordKind[] RecordsOf(MemberDirectory directory) =>
-        [.. JournalDirectory.ReadOnly(directory.Journal)!.Value.Records.Select(static one => one.Kind)];
+        [.. JournalDirectory.ReadOnly(directory.Journal, directory.Pages)!.Value.Records.Select(static one => one.Kind)];
 
     private static void Vote(MemberDirectory directory)
     {

@@ -13,16 +13,14 @@ public sealed class RecoveryTests
     /// Q, and the VIEW-CHANGE that was sent.
     /// </summary>
     [Theory]
-    [InlineData(0, 1 << 20)] // a snapshot at every checkpoint, written at once
-    [InlineData(0, 600)] // written in parallel with the next records
-    [InlineData(9_000, 600)]
-    [InlineData(long.MaxValue, 600)] // only the snapshots that a state transfer needs
-    public void A_replica_recovers_the_same_from_its_journal_as_from_all_its_records(
-        long snapshotLogBytes,
-        int inlineSnapshotBytes
+    [InlineData(0)] // a snapshot at every checkpoint
+[InlineData(9_000)]
+[InlineData(long.MaxValue)] // only the snapshots that a state transfer needs
+public void A_replica_recovers_the_same_from_its_journal_as_from_all_its_records(
+        long snapshotLogBytes
     )
     {
-        var options = Disk.Options(snapshotLogBytes: snapshotLogBytes, inlineSnapshotBytes: inlineSnapshotBytes);
+        var options = Disk.Options(snapshotLogBytes: snapshotLogBytes);
         var storages = Enumerable.Range(0, 4).Select(static i => new SimulatedStorage($"disk {i}")).ToArray();
         var journals = storages.Select((storage, i) => Disk.Open(storage, options, i).Journal).ToArray();
         var (compared, dropped, replayed, behind) = (0, 0, 0, 0);
@@ -61,7 +59,7 @@ public sealed class RecoveryTests
             Assert.True(dropped > 100, $"{dropped}");
         Assert.True(replayed > 20, $"{replayed}"); // the last snapshot is not always at the start of the window
         // The crash came before a fetched state was written completely.
-        Assert.InRange(behind, 0, inlineSnapshotBytes > 1 << 19 ? 3 : 20);
+        Assert.InRange(behind, 0, 3);
     }
 
     /// <summary>

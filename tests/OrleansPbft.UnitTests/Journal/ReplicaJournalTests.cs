@@ -38,7 +38,7 @@ public sealed class ReplicaJournalTests
 
     /// <summary>
     /// Every kind of record with its message, authenticated and not authenticated, through several view changes. States
-    /// are in their own files.
+    /// are saved by themselves.
     /// </summary>
     [Fact]
     public void Every_record_is_read_as_it_was_appended()
@@ -106,7 +106,7 @@ public sealed class ReplicaJournalTests
             .Records[2]
             .Last(static one => one.Kind == JournalRecordKind.ViewEntered);
         var storage = new SimulatedStorage();
-        var journal = Disk.Open(storage, Disk.Options(inlineSnapshotBytes: 1)).Journal;
+        var journal = Disk.Open(storage, Disk.Options()).Journal;
         Assert.Equal(JournalRecordKind.StableState, solo.Records[0][^1].Kind);
         var left = Enumerable.Range(3, 300).Select(v => Make.Left(v, solo.Records[0])).ToList();
 
@@ -140,7 +140,7 @@ public sealed class ReplicaJournalTests
         for (var i = 1; i < 4; i++)
             solo.Submit(Make.Put(i, "key"));
         var storage = new SimulatedStorage();
-        var journal = Disk.Open(storage, Disk.Options(inlineSnapshotBytes: 1)).Journal;
+        var journal = Disk.Open(storage, Disk.Options()).Journal;
         journal.Save(new JournalRecord(JournalRecordKind.ViewsGivenUp, new(400), default, default, null));
         var left = Enumerable.Range(3, 300).Select(v => Make.Left(v, solo.Records[0])).ToList();
 

@@ -178,13 +178,13 @@ public sealed class SpaceTests
         Assert.Equal(3, Disk.Open(storage.AfterCrash(new(1), CrashOutcome.Lost)).Records.Count());
     }
 
-    /// <summary>A crash leaves a large unfinished snapshot that fills the disk.</summary>
+    /// <summary>A crash leaves a large unfinished file that fills the disk.</summary>
     [Fact]
     public void A_start_on_a_full_disk_frees_the_room_of_files_left_by_a_crash()
     {
         var storage = new SimulatedStorage();
         Disk.Open(storage).Journal.Save(Make.Prepared(1));
-        using (var unfinished = storage.Create("0000000000000000128.snapshot.new"))
+        using (var unfinished = storage.Create("0000000002.segment.new"))
             unfinished.Write(0, new byte[1 << 20]);
         storage = storage.AfterKill();
         storage.MaxBytes = storage.BytesUsed;
@@ -270,7 +270,7 @@ public sealed class SpaceTests
         storage.FailsDeleteOf = static _ => false;
         journal.SaveEach(cluster.Records[0].Skip(150)); // the next clean-up deletes them too
         Assert.DoesNotContain("0000000001.segment", storage.List());
-        Assert.Single(storage.List(), static name => name.EndsWith(".snapshot", StringComparison.Ordinal));
+        Assert.Equal(60, Disk.SavedIn(storage));
     }
 
     /// <summary>If there is no room for a snapshot, it is tried again later. Voting continues.</summary>
@@ -288,7 +288,7 @@ public sealed class SpaceTests
         journal.SaveEach(cluster.Records[0]);
 
         Assert.Equal((JournalState.Healthy, 0), (journal.State, journal.Statistics.SnapshotsWritten));
-        Assert.DoesNotContain(storage.List(), static name => name.Contains("snapshot", StringComparison.Ordinal));
+        Assert.Equal(0, Disk.SavedIn(storage));
         storage.MaxBytes = long.MaxValue;
         for (var i = 31; i <= 40; i++)
             cluster.Submit(Make.Put(i, $"key {i}", valueBytes: 1000));

@@ -110,8 +110,8 @@ public sealed class StateRecoveryTests : IDisposable
 
         var state = Run(journals, Backup(4), skipped: [skipped]);
 
-        Assert.Equal((6, 5), (state.Sequence.Value, state.Trees[1].Count));
-        Assert.Null(state.Trees[1].Find(System.Text.Encoding.UTF8.GetBytes($"{skipped}")));
+        Assert.Equal((6, 5), (state.Sequence.Value, state.OpenTrees()[1].Count));
+        Assert.Null(state.OpenTrees()[1].Find(System.Text.Encoding.UTF8.GetBytes($"{skipped}")));
         AssertReported($"requests of n{skipped}, which is skipped");
         Assert.DoesNotContain("No acknowledged call is lost", _report, StringComparison.Ordinal);
     }
@@ -148,7 +148,7 @@ public sealed class StateRecoveryTests : IDisposable
         var backup = hasOldBatches ? null : Backup(8);
         _file = ConfigurationUnderTest.After(_file, _states[8]);
         _state = new(_file.Current.Options, _file.Current.Membership.Id, ServicesOf(_file.Current));
-        Assert.True(_state.RestoreSnapshot(_states[8]));
+        Assert.True(_state.Restore(_states[8]));
         Execute(Put(9));
 
         Assert.Equal(
@@ -277,10 +277,11 @@ public sealed class StateRecoveryTests : IDisposable
         Func<ClusterConfiguration, IStateMachine[]>? services = null
     )
     {
-        var recovery = new StateRecovery(new(backup, journals, skipped ?? [], until));
+        using var pages = new RecoveryPages();
+ var recovery = new StateRecovery(new(backup, journals, skipped ?? [], until), pages);
         var state = recovery.Run(services ?? ServicesOf);
         _report = string.Join('\n', recovery.Report);
-        return state;
+        return state.CopyTo(new MemoryPageStorage());
     }
 
     private string[] Contents() =>

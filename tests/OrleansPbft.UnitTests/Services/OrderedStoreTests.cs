@@ -15,24 +15,24 @@ public sealed class OrderedStoreTests
     {
         Put(_store, "a", "1");
 
-        Assert.Equal(_store.Root, _store.Root);
+        Assert.Equal(_store.State.Root, _store.State.Root);
     }
 
     [Fact]
     public void Every_write_changes_the_root()
     {
-        var roots = new HashSet<Digest> { _store.Root };
+        var roots = new HashSet<Digest> { _store.State.Root };
 
         Put(_store, "a", "1");
-        Assert.True(roots.Add(_store.Root));
+        Assert.True(roots.Add(_store.State.Root));
         Put(_store, "a", "2");
-        Assert.True(roots.Add(_store.Root));
+        Assert.True(roots.Add(_store.State.Root));
         Put(_store, "a", "2"); // the same value, but another version
-        Assert.True(roots.Add(_store.Root));
+        Assert.True(roots.Add(_store.State.Root));
         Delete(_store, "a");
-        Assert.True(roots.Add(_store.Root));
+        Assert.True(roots.Add(_store.State.Root));
         Put(_store, "a", "2");
-        Assert.True(roots.Add(_store.Root));
+        Assert.True(roots.Add(_store.State.Root));
     }
 
     /// <summary>
@@ -47,22 +47,22 @@ public sealed class OrderedStoreTests
     {
         Put(_store, "a", "1");
         if (rootBefore)
-            _ = _store.Root;
+            _ = _store.State.Root;
         Assert.Equal(1, Delete(_store, "a"));
         Assert.Null(_store.Find("a"u8));
         Assert.Null(Delete(_store, "a"));
         Assert.Empty(_store.From(default));
         if (rootBetween)
-            _ = _store.Root;
+            _ = _store.State.Root;
         Put(_store, "a", "2");
 
         var twin = new OrderedStore();
         Put(twin, "b", "1");
         Delete(twin, "b");
         Put(twin, "a", "2");
-        Assert.Equal(("2", 3), (Text(_store.Find("a"u8)), _store.Find("a"u8)!.Version));
+        Assert.Equal(("2", 3), (Text(_store.Find("a"u8)), _store.Find("a"u8)!.Value.Version));
         Assert.Equal(1, _store.Count);
-        Assert.Equal(twin.Root, _store.Root);
+        Assert.Equal(twin.State.Root, _store.State.Root);
         Assert.Single(_store.From(default));
     }
 
@@ -80,7 +80,7 @@ public sealed class OrderedStoreTests
             Put(twin, $"other {i}", "y");
         }
 
-        _ = _store.Root;
+        _ = _store.State.Root;
         for (var i = 0; i < 300; i++)
         {
             Delete(_store, $"old {i}");
@@ -88,7 +88,7 @@ public sealed class OrderedStoreTests
         }
 
         Assert.Equal((0, 600), (_store.Count, _store.Revision));
-        Assert.Equal(twin.Root, _store.Root);
+        Assert.Equal(twin.State.Root, _store.State.Root);
     }
 
     [Theory]
@@ -98,7 +98,7 @@ public sealed class OrderedStoreTests
     {
         Put(_store, "kept", "1");
         Put(_store, "gone", "1");
-        var root = _store.Root;
+        var root = _store.State.Root;
 
         _store.Begin();
         Put(_store, "kept", "2");
@@ -107,16 +107,16 @@ public sealed class OrderedStoreTests
         Delete(_store, "gone");
         Put(_store, "new", "1");
         if (rootWithin)
-            Assert.NotEqual(root, _store.Root);
+            Assert.NotEqual(root, _store.State.Root);
         Put(_store, "kept", "4");
         Delete(_store, "new");
         Delete(_store, "kept");
         _store.Rollback();
 
-        Assert.Equal(root, _store.Root);
+        Assert.Equal(root, _store.State.Root);
         Assert.Equal(["gone 1 2", "kept 1 1"], Content(_store));
         Put(_store, "new", "1");
-        Assert.Equal(3, _store.Find("new"u8)!.Version);
+        Assert.Equal(3, _store.Find("new"u8)!.Value.Version);
     }
 
     /// <summary>
@@ -126,12 +126,12 @@ public sealed class OrderedStoreTests
     public void A_deletion_can_be_rolled_back_after_a_root_included_it()
     {
         Put(_store, "a", "1");
-        var root = _store.Root;
+        var root = _store.State.Root;
         _store.Begin();
         Delete(_store, "a");
-        _ = _store.Root;
+        _ = _store.State.Root;
         _store.Rollback();
-        Assert.Equal(root, _store.Root);
+        Assert.Equal(root, _store.State.Root);
 
         Delete(_store, "a");
         Put(_store, "a", "2");
@@ -174,7 +174,7 @@ public sealed class OrderedStoreTests
                     }
 
                     if (random.Next(3) == 0)
-                        _ = eager.Root;
+                        _ = eager.State.Root;
                 }
 
                 if (random.Next(3) == 0)
@@ -191,7 +191,7 @@ public sealed class OrderedStoreTests
                 }
 
                 if (random.Next(3) == 0)
-                    _ = eager.Root;
+                    _ = eager.State.Root;
             }
 
             Assert.Equal(Content(lazy), Content(eager));
@@ -200,7 +200,7 @@ public sealed class OrderedStoreTests
                 Content(eager).Select(line => line[..line.LastIndexOf(' ')])
             );
             Assert.Equal(model.Count, eager.Count);
-            Assert.Equal(lazy.Root, eager.Root);
+            Assert.Equal(lazy.State.Root, eager.State.Root);
         }
 
         Assert.True(rolledBack > 1000);
@@ -226,7 +226,7 @@ public sealed class OrderedStoreTests
 
         Assert.Equal(keys.Length, _store.Count);
         foreach (var key in keys)
-            Assert.Equal(key, _store.Find(key)!.Value.ToArray());
+            Assert.Equal(key, _store.Find(key)!.Value.Value.ToArray());
         Assert.Null(_store.Find([1, 1]));
         Assert.Equal(
             ["00", "0000", "000000", "0001", "01", "0100", "FF", "FFFFFF"],
@@ -239,7 +239,7 @@ public sealed class OrderedStoreTests
 
     private static long? Delete(OrderedStore store, string key) => store.Delete(Encoding.UTF8.GetBytes(key));
 
-    private static string Text(StoreEntry? entry) => Encoding.UTF8.GetString(entry!.Value.Span);
+    private static string Text(StoreEntry? entry) => Encoding.UTF8.GetString(entry!.Value.Value.Span);
 
     private static string[] Content(OrderedStore store) =>
         [.. store.From(default).Select(e => $"{Encoding.UTF8.GetString(e.Key.Span)} {Text(e)} {e.Version}")];

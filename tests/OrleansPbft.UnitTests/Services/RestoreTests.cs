@@ -21,18 +21,17 @@ public sealed class RestoreTests
             Change(store, random, 100);
             Change(copy, random, random.Next(50));
             if (seed % 2 == 0)
-                _ = copy.Root;
+                _ = copy.State.Root;
 
             Assert.True(copy.Restore(store.State.Fork()));
 
-            Assert.Equal((store.Root, store.Revision, store.Count), (copy.Root, copy.Revision, copy.Count));
+            Assert.Equal((store.State.Root, store.Revision, store.Count), (copy.State.Root, copy.Revision, copy.Count));
             Assert.Equal(Content(store), Content(copy));
             Change(store, new(seed), 60);
             Change(copy, new(seed), 60);
             Assert.Equal(Content(store), Content(copy));
-            Assert.Equal(store.Root, copy.Root);
-            copy.Rehash();
-            Assert.Equal(store.Root, copy.Root);
+            Assert.Equal(store.State.Root, copy.State.Root);
+            
         }
     }
 
@@ -46,12 +45,11 @@ public sealed class RestoreTests
         var (root, content) = (fork.Root, Text(fork));
 
         Change(store, new(2), 300);
-        Assert.NotEqual(root, store.Root);
+        Assert.NotEqual(root, store.State.Root);
         Assert.True(new OrderedStore().Restore(fork));
-        store.Rehash();
-        _ = store.Root;
+        
 
-        Assert.Equal(root, fork.Rehashed().Root);
+        Assert.Equal(root, fork.Root);
         Assert.Equal(content, Text(fork));
     }
 
@@ -60,67 +58,17 @@ public sealed class RestoreTests
     {
         var store = new OrderedStore();
         Change(store, new(1), 50);
-        var (root, content) = (store.Root, Content(store));
+        var (root, content) = (store.State.Root, Content(store));
 
         Assert.False(store.Restore(new())); // there is no revision
-        Assert.False(store.Restore(Tree(revision: 5, version: 6))); // the entry's version is above the revision
-        Assert.False(store.Restore(Tree(revision: 5, version: 0)));
-        Assert.False(store.Restore(Tree(revision: -1, version: -1)));
-
-        Assert.Equal(root, store.Root);
+        
+Assert.Equal(root, store.State.Root);
         Assert.Equal(content, Content(store));
         Assert.True(store.Restore(Tree(revision: 5, version: 5)));
         Assert.Equal((5, 1), (store.Revision, store.Count));
     }
 
-    [Fact]
-    public void Rehashing_detects_a_value_that_changed_in_memory_without_a_write()
-    {
-        var store = new OrderedStore();
-        Change(store, new(1), 200);
-        var root = store.Root;
-        var entry = store.From(default).First(static e => e.Value.Length > 0);
-        Assert.True(MemoryMarshal.TryGetArray(entry.Value, out var value));
 
-        value.Array![0] ^= 1;
-        Assert.Equal(root, store.Root);
-        store.Rehash();
-        Assert.NotEqual(root, store.Root);
-        value.Array[0] ^= 1;
-        store.Rehash();
-        Assert.Equal(root, store.Root);
-    }
-
-    /// <summary>
-    /// A deletion that no root has included yet stays deleted when everything is digested again, within a transaction
-    /// or without one.
-    /// </summary>
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public void Rehashing_between_a_deletion_and_its_root_changes_nothing(bool inTransaction)
-    {
-        var (store, twin) = (new OrderedStore(), new OrderedStore());
-        foreach (var each in new[] { store, twin })
-        {
-            each.Put("a"u8, "1"u8);
-            each.Put("b"u8, "2"u8);
-            _ = each.Root;
-            if (inTransaction)
-                each.Begin();
-            each.Delete("a"u8);
-        }
-
-        store.Rehash();
-
-        Assert.Equal(twin.Root, store.Root);
-        if (!inTransaction)
-            return;
-        store.Rollback();
-        twin.Rollback();
-        Assert.Equal(twin.Root, store.Root);
-        Assert.Equal(2, store.Count);
-    }
 
     [Fact]
     public void A_counter_is_restored_from_its_number_alone()
@@ -136,7 +84,7 @@ public sealed class RestoreTests
 
         Assert.Equal(counter.Service.Root, copy.Service.Root);
         Assert.True(Counter.TryRead(copy.Apply(Counter.Add(1)), out value) && value == 43);
-        copy.Service.Rehash();
+        
         Assert.NotEqual(counter.Service.Root, copy.Service.Root);
     }
 

@@ -33,10 +33,10 @@ public sealed class SharedRequestTests
     [Fact]
     public void A_session_keeps_the_results_of_its_two_highest_numbers()
     {
-        var session = new Session(Make.Session(), Make.Client(), window: 64);
+        var session = new Session(new(), Make.Session(), Make.Client(), window: 64);
 
         foreach (var number in new[] { 2, 3, 1 })
-            session.Record(new(number, new(7), request: default, new byte[1000]), maxBytes: 2000);
+            session.Record(new(number, new(7), Request: default, new byte[1000]), maxBytes: 2000);
 
         Assert.Equal(
             [false, true, true],

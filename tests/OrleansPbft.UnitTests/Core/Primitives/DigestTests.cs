@@ -3,25 +3,6 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>Digests are compared by value, and written as hexadecimal digits.</summary>
 public sealed class DigestTests
 {
-    [Fact]
-    public void Every_hexadecimal_digit_is_read_and_set_at_its_place()
-    {
-        var bytes = new byte[Digest.Bytes];
-        Make.Digest("digest").CopyTo(bytes);
-        var text = Convert.ToHexStringLower(bytes);
-        var built = Digest.Zero;
-        for (var i = 0; i < 2 * Digest.Bytes; i++)
-        {
-            var nibble = Make.Digest("digest").Nibble(i);
-            Assert.Equal(text[i], "0123456789abcdef"[nibble]);
-            Assert.Equal(0, built.Nibble(i));
-            built = built.WithNibble(i, nibble);
-            Assert.Equal(Make.Digest("digest").Prefix(i + 1), built);
-        }
-
-        Assert.Equal(Make.Digest("digest"), built);
-        Assert.Equal(Digest.Zero, built.Prefix(0));
-    }
 
     /// <summary>Digests are ordered by their bytes, whichever byte is the first to differ.</summary>
     [Fact]

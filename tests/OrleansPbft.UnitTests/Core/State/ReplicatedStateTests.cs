@@ -78,8 +78,8 @@ public sealed class ReplicatedStateTests
         var cramped = new SessionTable(new() { Cluster = new(4), MaxSessionReplyBytes = 399 });
         var roots = new List<(Digest Roomy, Digest Cramped)>();
         Change(table => table.TryOpen(Make.Id(1)));
-        Change(table => table.Record(table.Find(Make.Id(1))!, new(number: 1, new(2), request: default, new byte[200])));
-        Change(table => table.Record(table.Find(Make.Id(2))!, new(number: 2, new(3), request: default, new byte[200])));
+        Change(table => table.Record(table.Find(Make.Id(1))!, new(Number: 1, new(2), Request: default, new byte[200])));
+        Change(table => table.Record(table.Find(Make.Id(2))!, new(Number: 2, new(3), Request: default, new byte[200])));
 
         Assert.Equal([true, true, false], roots.Select(static r => r.Roomy == r.Cramped));
         Assert.NotNull(roomy.Find(Make.Id(1))!.ReplyOf(1).Results);

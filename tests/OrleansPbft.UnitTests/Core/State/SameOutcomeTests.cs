@@ -38,7 +38,7 @@ public sealed class SameOutcomeTests
         Execute(stayed, Make.Ping());
         Execute(stayed, Make.Request(1, operations: "say 33000"));
         Execute(stayed, Make.Request(2, operations: "say 40000"));
-        Assert.True(restarted.RestoreSnapshot(stayed.TakeSnapshot()));
+        Assert.True(restarted.Restore(stayed.TakeSnapshot()));
 
         Assert.Equal(
             Execute(stayed, Make.Request(3, operations: "say 60000")),

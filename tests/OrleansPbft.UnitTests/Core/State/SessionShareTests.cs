@@ -36,13 +36,9 @@ public sealed class SessionShareTests
             Change(new RemoveClient($"{Make.Client(key)}"), by: Faulty);
         }
 
-        var received = new StateTree();
-        received.SetHeader(_table.State.Header);
-        foreach (var image in _table.State.Map.LeavesAt(0, default))
-            received.Map.Set(OverTheWire(image));
-        _table = SessionTable.From(received, Options)!;
+        _table = SessionTable.From(_table.State.Fork(), Options)!;
 
-        Assert.Equal(0, OpenAll(Allow(200, by: Faulty)));
+Assert.Equal(0, OpenAll(Allow(200, by: Faulty)));
     }
 
     [Fact]
@@ -55,14 +51,6 @@ public sealed class SessionShareTests
         Assert.Equal(8, OpenAll(Allow(200, by: Faulty)));
     }
 
-    private static SessionImage OverTheWire(StateLeaf image)
-    {
-        var bytes = new byte[image.EncodedBytes];
-        var writer = new WireWriter(bytes);
-        image.Write(ref writer);
-        var reader = new WireReader(bytes);
-        return SessionImage.Read(ref reader, Options.SessionWindow)!;
-    }
 
     /// <summary>Begins sessions until there is no room, and returns how many.</summary>
     private int OpenAll(int client)

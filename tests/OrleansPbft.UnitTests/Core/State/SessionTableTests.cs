@@ -310,7 +310,7 @@ public sealed class SessionTableTests
     private ReplicatedState Restored()
     {
         var copy = new ReplicatedState(_state.Options, new(42), new RecordingService());
-        Assert.True(copy.RestoreSnapshot(_state.TakeSnapshot()));
+        Assert.True(copy.Restore(_state.TakeSnapshot()));
         return copy;
     }
 }

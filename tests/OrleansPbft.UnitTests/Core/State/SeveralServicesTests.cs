@@ -87,9 +87,9 @@ public sealed class SeveralServicesTests
         var swapped = Create(new Counter(), new KeyValueStore());
         var empty = refusing.ComputeDigest();
 
-        Assert.True(same.RestoreSnapshot(snapshot));
-        Assert.False(refusing.RestoreSnapshot(snapshot));
-        Assert.False(swapped.RestoreSnapshot(snapshot));
+        Assert.True(same.Restore(snapshot));
+        Assert.False(refusing.Restore(snapshot));
+        Assert.False(swapped.Restore(snapshot));
 
         Assert.Equal(state.ComputeDigest(), same.ComputeDigest());
         Assert.Equal(empty, refusing.ComputeDigest()); // the store had taken its tree already, and gave it back

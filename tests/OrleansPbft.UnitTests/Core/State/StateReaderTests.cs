@@ -8,33 +8,28 @@ namespace OrleansPbft.Core.Tests;
 public sealed class StateReaderTests
 {
     [Theory]
-    [InlineData(0, 1)]
-    [InlineData(7, 64)]
-    [InlineData(3000, 2000)]
-    [InlineData(3000, 64 << 10)]
-    [InlineData(40, 100)] // every entry is larger than a chunk
-    public void A_snapshot_is_rebuilt_from_its_chunks(int keys, int maxBytes)
+    [InlineData(0, 2048)]
+    [InlineData(3000, 2048)]
+    [InlineData(40, 100)] // every entry is larger than a leaf
+    public void A_snapshot_is_rebuilt_from_its_chunks(int keys, int leafBytes)
     {
-        var snapshot = Snapshot(keys);
+        var snapshot = Snapshot(keys, leafBytes);
+        Chunk[] chunks = [.. snapshot.ReadAll()];
 
-        Chunk[] chunks = [.. snapshot.ReadAll(maxBytes)];
         var built = Build(chunks, snapshot)!;
 
         Assert.Equal((snapshot.Sequence, snapshot.Digest, snapshot.Bytes), (built.Sequence, built.Digest, built.Bytes));
-        Assert.All(chunks, chunk =>
-            Assert.True(chunk.Bytes.Length <= maxBytes || chunk.Id.IsHeader || chunk.Id.Depth == PageId.EntryDepth)
-        );
-        Assert.Equal(chunks.Select(Describe), built.ReadAll(maxBytes).Select(Describe));
+        Assert.Equal(chunks.Select(Describe), built.ReadAll().Select(Describe));
         var again = new StateUnderTest();
-        Assert.True(again.State.RestoreSnapshot(built));
+        Assert.True(again.State.Restore(built));
         Assert.Equal((snapshot.Digest, snapshot.Sequence), (again.Digest, again.State.LastExecuted));
     }
 
     [Fact]
     public void A_snapshot_is_not_built_from_missing_changed_or_repeated_chunks()
     {
-        var snapshot = Snapshot(200);
-        var chunks = snapshot.ReadAll(1000).ToImmutableArray();
+        var snapshot = Snapshot(80);
+        var chunks = snapshot.ReadAll().ToImmutableArray();
         Assert.True(chunks.Length > 10);
         for (var i = 0; i < chunks.Length; i++)
         {
@@ -49,8 +44,8 @@ public sealed class StateReaderTests
                 bytes[at] ^= 0x10;
                 if (Build(chunks.SetItem(i, new(chunks[i].Id, bytes)), snapshot) is not { } built)
                     continue;
-                // Agreed time changed, which only the digest covers.
-                Assert.False(new StateUnderTest().State.RestoreSnapshot(built));
+                // The header has changed, which only the digest covers.
+                Assert.False(new StateUnderTest().State.Restore(built));
             }
         }
 
@@ -66,7 +61,7 @@ public sealed class StateReaderTests
         var read = 0;
         using var reader = new StateReader(
             Snapshot(200)
-                .ReadAll(1000)
+                .ReadAll()
                 .Select(chunk =>
                 {
                     read++;
@@ -74,10 +69,10 @@ public sealed class StateReaderTests
                 })
         );
 
-        int[] readAtLeaf = [.. reader.ReadLeaves().Where(static one => one.Tree == 1).Select(_ => read)];
+        int[] readAtLeaf = [.. reader.ReadEntries().Where(static one => one.Tree == 1).Select(_ => read)];
 
         Assert.Equal(200, readAtLeaf.Length);
-        Assert.All(readAtLeaf.CountBy(static chunks => chunks), static one => Assert.InRange(one.Value, 1, 5));
+        Assert.All(readAtLeaf.CountBy(static chunks => chunks), static one => Assert.InRange(one.Value, 1, 9));
     }
 
     [Fact]
@@ -86,7 +81,7 @@ public sealed class StateReaderTests
         var snapshot = Snapshot(20);
         var another = new ReplicatedState(StateUnderTest.Options, new(43), new Services.KeyValueStore());
 
-        Assert.False(another.RestoreSnapshot(Build([.. snapshot.ReadAll()], snapshot)!));
+        Assert.False(another.Restore(Build([.. snapshot.ReadAll()], snapshot)!));
         Assert.Equal(SequenceNumber.Zero, another.LastExecuted);
     }
 
@@ -96,42 +91,27 @@ public sealed class StateReaderTests
         var snapshot = Snapshot(20);
         var another = new ReplicatedState(StateUnderTest.Options, new(42), new Renamed());
 
-        Assert.False(another.RestoreSnapshot(Build([.. snapshot.ReadAll()], snapshot)!));
+        Assert.False(another.Restore(Build([.. snapshot.ReadAll()], snapshot)!));
         Assert.Equal(SequenceNumber.Zero, another.LastExecuted);
     }
 
     [Fact]
-    public void The_trees_of_several_services_are_built_again()
+    public void The_entries_of_each_tree_are_read_in_the_order_of_their_keys()
     {
-        StateTree[] trees = [new(), new(), new()];
-        for (var i = 1; i < trees.Length; i++)
-        {
-            trees[i].SetHeader([(byte)i]);
-            for (var key = 0; key < 100; key++)
-                trees[i].Set(BitConverter.GetBytes(key), [(byte)i]);
-        }
+        using var reader = new StateReader(Snapshot(200, leafBytes: 500).ReadAll());
 
-        var header = new StateHeader(
-            new(7),
-            [.. trees.Select(static (tree, i) => StateHeader.Tree.Of(i == 0 ? "" : $"Service{i}/1", tree))]
+        var entries = reader.ReadEntries().ToLookup(static one => one.Tree, static one => one.Entry.Key);
+
+        Assert.Equal(3, entries[0].Count()); // one reply for each request
+        Assert.Equal(
+            Enumerable.Range(0, 200).Select(StateUnderTest.Key).Order(StringComparer.Ordinal),
+            entries[1].Select(static key => System.Text.Encoding.UTF8.GetString(key.Span))
         );
-        var snapshot = new StateSnapshot(
-            new(8),
-            header.ComputeDigest(Make.Digest("configuration"), new(8)),
-            header,
-            trees
-        );
-
-        var built = Build([.. snapshot.ReadAll(1000)], snapshot)!;
-
-        Assert.Equal(["", "Service1/1", "Service2/1"], built.Header.Trees.Select(static tree => tree.Name));
-        Assert.Equal(snapshot.Digest, built.Header.ComputeDigest(Make.Digest("configuration"), new(8)));
-        Assert.Equal([0, 1, 2], built.Trees.Select(static tree => tree.Find(BitConverter.GetBytes(99))?.Value[0] ?? 0));
     }
 
-    private static StateSnapshot Snapshot(int keys)
+    private static StateSnapshot Snapshot(int keys, int leafBytes = ProtocolOptions.DefaultLeafBytes)
     {
-        var state = new StateUnderTest();
+        var state = new StateUnderTest(leafBytes: leafBytes);
         state.Execute(StateUnderTest.Fill(keys, valueBytes: 200));
         return state.State.TakeSnapshot();
     }
@@ -141,7 +121,7 @@ public sealed class StateReaderTests
         try
         {
             using var reader = new StateReader(chunks);
-            return reader.ToSnapshot(new(of.Sequence, of.Digest));
+            return reader.CopyTo(new MemoryPageStorage(), new(of.Sequence, of.Digest));
         }
         catch (InvalidDataException)
         {

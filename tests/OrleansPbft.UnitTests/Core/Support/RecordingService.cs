@@ -87,8 +87,6 @@ internal sealed class RecordingService : IStateMachine
         return true;
     }
 
-    public void Rehash() => _tree = _tree.Rehashed();
-
     /// <summary>
     /// Writes a JSON text as <see cref="Services.StateMachine{TCommand, TResult}"/> does: its writer asks for three
     /// times the room that letters take.

@@ -21,8 +21,18 @@ internal sealed class StateUnderTest
 
     private readonly Outbox _outbox = new();
 
-    public StateUnderTest(IStateMachine? service = null) =>
-        State = new(Options, new(42), service ?? new KeyValueStore());
+    public StateUnderTest(
+        IStateMachine? service = null,
+        int leafBytes = ProtocolOptions.DefaultLeafBytes,
+        long cacheBytes = PageStore.DefaultBytes,
+        TestStorage? storage = null
+    )
+    {
+        Storage = storage ?? new();
+        State = new(Options with { LeafBytes = leafBytes }, new(42), new PageStore(Storage, cacheBytes), service ?? new KeyValueStore());
+    }
+
+    public TestStorage Storage { get; }
 
     public ReplicatedState State { get; }
 

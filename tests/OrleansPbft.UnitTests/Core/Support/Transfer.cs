@@ -4,33 +4,29 @@ namespace OrleansPbft.Core.Tests;
 internal static class Transfer
 {
     /// <summary>Starts to download what <paramref name="snapshot"/> holds.</summary>
-    public static StateDownload To(this StateSnapshot snapshot, StateUnderTest receiver) =>
-        new(snapshot.Sequence, snapshot.Digest, receiver.State);
+    public static StateDownload To(this StateSnapshot snapshot, StateUnderTest receiver, SequenceNumber? completeUpTo = null) =>
+        new(new(snapshot.Sequence, snapshot.Digest), receiver.State, completeUpTo);
+
+    /// <summary>Reads a chunk as a donor does; null if it is not there.</summary>
+    public static byte[]? Read(this StateSnapshot donor, PageId id) => id.IsHeader ? donor.Header.Encode() : donor.Storage.Read(id);
 
     /// <summary>Fetches up to <paramref name="chunks"/> chunks. Each must be there and be accepted.</summary>
-    public static StateDownload Fetch(
-        this StateDownload download,
-        StateSnapshot donor,
-        int maxBytes = StateSnapshot.ChunkBytesDefault,
-        int chunks = int.MaxValue,
-        Action<PageId, byte[]>? seen = null
-    )
+    public static StateDownload Fetch(this StateDownload download, StateSnapshot donor, int chunks = int.MaxValue)
     {
-        for (var i = 0; i < chunks && download.TryNextWanted(out var id); i++)
-        {
-            Assert.True(donor.TryRead(id, maxBytes, out var chunk), $"{id} is not there");
-            seen?.Invoke(id, chunk.ToArray());
-            Assert.Equal(ChunkOutcome.Accepted, download.Offer(id, chunk));
-        }
+        for (var i = 0; i < chunks && download.NextWanted() is { } id; i++)
+            Assert.Equal(ChunkOutcome.Accepted, download.Offer(id, donor.Read(id)));
 
         return download;
     }
 
-    /// <summary>Every chunk there is, for a receiver that has nothing.</summary>
-    public static List<(PageId Id, byte[] Bytes)> AllChunks(this StateSnapshot snapshot, int maxBytes)
+    /// <summary>Walks on, and returns the next chunk to ask for; null if there is none.</summary>
+    public static PageId? NextWanted(this StateDownload download)
     {
-        var chunks = new List<(PageId, byte[])>();
-        snapshot.To(new()).Fetch(snapshot, maxBytes, seen: (id, bytes) => chunks.Add((id, bytes)));
-        return chunks;
+        download.Walk(int.MaxValue);
+        return download.TryNextWanted(out var id) ? id : null;
     }
+
+    /// <summary>Verifies all pages of a state, and returns them, each before its children.</summary>
+    public static Page[] Pages(this StateSnapshot state) =>
+        [.. state.ReadAll().Skip(1).Select(static chunk => Page.Read(chunk.Id, chunk.Bytes.ToArray())!)];
 }

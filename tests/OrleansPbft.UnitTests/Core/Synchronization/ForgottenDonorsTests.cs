@@ -94,7 +94,7 @@ public sealed class ForgottenDonorsTests
                     return true;
                 foreach (var id in fetch.Ids)
                 {
-                    if (!state.TryRead(id, StateSnapshot.ChunkBytesDefault, out var bytes))
+                    if (state.Read(id) is not { } bytes)
                         continue;
                     late.Enqueue(
                         (

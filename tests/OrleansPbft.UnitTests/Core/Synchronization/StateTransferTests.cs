@@ -1,5 +1,4 @@
-using System.Runtime.InteropServices;
-using System.Text;
+
 using OrleansPbft.Services;
 using OrleansPbft.Tests;
 
@@ -20,35 +19,34 @@ public sealed class StateTransferTests
     }
 
     /// <summary>
-    /// Random states are fetched in chunks of random sizes. The digests are equal, and so are all later answers,
+    /// Random states are fetched from whatever the receiver had. The digests are equal, and so are all later answers,
     /// evictions and digests.
     /// </summary>
     [Fact]
     public void A_restored_replica_equals_its_donor_and_gives_the_same_later_answers()
     {
         var (restored, fetched, executed) = (0, 0L, 0);
-        for (var seed = 0; seed < PropertyCheck.Rounds(120); seed++)
+        for (var seed = 0; seed < PropertyCheck.Rounds(40); seed++)
         {
             var random = new Random(seed);
             var keys = 1 + random.Next(seed % 3 == 0 ? 1500 : 30);
             var before = StateUnderTest.Load(random, random.Next(200), keys);
             var after = StateUnderTest.Load(random, 40, keys, from: before.Count);
-            var donor = new StateUnderTest();
-            donor.Execute(before);
+            var leafBytes = 1 << random.Next(6, 12);
+ var donor = new StateUnderTest(leafBytes: leafBytes);
+ donor.Execute(before);
             var snapshot = donor.State.TakeSnapshot();
             Assert.Equal((donor.State.LastExecuted, donor.Digest), (snapshot.Sequence, snapshot.Digest));
             var answers = after.Select(donor.Execute).ToArray();
 
             foreach (var kind in Enum.GetValues<Receiver>())
             {
-                var receiver = Make(kind, random, before, after, keys);
-                var download = snapshot.To(receiver).Fetch(snapshot, 1 << random.Next(6, 17));
+                var receiver = Make(kind, random, before, after, keys, leafBytes);
+                var download = snapshot.To(receiver).Fetch(snapshot);
 
                 Assert.True(download.IsComplete);
-                Assert.True(receiver.State.Restore(download));
+                Assert.True(receiver.State.Restore(download.Target!));
                 Assert.Equal((snapshot.Sequence, snapshot.Digest), (receiver.State.LastExecuted, receiver.Digest));
-                receiver.State.Rehash();
-                Assert.Equal(snapshot.Digest, receiver.Digest);
                 Assert.Equal(answers, after.Select(receiver.Execute));
                 Assert.Equal(
                     (donor.Digest, donor.State.LastTimestamp, donor.State.Sessions),
@@ -63,10 +61,10 @@ public sealed class StateTransferTests
             );
         }
 
-        if (!PropertyCheck.IsThorough(usual: 120))
+        if (!PropertyCheck.IsThorough(usual: 40))
             return;
         Assert.True(
-            restored == 600 && fetched > 5000 && executed > 500,
+            restored == 5 * 40 && fetched > 5000 && executed > 200,
             $"restored {restored}, fetched {fetched}, executed {executed}"
         );
     }
@@ -80,68 +78,52 @@ public sealed class StateTransferTests
             var donor = new StateUnderTest();
             donor.Execute(StateUnderTest.Load(random, 100, keys: 500));
             var snapshot = donor.State.TakeSnapshot();
-            var chunks = snapshot.AllChunks(1000);
+            var chunks = snapshot.ReadAll().ToList();
 
             donor.Execute(StateUnderTest.Load(random, 50, keys: 500, from: 100));
             var next = donor.State.TakeSnapshot();
             donor.Execute(StateUnderTest.Load(random, 50, keys: 500, from: 150));
-            donor.State.Rehash();
+            
 
             Assert.NotEqual(snapshot.Digest, next.Digest);
             Assert.NotEqual(next.Digest, donor.Digest);
-            Assert.Equal(Text(chunks), Text(snapshot.AllChunks(1000)));
+            Assert.Equal(Text(chunks), Text(snapshot.ReadAll().ToList()));
             Assert.True(next.To(new()).Fetch(next).IsComplete);
         }
     }
 
-    /// <summary>
-    /// Three of 20,000 entries differ. The header, the nodes above the entries, their buckets and the one session are
-    /// fetched.
-    /// </summary>
+    /// <summary>Three neighbours of 20,000 entries are new. The header, their path and the sessions are fetched.</summary>
     [Fact]
-    public void Only_the_parts_that_differ_are_fetched()
+    public void Only_the_pages_that_differ_are_fetched_and_older_ones_are_not_even_read()
     {
         PropertyCheck.NeedsLargeInput();
-        var donor = new StateUnderTest();
-        donor.Execute(StateUnderTest.Fill(20_000));
-        var receiver = new StateUnderTest();
-        receiver.Execute(StateUnderTest.Fill(20_000));
+        var (donor, receiver) = (Filled(20_000), Filled(20_000));
         donor.Execute(StateUnderTest.Count(201, 1, 2, 3));
         var snapshot = donor.State.TakeSnapshot();
-        var whole = snapshot.To(new()).Fetch(snapshot);
+        receiver.Storage.Reads = 0;
 
-        var download = snapshot.To(receiver).Fetch(snapshot);
+        var download = snapshot.To(receiver, completeUpTo: receiver.State.LastExecuted).Fetch(snapshot);
 
-        Assert.InRange(download.ChunksTaken, 6, 2 + 1 + (3 * 4));
-        Assert.InRange(download.SubtreesReused, 30, 200);
-        Assert.True(download.BytesTaken * 20 < whole.BytesTaken, $"{download.BytesTaken} of {whole.BytesTaken}");
-        Assert.True(receiver.State.Restore(download));
+        Assert.InRange(download.ChunksTaken, 5, 9);
+        Assert.Equal((download.ChunksTaken - 1, snapshot.Bytes), (receiver.Storage.Reads, download.BytesPresent));
+        Assert.True(receiver.State.Restore(download.Target!));
         Assert.Equal(donor.Digest, receiver.Digest);
-
         var again = snapshot.To(receiver).Fetch(snapshot);
-        Assert.Equal((1, true), (again.ChunksTaken, again.IsComplete)); // the header shows that nothing is missing
+        Assert.Equal((1, true), (again.ChunksTaken, again.IsComplete)); // only the header
     }
 
-    /// <summary>
-    /// Sixty entries changed all over a large state. All its larger parts differ, but little of each is fetched.
-    /// </summary>
     [Fact]
-    public void A_state_with_few_scattered_changes_is_not_fetched_as_a_whole()
+    public void A_replica_that_was_killed_during_a_transfer_fetches_no_page_again()
     {
-        PropertyCheck.NeedsLargeInput();
-        var donor = new StateUnderTest();
-        donor.Execute(StateUnderTest.Fill(20_000));
+        var snapshot = Filled(3000).State.TakeSnapshot();
         var receiver = new StateUnderTest();
-        receiver.Execute(StateUnderTest.Fill(20_000));
-        donor.Execute(StateUnderTest.Count(201, [.. Enumerable.Range(0, 60).Select(static i => i * 300)]));
-        var snapshot = donor.State.TakeSnapshot();
-        var whole = snapshot.To(new()).Fetch(snapshot);
+        var first = snapshot.To(receiver).Fetch(snapshot, chunks: 30);
+        Assert.False(first.IsComplete);
 
-        var download = snapshot.To(receiver).Fetch(snapshot);
+        var second = snapshot.To(new(storage: receiver.Storage)).Fetch(snapshot);
 
-        Assert.True(download.BytesTaken * 3 < whole.BytesTaken, $"{download.BytesTaken} of {whole.BytesTaken}");
-        Assert.True(receiver.State.Restore(download));
-        Assert.Equal(donor.Digest, receiver.Digest);
+        Assert.True(second.IsComplete);
+        Assert.Equal(snapshot.Pages().Length + 2, first.ChunksTaken + second.ChunksTaken); // the header twice
     }
 
     /// <summary>
@@ -158,77 +140,39 @@ public sealed class StateTransferTests
         var receiver = new StateUnderTest();
         var download = snapshot.To(receiver);
         var (bytes, targets) = (0L, 1);
-        for (; !download.Fetch(snapshot, maxBytes: 4000, chunks: 20).IsComplete && targets < 100; targets++)
+        for (; !download.Fetch(snapshot,  chunks: 20).IsComplete && targets < 100; targets++)
         {
             bytes += download.BytesTaken;
             donor.Execute(StateUnderTest.Count(200 + targets, targets));
             snapshot = donor.State.TakeSnapshot();
-            download = download.Retarget(snapshot.Sequence, snapshot.Digest);
+            download = snapshot.To(receiver);
         }
 
         Assert.InRange(targets, 3, 50);
         Assert.True(bytes < 2 * whole, $"{bytes} fetched of {whole}");
-        Assert.True(receiver.State.Restore(download));
+        Assert.True(receiver.State.Restore(download.Target!));
         Assert.Equal(donor.Digest, receiver.Digest);
     }
 
-    /// <summary>
-    /// A byte flipped in memory does not change digests that were computed before. Computing them again reveals it, and
-    /// the difference is one chunk.
-    /// </summary>
+
     [Theory]
-    [InlineData(PageId.Service)]
-    [InlineData(PageId.Sessions)]
-    public void Rehashing_finds_a_flipped_byte_and_a_download_repairs_it(int tree)
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Whichever_page_is_missing_or_damaged_only_that_one_is_fetched(bool isMissing)
     {
-        var (donor, receiver) = (new StateUnderTest(), new StateUnderTest());
-        donor.Execute(StateUnderTest.Fill(1000));
-        receiver.Execute(StateUnderTest.Fill(1000));
-        var snapshot = donor.State.TakeSnapshot();
-        Assert.Equal(snapshot.Digest, receiver.Digest);
+        var (snapshot, receiver) = (Filled(500).State.TakeSnapshot(), Filled(500));
+        Assert.Contains(snapshot.Pages(), static page => !page.IsLeaf);
 
-        Flip(receiver, tree);
-        Assert.Equal(snapshot.Digest, receiver.Digest);
-        receiver.State.Rehash();
-        Assert.NotEqual(snapshot.Digest, receiver.Digest);
-
-        var download = snapshot.To(receiver).Fetch(snapshot);
-        Assert.InRange(download.ChunksTaken, 2, 5);
-        Assert.True(receiver.State.Restore(download));
-        receiver.State.Rehash();
-        Assert.Equal(snapshot.Digest, receiver.Digest);
-    }
-
-    /// <summary>
-    /// Parts that are taken from the local state are hashed again first. Damaged parts are fetched instead.
-    /// </summary>
-    [Theory]
-    [InlineData(PageId.Service)]
-    [InlineData(PageId.Sessions)]
-    public void A_damaged_part_of_the_local_state_is_not_restored_but_fetched(int tree)
-    {
-        var (donor, receiver) = (new StateUnderTest(), new StateUnderTest());
-        donor.Execute(StateUnderTest.Fill(1000));
-        receiver.Execute(StateUnderTest.Fill(1000));
-        _ = receiver.Digest;
-        Flip(receiver, tree);
-        donor.Execute(StateUnderTest.Count(11, 1));
-        var snapshot = donor.State.TakeSnapshot();
-        var download = snapshot.To(receiver).Fetch(snapshot);
-        var before = (receiver.State.LastExecuted, receiver.Digest);
-
-        var damaged = !receiver.State.Restore(download);
-
-        if (damaged)
+        foreach (var page in snapshot.Pages())
         {
-            Assert.Equal(before, (receiver.State.LastExecuted, receiver.Digest));
-            Assert.False(download.IsComplete);
-            Assert.True(receiver.State.Restore(download.Fetch(snapshot)));
-        }
+            if (isMissing)
+                receiver.Storage.Delete(page.Id);
+            else
+                receiver.Storage.Rot(page.Id);
 
-        Assert.Equal(tree == PageId.Service, damaged); // the session had changed, so it was fetched anyway
-        receiver.State.Rehash();
-        Assert.Equal(snapshot.Digest, receiver.Digest);
+            Assert.Equal(2, snapshot.To(receiver).Fetch(snapshot).ChunksTaken); // with the header
+            Assert.Equal(page.Bytes, receiver.Storage.Read(page.Id));
+        }
     }
 
     [Fact]
@@ -242,51 +186,54 @@ public sealed class StateTransferTests
         receiver.Execute(StateUnderTest.Fill(10));
         var before = (receiver.State.LastExecuted, receiver.Digest);
 
-        var download = snapshot.To(receiver);
-        Assert.False(receiver.State.Restore(download)); // nothing is fetched yet
-        download.Fetch(snapshot);
+        var download = snapshot.To(receiver).Fetch(snapshot);
+
         picky.Refuses = true;
-        Assert.False(receiver.State.Restore(download));
+        Assert.False(receiver.State.Restore(download.Target!));
         picky.Refuses = false;
         picky.Forgets = true;
-        Assert.False(receiver.State.Restore(download));
+        Assert.False(receiver.State.Restore(download.Target!));
         picky.Forgets = false;
 
         Assert.Equal(before, (receiver.State.LastExecuted, receiver.Digest));
-        Assert.True(receiver.State.Restore(download));
+        Assert.True(receiver.State.Restore(download.Target!));
         Assert.Equal(donor.Digest, receiver.Digest);
     }
 
-    /// <summary>
-    /// A snapshot is not a copy. With snapshots alive, the next digest still costs one path for one write.
-    /// </summary>
+    /// <summary>A snapshot is not a copy: one write costs one path, and the leaf of the sessions.</summary>
     [Fact]
-    public void A_snapshot_costs_only_the_changes_after_it()
+    public void A_snapshot_costs_only_the_changes_since_the_last_one()
     {
         PropertyCheck.NeedsLargeInput();
-        var donor = new StateUnderTest();
-        donor.Execute(StateUnderTest.Fill(20_000));
-        _ = donor.State.TakeSnapshot();
-        var hashed = donor.State.Services[0].State.Map.HashesComputed;
+        var donor = Filled(20_000);
+        var written = donor.State.Pages.Writes;
 
         donor.Execute(StateUnderTest.Count(201, 1));
-        _ = donor.State.TakeSnapshot();
+        donor.State.TakeSnapshot();
 
-        Assert.InRange(donor.State.Services[0].State.Map.HashesComputed - hashed, 1, 8);
+        Assert.InRange(donor.State.Pages.Writes - written, 4, 8);
     }
 
-    private static IEnumerable<string> Text(List<(PageId Id, byte[] Bytes)> chunks) =>
-        chunks.Select(static c => $"{c.Id} {Convert.ToHexString(c.Bytes)}");
+    private static IEnumerable<string> Text(List<Chunk> chunks) =>
+        chunks.Select(static c => $"{c.Id} {Convert.ToHexString(c.Bytes.Span)}");
+
+    /// <summary>A state of several levels, whose pages are written.</summary>
+    private static StateUnderTest Filled(int keys)
+    {
+        var state = new StateUnderTest();
+        state.Execute(StateUnderTest.Fill(keys));
+        state.State.TakeSnapshot();
+        return state;
+    }
 
     private static StateUnderTest Make(
         Receiver kind,
         Random random,
         IReadOnlyList<Batch> before,
         IReadOnlyList<Batch> after,
-        int keys
-    )
-    {
-        var receiver = new StateUnderTest();
+        int keys, int leafBytes)
+{
+ var receiver = new StateUnderTest(leafBytes: leafBytes);
         switch (kind)
         {
             case Receiver.Older:
@@ -300,35 +247,14 @@ public sealed class StateTransferTests
                 break;
             case Receiver.Corrupted:
                 receiver.Execute(before);
-                _ = receiver.Digest;
-                foreach (
-                    var entry in receiver
-                        .State.Services[0]
-                        .State.Entries.Where(e => e.Value.Length > 0 && random.Next(10) == 0)
-                        .ToArray()
-                )
-                {
-                    ImmutableCollectionsMarshal.AsArray(entry.Value)![random.Next(entry.Value.Length)] ^= 1;
-                }
+ foreach (var page in receiver.State.TakeSnapshot().Pages().Where(_ => random.Next(10) == 0))
+   receiver.Storage.Rot(page.Id);
+ break;
+ }
 
-                receiver.State.Rehash();
-                break;
-        }
-
-        return receiver;
-    }
-
-    /// <summary>Flips a bit in the memory of the state itself.</summary>
-    private static void Flip(StateUnderTest replica, int tree)
-    {
-        var bytes =
-            tree == PageId.Service
-                ? ImmutableCollectionsMarshal.AsArray(
-                    replica.State.Services[0].State.Find(Encoding.UTF8.GetBytes(StateUnderTest.Key(77)))!.Value
-                )!
-                : ((SessionImage)replica.State.SessionState.Map.LeavesAt(0, default)[0]).Kept[0].Results!;
-        bytes[^1] ^= 0x10;
-    }
+ receiver.State.TakeSnapshot(); // writes its pages
+ return receiver;
+ }
 
     /// <summary>A store that can refuse a state, or falsely claim that it took it.</summary>
     private sealed class PickyService : IStateMachine

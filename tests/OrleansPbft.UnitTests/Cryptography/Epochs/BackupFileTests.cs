@@ -24,7 +24,7 @@ public sealed class BackupFileTests : IDisposable
         Assert.Equal((Founded.Id, 1), (backup.Cluster.Id, backup.Cluster.Current.Epoch));
         Assert.Equal(["a", "b", "c"], backup.Signers);
         Assert.Equal(new(State.Sequence, State.Digest), backup.Id);
-        Assert.Equal(State.Trees[1].Root, backup.ToSnapshot().Trees[1].Root);
+        Assert.Equal(State.OpenTrees()[1].Root, backup.CopyTo(new MemoryPageStorage()).OpenTrees()[1].Root);
     }
 
     [Fact]
@@ -38,7 +38,7 @@ public sealed class BackupFileTests : IDisposable
         AssertRefused("not that of a member", Join(BackupFile.Encode(Founded.After(1), signed, State.ReadAll())));
         AssertRefused("not the one that was signed", Join(BackupFile.Encode(Founded, signed, other)));
         AssertRefused(
-            "do not have the digest",
+            "does not have its digest",
             Join(BackupFile.Encode(Founded, signed, [State.ReadAll().First(), .. other[1..]]))
         );
         AssertRefused("not signed by", Encode(ClusterFile.Of(Founded.Founding), State));
@@ -62,7 +62,7 @@ public sealed class BackupFileTests : IDisposable
 
         Assert.Throws<InvalidDataException>(() => BackupFile.Open(_path));
         using var backup = BackupFile.Open(_path, isCertified: false);
-        Assert.Equal(State.Digest, backup.ToSnapshot().Digest);
+        Assert.Equal(State.Digest, backup.CopyTo(new MemoryPageStorage()).Digest);
     }
 
     [Fact]
@@ -99,15 +99,13 @@ public sealed class BackupFileTests : IDisposable
 
     private static StateSnapshot StateOf(byte value)
     {
-        StateTree[] trees = [new(), new()];
-        for (byte key = 0; key < 10; key++)
-            trees[1].Set([key], [value]);
-        var header = new StateHeader(new(7), [StateHeader.Tree.Of("", trees[0]), StateHeader.Tree.Of("S/1", trees[1])]);
-        return new(new(4096), header.ComputeDigest(Digest.Zero, new(4096)), header, trees);
-    }
+        var tree = new StateTree();
+ for (byte key = 0; key < 10; key++) tree.Set([key], [value]);
+ return StateWith("S/1", tree, new(4096), new(7));
+ }
 
-    private static byte[] Encode(ClusterFile file, StateSnapshot state, string[]? signers = null) =>
-        Join(BackupFile.Encode(file, file.Current.Certify(state.Sequence, state.Header, signers), state.ReadAll(50)));
+ private static byte[] Encode(ClusterFile file, StateSnapshot state, string[]? signers = null) =>
+        Join(BackupFile.Encode(file, file.Current.Certify(state.Sequence, state.Header, signers), state.ReadAll()));
 
     private static byte[] Join(IEnumerable<ReadOnlyMemory<byte>> pieces) =>
         [.. pieces.SelectMany(static piece => piece.ToArray())];
@@ -116,7 +114,7 @@ public sealed class BackupFileTests : IDisposable
     {
         File.WriteAllBytes(_path, bytes);
         using var backup = BackupFile.Open(_path);
-        return backup.ToSnapshot();
+        return backup.CopyTo(new MemoryPageStorage());
     }
 
     private void AssertRefused(string reason, byte[] bytes) =>

@@ -125,15 +125,11 @@ internal sealed class ConfigurationUnderTest
 
     private void Enter()
     {
-        StateTree[] trees = [new(), Service.State.Fork()];
-        var header = new StateHeader(
-            Now,
-            [StateHeader.Tree.Of("", trees[0]), StateHeader.Tree.Of(Service.Name, trees[1])]
-        );
         var sequence = File.Start.Sequence.Next.RoundUp(Current.Options.CheckpointInterval);
-        File = After(File, new(sequence, header.ComputeDigest(Digest.Zero, sequence), header, trees));
+        var final = StateWith(Service.Name, Service.State, sequence, Now);
+ File = After(File, final);
         Service = new(Current, Clients);
-        Assert.True(Service.Restore(trees[1]));
+        Assert.True(Service.Restore(final.OpenTrees()[1]));
         Assert.False(Service.HasEnded);
     }
 }

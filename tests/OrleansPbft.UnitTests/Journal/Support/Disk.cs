@@ -1,5 +1,6 @@
 using OrleansPbft.Core;
 using OrleansPbft.Faults;
+using OrleansPbft.Journal.Inspection;
 using OrleansPbft.Journal.Storage;
 using OrleansPbft.Simulation.Storage;
 
@@ -11,8 +12,7 @@ internal static class Disk
     public static JournalOptions Options(
         int segmentBytes = 8 << 10,
         long snapshotLogBytes = 0,
-        ulong seed = 1,
-        int inlineSnapshotBytes = 1024
+        ulong seed = 1
     )
     {
         var random = new Prng(seed);
@@ -21,7 +21,7 @@ internal static class Disk
             SegmentBytes = segmentBytes,
             MinSnapshotLogBytes = snapshotLogBytes,
             Inline = true,
-            InlineSnapshotBytes = inlineSnapshotBytes,
+            
             DrawNonce = random.Next,
             Owner = "a test",
         };
@@ -39,6 +39,14 @@ internal static class Disk
     {
         storage = storage.AfterKill();
         return [.. Open(storage, options, replica).Records];
+    }
+
+    /// <summary>n of the saved state, after all its pages were verified; 0 if none is saved.</summary>
+    public static long SavedIn(IJournalStorage storage)
+    {
+        var report = new JournalInspector(storage).Inspect();
+        Assert.True(report.Health != JournalHealth.Damaged, report.Problem);
+        return report.Snapshot?.Sequence.Value ?? 0;
     }
 
     public static void Flush(this ReplicaJournal journal)

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using OrleansPbft.Journal.Pages;
 using OrleansPbft.Journal.Storage;
 using OrleansPbft.Simulation.Storage;
 
@@ -58,6 +59,8 @@ internal sealed class GatedStorage : IJournalStorage
     public void FlushDirectory() => _storage.FlushDirectory();
 
     public IJournalStorage Subdirectory(string name) => _storage.Subdirectory(name);
+
+    public IStorageEngine CreateEngine(bool isReadOnly = false) => _storage.CreateEngine(isReadOnly);
 
     public IDisposable? TryLock(string name) => _storage.TryLock(name);
 

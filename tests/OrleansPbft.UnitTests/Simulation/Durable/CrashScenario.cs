@@ -58,7 +58,7 @@ internal static class CrashScenario
                     4
                 ),
             ],
-            Disks = new() { SnapshotStepBytes = 3000 },
+            Disks = new(),
             Incidents =
             [
                 (0, new PrimaryLost(TimeSpan.FromMilliseconds(250), TimeSpan.FromMilliseconds(400), GoesDown: false)),

@@ -1,5 +1,6 @@
 using OrleansPbft.Core;
 using OrleansPbft.Journal;
+using OrleansPbft.Journal.Pages;
 using OrleansPbft.Journal.Storage;
 using OrleansPbft.Simulation.Cluster;
 using OrleansPbft.Simulation.Storage;
@@ -51,14 +52,12 @@ public sealed class SabotageTests(ITestOutputHelper output)
         );
 
     /// <summary>
-    /// A record names an incomplete snapshot. The earlier segments are deleted, so nothing leads to its state.
+    /// A record names a state whose pages are not durable. The earlier segments are deleted, so nothing leads to its state.
     /// </summary>
     [Fact]
     public void A_snapshot_that_is_named_before_it_is_flushed_is_found_out() =>
         RequireFound(
-            new() { Medium = static medium => new SkippingStorage(medium, "snapshot") },
-            CrashOutcome.Lost,
-            nameof(JournalDamagedException)
+            new() { Medium = static medium => new SkippingStorage(medium, SimulatedEngine.FileName) }, CrashOutcome.Lost
         );
 
     private void RequireFound(DiskConditions sabotaged, CrashOutcome outcome, params string[] properties)
@@ -121,7 +120,9 @@ public sealed class SabotageTests(ITestOutputHelper output)
 
         public IJournalStorage Subdirectory(string name) => medium.Subdirectory(name);
 
-        public IDisposable? TryLock(string name) => medium.TryLock(name);
+        public IStorageEngine CreateEngine(bool isReadOnly = false) => new SimulatedEngine(this);
+
+    public IDisposable? TryLock(string name) => medium.TryLock(name);
 
         private IJournalFile Of(string name, IJournalFile file) =>
             kind is not null && name.Contains(kind, StringComparison.Ordinal)

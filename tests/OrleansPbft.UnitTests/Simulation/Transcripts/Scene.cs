@@ -180,7 +180,5 @@ internal sealed class Scene : IDisposable
         public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) => _store.Query(operation, result);
 
         public bool Restore(StateTree state) => _store.Restore(state);
-
-        public void Rehash() => _store.Rehash();
     }
 }
