@@ -104,4 +104,4 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests:
-            storage: 10Gi
+            storage: 30Gi # for the default MaxStateMiB

@@ -173,12 +173,9 @@ internal sealed unsafe class RocksDatabase : IDisposable
         var text = Marshal.PtrToStringUTF8(error)!;
         rocksdb_free(error);
         var message = $"RocksDB says: {text.TrimEnd('.')}.";
-        throw text.StartsWith("Corruption", StringComparison.Ordinal)
-        || text.Contains("No such file", StringComparison.Ordinal)
-            ? new InvalidDataException(message)
-        : text.Contains("No space left on device", StringComparison.Ordinal)
-        || text.Contains("quota exceeded", StringComparison.Ordinal)
-            ? new StorageFullException(message)
-        : new IOException(message);
+        string[] ofDamage = ["Corruption", "No such file", "Input/output error"];
+        throw ofDamage.Any(text.Contains) ? new InvalidDataException(message)
+            : text.Contains("No space left on device", StringComparison.Ordinal) ? new StorageFullException(message)
+            : new IOException(message);
     }
 }

@@ -23,6 +23,10 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
     private RocksDatabase? _database;
     private bool _isDisposed;
     private volatile bool _isDamaged;
+    private long _damage;
+
+    /// <inheritdoc/>
+    public long Damage => Volatile.Read(ref _damage);
 
     private string NewPath => _path + ".new";
 
@@ -69,7 +73,12 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
         catch (Exception failure) when (failure is InvalidDataException or IOException or UnauthorizedAccessException)
         {
             // If it cannot even be opened, the next write says why.
-            _isDamaged |= _database is not null;
+            if (failure is InvalidDataException && _database is not null && !_isDamaged)
+            {
+                _isDamaged = true;
+                Interlocked.Increment(ref _damage);
+            }
+
             return default;
         }
     }
@@ -146,6 +155,10 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
                 throw new IOException($"{_path} is closed.");
             _database ??= isReadOnly ? new(_path, isReadOnly) : OpenForWriting();
         }
+        catch (Exception failure) when (failure.GetBaseException() is DllNotFoundException missing)
+        {
+            throw new IOException($"RocksDB's native library cannot be loaded. docs/guides/storage.md lists the platforms that it runs on. {missing.Message}", failure);
+        }
         finally
         {
             _gate.ExitWriteLock();
@@ -168,6 +181,7 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
         catch (InvalidDataException)
         {
             RocksDatabase.Repair(_path);
+            Interlocked.Increment(ref _damage);
             return new(_path, isReadOnly: false);
         }
     }
@@ -180,6 +194,9 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
         Use(database =>
         {
             Delete(NewPath);
+            var size = new DirectoryInfo(_path).GetFiles().Sum(static file => file.Exists ? file.Length : 0);
+            if (new DriveInfo(_path).AvailableFreeSpace < size)
+                throw new StorageFullException($"{_path} is damaged, and {size >> 20} MiB are needed to copy what is sound.");
             new DirectoryStorage(NewPath).MakeDirectory();
             using var copy = new RocksDatabase(NewPath, isReadOnly: false);
             copy.Write(RocksSalvage.ReadAll(database));
@@ -187,6 +204,7 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
         });
         Exclusively(() => Directory.Move(_path, OldPath)); // opening it again completes the swap
         _isDamaged = false;
+        Interlocked.Increment(ref _damage); // more pages may be gone than were seen to be damaged
     }
 
     private void WithoutChanges(Action action)

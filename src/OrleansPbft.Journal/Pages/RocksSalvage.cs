@@ -14,7 +14,8 @@ internal static class RocksSalvage
 
     private static readonly UInt128 End = (UInt128)Int128.MaxValue;
 
-    /// <summary>Reads all pages, except for those whose ids are in the range of a bad block. Unreadable ones are null.</summary>
+    /// <summary>Reads all pages, except for those whose ids are in the range of a bad block. Damaged ones are null.</summary>
+    /// <exception cref="IOException">An error that may pass, such as too many open files. It must not cost pages.</exception>
     public static IEnumerable<KeyValuePair<PageId, byte[]?>> ReadAll(RocksDatabase database)
     {
         for (var from = UInt128.Zero; from < End; )
@@ -53,7 +54,7 @@ internal static class RocksSalvage
             ids.AddRange(database.ListFrom(PageId.Read(key)).Take(limit));
             return null;
         }
-        catch (Exception damage) when (damage is InvalidDataException or IOException)
+        catch (InvalidDataException damage)
         {
             return damage.Message;
         }
@@ -65,7 +66,7 @@ internal static class RocksSalvage
         {
             return database.Get(id);
         }
-        catch (Exception damage) when (damage is InvalidDataException or IOException)
+        catch (InvalidDataException)
         {
             return null;
         }
