@@ -87,14 +87,15 @@ public sealed class HealthTrackerTests
         Assert.Equal((0, false), (_nodes[0].Health.FaultTolerance, _nodes[0].Health.IsSafeToStop));
     }
 
+    /// <summary>To stop replica 1 would do no harm either. But it cannot know that replica 0 works.</summary>
     [Fact]
-    public void Both_ends_of_a_broken_link_are_safe_to_stop_and_no_other()
+    public void Only_the_sender_of_a_broken_link_is_safe_to_stop()
     {
         Start(4);
         _passes = static (from, to) => (from, to) is not (0, 1);
         Run(seconds: 7);
 
-        Assert.Equal([true, true, false, false], _nodes.Select(static node => node.Health.IsSafeToStop));
+        Assert.Equal([true, false, false, false], _nodes.Select(static node => node.Health.IsSafeToStop));
         Assert.All(_nodes, static node => Assert.Equal(0, node.Health.FaultTolerance));
     }
 
