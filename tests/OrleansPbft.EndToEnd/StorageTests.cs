@@ -41,7 +41,9 @@ public sealed class StorageTests
         await load.GoesOnAsync();
         await federation.EndAsync(load);
         await values.VerifyAsync();
-        Assert.All((await federation.StatusAsync()).Replicas, static one => Assert.Equal(0, one.Health!.Storage!.Repairs));
+        Assert.All((await federation.StatusAsync()).Replicas, static one =>
+            Assert.Equal(0, one.Health!.Storage!.Repairs)
+        );
     }
 
     [Fact]
@@ -114,13 +116,21 @@ public sealed class StorageTests
         await federation.StartAllAsync();
         await using var values = new Values(federation);
         await values.AddAsync(mebibytes: 1);
-        Assert.Contains(StateQuota.Refusal, (await federation.AskAsync("put", "deed", "mine")).Output, StringComparison.Ordinal);
+        Assert.Contains(
+            StateQuota.Refusal,
+            (await federation.AskAsync("put", "deed", "mine")).Output,
+            StringComparison.Ordinal
+        );
 
         await federation.DecideAsync([0, 1, 2], "proposals", "create", "--option", "MaxStateMiB=2");
 
         Assert.Equal(0, (await federation.AskAsync("put", "deed", "mine")).ExitCode);
         await federation.SettledAsync();
-        Assert.Contains("The state takes 1.0 of 2 MiB.", (await federation.AskAsync("status")).Output, StringComparison.Ordinal);
+        Assert.Contains(
+            "The state takes 1.0 of 2 MiB.",
+            (await federation.AskAsync("status")).Output,
+            StringComparison.Ordinal
+        );
         await values.VerifyAsync();
     }
 
@@ -189,8 +199,7 @@ public sealed class StorageTests
             return ForEachAsync(first, key => _store.PutAsync($"value/{key}", Of(key), null, Cancelled));
         }
 
-        public Task VerifyAsync() =>
-            ForEachAsync(first: 0, async key =>
+        public Task VerifyAsync() => ForEachAsync(first: 0, async key =>
             {
                 var answer = await _store.GetAsync($"value/{key}", ordered: false, Cancelled);
                 Assert.True(answer.Result.Value.Span.SequenceEqual(Of(key)), $"value/{key} is wrong");
@@ -204,11 +213,8 @@ public sealed class StorageTests
         }
 
         private Task ForEachAsync(int first, Func<int, Task> use) =>
-            Parallel.ForAsync(
-                first,
-                _count,
-                new ParallelOptions { MaxDegreeOfParallelism = 8 },
-                async (key, _) => await use(key)
+            Parallel.ForAsync(first, _count, new ParallelOptions { MaxDegreeOfParallelism = 8 }, async (key, _) =>
+                await use(key)
             );
     }
 }

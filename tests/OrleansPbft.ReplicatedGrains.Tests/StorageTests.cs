@@ -41,7 +41,10 @@ public sealed class StorageTests : IDisposable
         Assert.Equal([Refused], Execute(Call("new", "Stock", 1)));
         Assert.Equal([Refused], Execute(Call("a", "Stock", 101)));
         Assert.Equal(size, _state.Size);
-        Assert.Equal(["100", Refused, "99"], Execute(Call("a", "Length"), Call("a", "Stock", 101), Call("a", "Stock", 99)));
+        Assert.Equal(
+            ["100", Refused, "99"],
+            Execute(Call("a", "Length"), Call("a", "Stock", 101), Call("a", "Stock", 99))
+        );
         Assert.Equal(["99"], Query(Call("a", "Length")));
 
         Execute(Call("large", "Clear"));
@@ -127,7 +130,12 @@ public sealed class StorageTests : IDisposable
             using var silo = await HostTests.StartAsync(typeof(Pantry), options =>
             {
                 (options.Durability, options.JournalDirectory) = (Durability.Sync, _directory.FullName);
-                options.Protocol = options.Protocol with { MaxStateMiB = quota, CheckpointInterval = 8, LogWindow = 16 };
+                options.Protocol = options.Protocol with
+                {
+                    MaxStateMiB = quota,
+                    CheckpointInterval = 8,
+                    LogWindow = 16,
+                };
             });
             await use(silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IPantry>("a"));
             await silo.StopAsync(TestContext.Current.CancellationToken);

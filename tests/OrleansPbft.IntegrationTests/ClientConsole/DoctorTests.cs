@@ -113,7 +113,13 @@ public sealed class DoctorTests
             ExamineHealth(health =>
                 health with
                 {
-                    Storage = new() { SizeBytes = 0, QuotaBytes = GiB, IsDamaged = isDamaged, Repairs = repairs },
+                    Storage = new()
+                    {
+                        SizeBytes = 0,
+                        QuotaBytes = GiB,
+                        IsDamaged = isDamaged,
+                        Repairs = repairs,
+                    },
                 }
             ),
             "damaged",
@@ -232,16 +238,24 @@ public sealed class DoctorTests
     {
         var whole = JsonSerializer.SerializeToNode(Healthy(3), StatusJson.Default.ReplicaStatusDocument)!;
         var examined = 0;
-        foreach (var within in (Func<JsonNode, JsonObject>[])[static node => node.AsObject(), static node => node["health"]!.AsObject()])
+        foreach (
+            var within in (Func<JsonNode, JsonObject>[])
+                [static node => node.AsObject(), static node => node["health"]!.AsObject()]
+        )
         {
             foreach (var (name, _) in within(whole))
             {
-                foreach (var change in (Action<JsonObject>[])[one => one.Remove(name), one => one[name] = null, one => one[name] = new JsonArray([null])])
+                foreach (
+                    var change in (Action<JsonObject>[])
+                        [one => one.Remove(name), one => one[name] = null, one => one[name] = new JsonArray([null])]
+                )
                 {
                     var answer = whole.DeepClone();
                     change(within(answer));
                     ReplicaStatusDocument? read = null;
-                    var refusal = Record.Exception(() => read = FederationStatus.Read(JsonSerializer.SerializeToUtf8Bytes(answer), new(3)));
+                    var refusal = Record.Exception(() =>
+                        read = FederationStatus.Read(JsonSerializer.SerializeToUtf8Bytes(answer), new(3))
+                    );
 
                     Assert.True(refusal is null or JsonException, $"{name}: {refusal}");
                     if (read is null)

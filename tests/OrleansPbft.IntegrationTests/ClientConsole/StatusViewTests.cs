@@ -104,7 +104,9 @@ public sealed class StatusViewTests
     [Fact]
     public void The_size_of_the_state_is_the_median_and_a_transfer_shows_its_progress()
     {
-        var text = StatusView.Describe(Status(Of(0, 9999), Of(1, 1500), Of(2, 1500), Of(3, 0, fetched: 300)), Elsewhere).Text;
+        var text = StatusView
+            .Describe(Status(Of(0, 9999), Of(1, 1500), Of(2, 1500), Of(3, 0, fetched: 300)), Elsewhere)
+            .Text;
 
         Assert.EndsWith(
             "\nThe state takes 1,500.0 of 8,192 MiB.\nReplica 3 has 300 of 1,500 MiB of the state that it fetches.",
