@@ -121,14 +121,19 @@ public sealed class CollectionTests
         static (int Steps, long Bytes) Measure(int entries)
         {
             var service = CreateService();
+            var state = new ReplicatedState(new() { Cluster = new(4) }, default, service);
             for (var from = 0; from < entries; from += 10_000)
-                Apply(service, nameof(IShelf.Fill), from, Math.Min(entries, 10_000));
-            Apply(service, nameof(IShelf.Fill), 50, 1);
-            _ = service.State.Root;
+                Fill(from, Math.Min(entries, 10_000));
+            Fill(50, 1);
             var before = GC.GetAllocatedBytesForCurrentThread();
-            Apply(service, nameof(IShelf.Fill), 50, 1);
-            _ = service.State.Root;
+            Fill(50, 1);
             return (service.Steps, GC.GetAllocatedBytesForCurrentThread() - before);
+
+            void Fill(int from, int count)
+            {
+                Apply(service, nameof(IShelf.Fill), from, count);
+                state.ComputeDigest(); // it moves the changes into the pages, as the end of a batch does
+            }
         }
     }
 
