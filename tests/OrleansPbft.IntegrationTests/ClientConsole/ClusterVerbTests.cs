@@ -103,7 +103,7 @@ public sealed class ClusterVerbTests : IAsyncDisposable
             replica-2 did not start. From its log:
               address already in use
               The silo ended with exit code 1
-            No silo was started, and the new keys are deleted. For other ports, add: --port 7100 --http-port 5180
+            No silo was started, and the new keys are deleted. For other ports, add: --port 7100 --http-port 5180. An address in a --setting is the same for all silos, so put that into each member's appsettings.json.
 
             """,
             run.Errors,
