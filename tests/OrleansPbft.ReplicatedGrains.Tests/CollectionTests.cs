@@ -3,6 +3,7 @@ using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Concurrency;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
