@@ -146,11 +146,11 @@ public sealed class StorageTests
             Assert.Equal((false, false), (HasRocksDb(local.Process), HasRocksDb(console)));
         }
 
-        await using var federation = await Federation.CreateAsync(Federation.SmallWindow, Federation.Quick);
+        await using var federation = await Federation.CreateAsync(Federation.SmallWindow);
         await Task.WhenAll(federation.StartAllAsync(without: 3), federation.StartAsync(3, "--Pbft:Durability=None"));
-        await federation.DecideAsync([0, 1, 2], "proposals", "create", "--option", "MaxStateMiB=100");
         await using var values = new Values(federation);
         await values.AddAsync(mebibytes: 1);
+        await federation.DecideAsync([0, 1, 2], "proposals", "create", "--option", "MaxStateMiB=100");
         await federation.SettledAsync();
 
         Assert.Equal((true, false), (HasRocksDb(federation[0]), HasRocksDb(federation[3])));
