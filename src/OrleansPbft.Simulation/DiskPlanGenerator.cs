@@ -19,8 +19,7 @@ internal sealed class DiskPlanGenerator
     }
 
     /// <summary>
-    /// Segments are small, so that there are many. Snapshots come often or rarely, and are written at once or over many
-    /// flushes.
+    /// Segments are small, so that there are many. Snapshots come often or rarely.
     /// </summary>
     public DiskConditions DrawConditions() =>
         new()

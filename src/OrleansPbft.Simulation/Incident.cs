@@ -109,3 +109,12 @@ internal sealed record PowerLost(
         $"{With.With(Trigger)} without power {(IsAfter ? "after" : "before")} operation {Operation} of {Trigger}'s disk, {Outcome}, "
         + $"{(Again is { } again ? $"and at operation {again} of its new start, " : "")}{When}";
 }
+
+/// <summary>Pages on the disk of a running replica rot or disappear. The replica still counts as correct.</summary>
+/// <param name="At">When it happens.</param>
+/// <param name="Replica">The replica. It is the same one in a whole run, so that another correct one has each page.</param>
+/// <param name="PerMille">How many of a thousand pages.</param>
+internal sealed record PagesSpoiled(TimeSpan At, ReplicaId Replica, int PerMille) : Incident(At, TimeSpan.Zero)
+{
+    public override string ToString() => $"{PerMille}‰ of the pages of {Replica} spoiled at {At.TotalMilliseconds} ms";
+}

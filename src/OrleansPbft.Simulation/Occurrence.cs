@@ -359,6 +359,27 @@ internal enum Occurrence
     /// <summary>Somebody set the wall clock of a correct replica.</summary>
     ClocksSet,
 
+ /// <summary>A page on the disk of a running, correct replica was damaged or deleted.</summary>
+ PagesSpoiled,
+
+ /// <summary>A replica took a step after its service had met such a page, and before the repair.</summary>
+ StepsWithLostState,
+
+ /// <summary>A replica started from a saved state that had such a page.</summary>
+ RestartsWithSpoiledPages,
+
+ /// <summary>A replica fetched the pages that it had found damaged.</summary>
+ PagesRepaired,
+
+ /// <summary>The garbage collector deleted a root of a state that had been stable.</summary>
+ StatesCollected,
+
+ /// <summary>A leaf of a saved or stable state, or a parent of leaves, was looked for on the disk.</summary>
+ PagesVerified,
+
+ /// <summary>The same for a page above those, so a tree had three levels or more.</summary>
+ HighPagesVerified,
+
     /// <summary>
     /// A run in which each replica kept a real journal. The occurrences from here to <see cref="FinalStatesCompared"/>
     /// occur only in such runs.
@@ -380,7 +401,7 @@ internal enum Occurrence
     /// <summary>The end of a journal was torn, and was cut off.</summary>
     TornTailsCut,
 
-    /// <summary>A replica started again from a snapshot file.</summary>
+    /// <summary>A replica started again from a snapshot.</summary>
     SnapshotsRecovered,
 
     /// <summary>A flipped bit kept a replica from starting, and the error named the file and the place.</summary>

@@ -155,7 +155,7 @@ internal sealed class SimulationRun : IDisposable
         Correct.All(replica =>
             replica.Machine.LastExecuted.Value == _observer.History.Count
             && !IsOwedProgress(replica)
-            && replica.Machine.IsActive
+            && replica.Machine is { IsActive: true, IsStateDamaged: false }
         );
 
     private IEnumerable<SimulatedReplica> Correct => _faults.Correct;
@@ -366,7 +366,11 @@ internal sealed class SimulationRun : IDisposable
                 );
             }
 
-            _observer.Digested(replica);
+            if (replica.Machine.IsStateDamaged)
+ throw new SimulationFailedException($"Liveness: {replica.Id} has not repaired its pages.");
+
+ _observer.Digested(replica);
+ _observer.Pages.CheckAtEnd(replica);
         }
     }
 }

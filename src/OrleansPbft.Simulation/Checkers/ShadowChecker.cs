@@ -11,11 +11,13 @@ namespace OrleansPbft.Simulation.Checkers;
 /// <param name="options">The cluster's options.</param>
 /// <param name="cluster">The cluster's id.</param>
 /// <param name="accounts">Knows what each replica has sent.</param>
+/// <param name="pages">Checks the saved state. If the plan has spoiled that, the disk alone leads nowhere.</param>
 /// <param name="report">Counts the shadows.</param>
 internal sealed class ShadowChecker(
     ProtocolOptions options,
     ClusterId cluster,
     ViewChangeVotesChecker accounts,
+ PageChecker pages,
     SimulationReport report
 )
 {
@@ -34,14 +36,14 @@ internal sealed class ShadowChecker(
     /// </summary>
     public void Check(SimulatedReplica replica, Instant now)
     {
-        var disk = replica.Disk.Copy();
-        disk.Crash();
-        disk.Open(out var records);
+        var records = replica.Disk.ReadRecords();
         var shadow = new Replica(replica.Id, options, new(options, cluster, new KeyValueStore()));
         shadow.Recover(records);
         var outbox = new Outbox();
         shadow.Start(now, outbox);
-        RequireRebuilt(replica.Id, shadow.LastExecuted);
+        if (pages.CheckSaved(replica, records))
+ RequireRebuilt(replica.Id, shadow.LastExecuted);
+
 
         var view = shadow.View;
         foreach (var peer in options.Cluster.All.Without(replica.Id))

@@ -11,7 +11,10 @@ internal sealed class ObservedService(IStateMachine service, ObservedService.App
     /// <summary>True while the state does not match the operations.</summary>
     public bool IsCorrupted { get; private set; }
 
-    public string Name => service.Name;
+    /// <summary>How often it has taken over a state.</summary>
+ public int Restores { get; private set; }
+
+ public string Name => service.Name;
 
     public StateTree State
     {
@@ -38,6 +41,7 @@ internal sealed class ObservedService(IStateMachine service, ObservedService.App
         if (!service.Restore(state))
             return false;
         IsCorrupted = false;
+ Restores++;
         return true;
     }
 

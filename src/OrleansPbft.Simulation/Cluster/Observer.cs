@@ -17,7 +17,7 @@ internal abstract class Observer
     public virtual void OnStepped(SimulatedReplica replica, in Input input) { }
 
     /// <summary>A crashed replica has read its disk and is about to start again.</summary>
-    public virtual void OnRestarted(SimulatedReplica replica) { }
+    public virtual void OnRestarted(SimulatedReplica replica, IEnumerable<JournalRecord> records) { }
 
     /// <summary>A crashed replica has started again, and has executed everything that its disk allows.</summary>
     public virtual void OnRecovered(SimulatedReplica replica) { }

@@ -23,6 +23,15 @@ internal abstract class ReplicaDisk
     /// <summary>Makes another disk with the same contents.</summary>
     public abstract ReplicaDisk Copy();
 
+    /// <summary>Reads what a start after a crash would recover. Changes nothing.</summary>
+    public IEnumerable<JournalRecord> ReadRecords()
+    {
+        var copy = Copy();
+        copy.Crash();
+        copy.Open(out var records);
+        return records;
+    }
+
     /// <summary>True while a fetched state is being written.</summary>
     public virtual bool IsWriting => false;
 

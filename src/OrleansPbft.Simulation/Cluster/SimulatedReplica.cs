@@ -74,7 +74,10 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
     /// <summary>The part that survives a crash.</summary>
     public ReplicaDisk Disk { get; }
 
-    /// <summary>The other running replica with the same key; null if there is none.</summary>
+    /// <summary>The pages that the plan has ever damaged or deleted. They may have been repaired since.</summary>
+ public HashSet<PageId> SpoiledPages { get; } = [];
+
+ /// <summary>The other running replica with the same key; null if there is none.</summary>
     public SimulatedReplica? Twin { get; set; }
 
     /// <summary>
@@ -122,7 +125,7 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
     {
         IsCrashed = false;
         Machine.Recover(_recovered);
-        _cluster.Observer.OnRestarted(this);
+        _cluster.Observer.OnRestarted(this, _recovered);
         Start();
         if (!IsCrashed)
             _cluster.Observer.OnRecovered(this);
@@ -137,6 +140,26 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
         _replicaDriver.Stop();
         _leaderDriver.Stop();
         Disk.Crash();
+    }
+
+    /// <summary>Damages or deletes some of the pages on its disk, while it runs.</summary>
+    public void SpoilPages(int perMille, Prng random)
+    {
+        var storage = State.Pages.Storage;
+        foreach (var id in storage.List(default, int.MaxValue))
+        {
+            if (!random.Chance(perMille) || storage.Read(id) is not { } page)
+                continue;
+
+            SpoiledPages.Add(id);
+            _cluster.Report.Count(Occurrence.PagesSpoiled);
+            byte[] rotten = [.. page];
+            rotten[random.Between(0, page.Length - 1)] ^= 1;
+            if (random.Chance(500))
+                storage.Write(id, rotten);
+            else
+                storage.Delete(id);
+        }
     }
 
     /// <summary>Tells it that its process is about to stop.</summary>

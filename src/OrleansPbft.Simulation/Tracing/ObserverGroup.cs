@@ -18,10 +18,10 @@ internal sealed class ObserverGroup(params IReadOnlyList<Observer> observers) : 
             one.OnStepped(replica, input);
     }
 
-    public override void OnRestarted(SimulatedReplica replica)
+    public override void OnRestarted(SimulatedReplica replica, IEnumerable<JournalRecord> records)
     {
         foreach (var one in observers)
-            one.OnRestarted(replica);
+            one.OnRestarted(replica, records);
     }
 
     public override void OnRecovered(SimulatedReplica replica)

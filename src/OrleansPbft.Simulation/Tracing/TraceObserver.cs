@@ -110,7 +110,7 @@ internal sealed class TraceObserver(VirtualTime time, int replicas, Action<strin
             Write(replica.Id.Index, line);
     }
 
-    public override void OnRestarted(SimulatedReplica replica) =>
+    public override void OnRestarted(SimulatedReplica replica, IEnumerable<JournalRecord> records) =>
         Write(
             replica.Id.Index,
             $"starts again from its disk: {replica.Machine.View}, executed {replica.Machine.LastExecuted}, stable {replica.Machine.StableCheckpoint}"

@@ -26,7 +26,7 @@ public sealed class DamageTests
     [Fact]
     public void A_flipped_bit_anywhere_is_found_or_harmless()
     {
-        var storage = WithSnapshot(out var appended);
+        var storage = WithSnapshot(out var appended, requests: 6);
         var intact = Disk.Open(storage.Copy()).Records.Described().ToList();
         Assert.Contains("StableState", intact[0], StringComparison.Ordinal);
         var used = new JournalInspector(storage)

@@ -279,22 +279,20 @@ public sealed class SpaceTests
     {
         var cluster = new TestCluster(replicas: 1).Start();
         cluster.Submit(Make.Ping());
-        for (var i = 1; i <= 30; i++)
-            cluster.Submit(Make.Put(i, $"key {i}", valueBytes: 1000));
+        for (var i = 1; i <= 10; i++) cluster.Submit(Make.Put(i, $"key {i}"));
         var storage = new SimulatedStorage();
         var journal = Disk.Open(storage, Disk.Options(segmentBytes: 256 << 10)).Journal;
-        storage.MaxBytes = storage.BytesUsed + 2000;
+        storage.MaxBytes = storage.BytesUsed + 100;
 
         journal.SaveEach(cluster.Records[0]);
 
         Assert.Equal((JournalState.Healthy, 0), (journal.State, journal.Statistics.SnapshotsWritten));
         Assert.Equal(0, Disk.SavedIn(storage));
         storage.MaxBytes = long.MaxValue;
-        for (var i = 31; i <= 40; i++)
-            cluster.Submit(Make.Put(i, $"key {i}", valueBytes: 1000));
-        journal.SaveEach(cluster.Records[0].Where(static one => one.Sequence.Value > 31));
+        for (var i = 11; i <= 20; i++) cluster.Submit(Make.Put(i, $"key {i}"));
+        journal.SaveEach(cluster.Records[0].Where(static one => one.Sequence.Value > 11));
         for (var i = 0; i < 60; i++)
-            journal.Save(Make.Prepared(41));
+            journal.Save(Make.Prepared(21));
         Assert.True(journal.Statistics.SnapshotsWritten > 0);
     }
 

@@ -19,7 +19,7 @@ public sealed class StateChunkTests
 
     [Fact]
     public void The_tests_cover_pages_of_several_levels() =>
-        Assert.Equal([0, 1, 2], _donor.Pages().Select(static page => page.Level).Distinct().Order());
+        Assert.Equal([0, 1, 2, 3], _donor.Pages().Select(static page => page.Level).Distinct().Order());
 
     [Fact]
     public void Every_flipped_bit_of_a_chunk_is_refused() =>

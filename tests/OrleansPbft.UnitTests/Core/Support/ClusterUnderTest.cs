@@ -13,19 +13,22 @@ internal sealed class ClusterUnderTest
     private readonly int _replicas;
     private readonly Func<ProtocolOptions, ProtocolOptions>? _configure;
     private readonly Func<int, IStateMachine>? _createSecond;
+ private readonly Func<int, PageStore>? _createPages;
 
     /// <param name="replicas">How many replicas there are.</param>
     /// <param name="configure">Changes the options.</param>
     /// <param name="createSecond">Makes the second service of a replica; null if there is one service.</param>
+    /// <param name="createPages">Makes the pages of a replica at each start; null for new ones in memory.</param>
     /// <param name="down">Replicas that are down from the start.</param>
     public ClusterUnderTest(
         int replicas = 4,
         Func<ProtocolOptions, ProtocolOptions>? configure = null,
         Func<int, IStateMachine>? createSecond = null,
-        params int[] down
+        Func<int, PageStore>? createPages = null,
+ params int[] down
     )
     {
-        _createSecond = createSecond;
+        (_createSecond, _createPages) = (createSecond, createPages);
         _replicas = replicas;
         _configure = configure;
         Cut.UnionWith(down);
@@ -248,7 +251,7 @@ internal sealed class ClusterUnderTest
                 }
             )
         );
-        Members[index] = new(index, _replicas, options, journal, _createSecond?.Invoke(index)) { Now = Now };
+        Members[index] = new(index, _replicas, options, journal, _createSecond?.Invoke(index), _createPages?.Invoke(index)) { Now = Now };
         _leaders[index] = new(new(index), Members[index].Options);
         Perform(index, Members[index].Effects);
     }

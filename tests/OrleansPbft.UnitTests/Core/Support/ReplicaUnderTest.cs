@@ -14,7 +14,8 @@ internal sealed class ReplicaUnderTest
         int replicas = 4,
         Func<ProtocolOptions, ProtocolOptions>? configure = null,
         IEnumerable<JournalRecord>? journal = null,
-        IStateMachine? secondService = null
+        IStateMachine? secondService = null,
+ PageStore? pages = null
     )
     {
         Options = new()
@@ -28,7 +29,8 @@ internal sealed class ReplicaUnderTest
         Options = Options with { SilenceTimeout = TimeSpan.FromHours(1) };
         if (configure is not null)
             Options = configure(Options);
-        State = secondService is null ? new(Options, new(42), Service) : new(Options, new(42), Service, secondService);
+        pages ??= new(new MemoryPageStorage());
+ State = new(Options, new(42), pages, secondService is null ? [Service] : [Service, secondService]);
         Replica = new(new(self), Options, State);
         if (journal is not null)
         {

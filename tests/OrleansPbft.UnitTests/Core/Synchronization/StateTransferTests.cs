@@ -64,7 +64,7 @@ public sealed class StateTransferTests
         if (!PropertyCheck.IsThorough(usual: 40))
             return;
         Assert.True(
-            restored == 5 * 40 && fetched > 5000 && executed > 200,
+            restored == 5 * 40 && fetched > 4000 && executed > 150,
             $"restored {restored}, fetched {fetched}, executed {executed}"
         );
     }

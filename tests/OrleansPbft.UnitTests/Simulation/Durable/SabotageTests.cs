@@ -57,7 +57,7 @@ public sealed class SabotageTests(ITestOutputHelper output)
     [Fact]
     public void A_snapshot_that_is_named_before_it_is_flushed_is_found_out() =>
         RequireFound(
-            new() { Medium = static medium => new SkippingStorage(medium, SimulatedEngine.FileName) }, CrashOutcome.Lost
+            new() { Medium = static medium => new SkippingStorage(medium, SimulatedEngine.FileName) }, CrashOutcome.Lost, "Pages"
         );
 
     private void RequireFound(DiskConditions sabotaged, CrashOutcome outcome, params string[] properties)
