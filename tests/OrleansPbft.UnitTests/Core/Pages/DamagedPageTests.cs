@@ -29,7 +29,7 @@ public sealed class DamagedPageTests
         else
             cluster.Disks[3].Rot(leaf);
 
-        cluster.Submit(KeyValueOperation.Increment("counter"), KeyValueOperation.Get(Key(Damaged)));
+        var request = cluster.Submit(KeyValueOperation.Increment("counter"), KeyValueOperation.Get(Key(Damaged)));
         cluster.Submit(KeyValueOperation.Increment("counter"));
 
         Assert.Empty(replicas.RepliesOf(3));
@@ -37,13 +37,12 @@ public sealed class DamagedPageTests
         replicas.Loses = static (_, _, _) => false;
         Assert.Equal(1, cluster.AwaitRepair(3));
         replicas.AssertAllAt(7, 0, 1, 3);
-        Assert.Equal(ResultsOf(0), ResultsOf(3));
+        replicas.Forget();
+ replicas.Submit(request); // the client asks again
+ Assert.Equal(replicas.RepliesOf(0).Single().Results.ToArray(), replicas.RepliesOf(3).Single().Results.ToArray());
+ }
 
-        string[] ResultsOf(int replica) =>
-            [.. replicas.RepliesOf(replica).Where(static one => one.Sequence.Value > 5).Select(static one => Convert.ToHexString(one.Results.Span))];
-    }
-
-    /// <summary>The operation only needs its own leaf. The merge after the batch needs the neighbour.</summary>
+ /// <summary>The operation only needs its own leaf. The merge after the batch needs the neighbour.</summary>
     [Fact]
     public void A_damaged_page_that_is_met_while_the_tree_is_updated_is_repaired_too()
     {
@@ -122,7 +121,7 @@ public sealed class DamagedPageTests
     [Fact]
     public void The_scrubber_finds_every_damaged_page_that_nobody_reads()
     {
-        var cluster = new StoreCluster().Fill(keys: 24, valueBytes: 6000);
+        var cluster = new StoreCluster().Fill(keys: 12, valueBytes: 12_000);
         var pages = cluster.StableAt(3).Pages();
         Assert.Contains(pages, static page => page.Level > 1);
 

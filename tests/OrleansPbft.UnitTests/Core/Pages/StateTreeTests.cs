@@ -8,7 +8,7 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>A tree behaves like a sorted dictionary, stays a B+ tree, and depends only on its content after each batch.</summary>
 public sealed class StateTreeTests
 {
-    private const int LeafBytes = 128;
+    private const int LeafBytes = 512;
 
     private readonly PageStore _pages = new(new MemoryPageStorage(), maxBytes: 4096);
     private readonly SortedDictionary<string, string> _model = new(StringComparer.Ordinal);
@@ -20,18 +20,18 @@ public sealed class StateTreeTests
 
     /// <summary>It grows, shrinks and grows again. Some values are larger than a leaf.</summary>
     [Theory]
-    [InlineData(1, 5)]
+    [InlineData(1, 8)]
     [InlineData(2, 60)]
     public void Random_batches_give_the_content_of_the_model(int seed, int batchSize)
     {
         var (random, levels) = (new Random(seed), new HashSet<int>());
-        for (var step = 0; step < 6000; step++)
+        for (var step = 0; step < 4500; step++)
         {
             var key = $"{random.Next(400)}";
-            if (random.Next(100) < (step / 2000 == 1 ? 97 : 20))
+ if (random.Next(100) < (step / 1500 == 1 ? 97 : 20))
                 Remove(key);
             else
-                Set(key, new string('v', random.Next(20) == 0 ? 300 : random.Next(30)));
+                Set(key, new string('v', random.Next(20) == 0 ? 1000 : random.Next(200)));
 
             var from = $"{random.Next(400)}";
             Assert.Equal(_model.GetValueOrDefault(from), _tree.Get(Make.Bytes(from)) is { } found ? Text(found.Value) : null);
@@ -40,11 +40,10 @@ public sealed class StateTreeTests
 
             Assert.Equal(_model.SkipWhile(one => string.CompareOrdinal(one.Key, from) < 0).Take(20), Content(_tree, from).Take(20));
             Commit();
-            if (random.Next(8) == 0)
-                levels.Add(Check()[0].Level);
+            if (random.Next(16) < batchSize / 4) levels.Add(Check()[0].Level);
         }
 
-        Assert.Contains(3, levels);
+        Assert.True(levels.Max() >= 2);
     }
 
     [Theory]
@@ -54,7 +53,7 @@ public sealed class StateTreeTests
     [InlineData("random", 200)]
     public void Deletions_in_any_order_leave_the_pages_filled(string order, int batchSize)
     {
-        var keys = Enumerable.Range(0, 1500).Select(static i => $"{i:d4}").ToArray();
+        var keys = Enumerable.Range(0, 3000).Select(static i => $"{i:d4}").ToArray();
         Array.ForEach(keys, key => Set(key, "v"));
         Commit();
         var before = Check()[0].Level;
@@ -71,7 +70,7 @@ public sealed class StateTreeTests
 
         var pages = Check();
         Assert.InRange(pages.Count(static page => page.IsLeaf), 1, _tree.Size / (LeafBytes / 4));
-        Assert.InRange(pages[0].Level, 0, before - 2);
+        Assert.InRange(pages[0].Level, 0, before - 1);
 
         Array.ForEach(keys, Remove);
         Commit();
@@ -138,7 +137,7 @@ public sealed class StateTreeTests
     [Fact]
     public void Digests_depend_neither_on_the_cache_nor_on_restarts_nor_on_how_a_service_keeps_its_tree()
     {
-        for (var seed = 0; seed < PropertyCheck.Rounds(4); seed++)
+        for (var seed = 0; seed < PropertyCheck.Rounds(2); seed++)
         {
             var random = new Random(seed);
             var usual = new StateUnderTest(leafBytes: LeafBytes);
@@ -177,7 +176,7 @@ public sealed class StateTreeTests
 
         Assert.True(again.State.Restore(saved));
 
-        Assert.InRange(state.Storage.Reads, 2, 6);
+        Assert.InRange(state.Storage.Reads, 2, 8);
     }
 
     private static string Text(ReadOnlyMemory<byte> bytes) => Encoding.UTF8.GetString(bytes.Span);

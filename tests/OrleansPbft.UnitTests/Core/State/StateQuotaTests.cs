@@ -11,7 +11,7 @@ public sealed class StateQuotaTests
     private const int Store = 0;
     private const int Recorder = 1;
     private const int Configuration = 2;
-    private const int ValueBytes = 100_000;
+    private const int ValueBytes = 60_000;
 
     private readonly ConfigurationUnderTest _epoch = new(TestMembers.Found(options: new() { Cluster = new(4), MaxStateMiB = 1 }));
     private readonly RecordingService _recorder = new();
@@ -21,7 +21,7 @@ public sealed class StateQuotaTests
     public StateQuotaTests()
     {
         _state = Create(_epoch.Current, _epoch.Service);
-        for (var key = 0; key < 11; key++) // the last one exceeds the quota
+        for (var key = 0; key < 18; key++) // the last one exceeds the quota
             Assert.Equal(OperationStatus.Done, Execute(Store, Put($"{key}", ValueBytes)).Status);
     }
 

@@ -45,7 +45,7 @@ internal sealed class StoreCluster
     public StateSnapshot StableAt(int replica) => Replicas[replica].Replica.StableState!;
 
     /// <summary>Has one request ordered. No time passes.</summary>
-    public RequestId Submit(params byte[][] operations)
+    public Request Submit(params byte[][] operations)
     {
         var request = new Request(Make.Id(++_number), [.. operations.Select(ForStore)], Make.Bytes($"request {_number}"));
         Replicas.Submit(request);
@@ -55,7 +55,7 @@ internal sealed class StoreCluster
                 Replicas.Give(i, Input.StateSaved(state.Sequence));
         }
 
-        return request.Id;
+        return request;
     }
 
     /// <summary>Writes the keys from 0 on, in a multiple of four batches.</summary>
