@@ -27,9 +27,10 @@ internal sealed class CheckedObserver : Observer
     private readonly Dictionary<RequestId, ClientCall> _calls = [];
     private readonly Dictionary<(ClientId Client, long Number), ClientCall> _reads = [];
     private readonly Dictionary<RequestId, List<(Request Request, ClientCall Call)>> _madeUp = [];
-    
+
     // Effects are seen after their step, which may have executed a batch both before and after it restored a state.
-    private readonly Dictionary<ReplicaId, List<(int Restores, OperationContext Context, byte[] Operation)>> _applied = [];
+    private readonly Dictionary<ReplicaId, List<(int Restores, OperationContext Context, byte[] Operation)>> _applied =
+    [];
     private readonly Dictionary<ReplicaId, int> _restores = []; // as far as the effects have shown them
     private readonly HashSet<ReplicaId> _startedSpoiled = [];
     private readonly Dictionary<ReplicaId, HashSet<SequenceNumber>> _prePrepared = [];
@@ -58,11 +59,11 @@ internal sealed class CheckedObserver : Observer
         _accounts = new(report);
         _company = new(plan.Options.Cluster, IsHonest);
         Pages = new(report);
- Shadows = new(plan.Options, cluster, _accounts, Pages, report);
+        Shadows = new(plan.Options, cluster, _accounts, Pages, report);
         for (var i = 0; i < plan.Options.Cluster.Replicas; i++)
         {
             _applied[new(i)] = [];
- _restores[new(i)] = 0;
+            _restores[new(i)] = 0;
             _prePrepared[new(i)] = [];
             _prepared[new(i)] = [];
             _digested[new(i)] = SequenceNumber.Zero;
@@ -76,9 +77,9 @@ internal sealed class CheckedObserver : Observer
     public ShadowChecker Shadows { get; }
 
     /// <summary>Checks that no page is lost that is needed.</summary>
- public PageChecker Pages { get; }
+    public PageChecker Pages { get; }
 
- public bool IsHonest(ReplicaId replica) =>
+    public bool IsHonest(ReplicaId replica) =>
         _plan.Faults.TryGetValue(replica, out var fault) ? fault.IsHonest() : !_plan.IsFaulty(replica);
 
     /// <summary>True if the replica is honest and its state never becomes corrupt.</summary>
@@ -133,13 +134,16 @@ internal sealed class CheckedObserver : Observer
                     && IsHonest(replica.Id):
                 _accounts.Shown(entered); // a Byzantine replica may have sent another one than its machine decided
                 break;
-            case EffectKind.Persist when effect.Record is { Kind: JournalRecordKind.StableState, Subject: StateSnapshot stable }:
- Pages.BecameStable(replica.Id, stable);
- break;
- case EffectKind.Persist when effect.Record is { Kind: JournalRecordKind.StateFetched, Subject: StateSnapshot restored } && IsHonest(replica.Id):
- OnRestored(replica.Id, restored);
- break;
- case EffectKind.Relay when effect.Request is not null:
+            case EffectKind.Persist
+                when effect.Record is { Kind: JournalRecordKind.StableState, Subject: StateSnapshot stable }:
+                Pages.BecameStable(replica.Id, stable);
+                break;
+            case EffectKind.Persist
+                when effect.Record is { Kind: JournalRecordKind.StateFetched, Subject: StateSnapshot restored }
+                    && IsHonest(replica.Id):
+                OnRestored(replica.Id, restored);
+                break;
+            case EffectKind.Relay when effect.Request is not null:
                 _report.Count(Occurrence.RequestsRelayed);
                 break;
         }
@@ -181,14 +185,13 @@ internal sealed class CheckedObserver : Observer
             _report.Count(Occurrence.RestartsAfterDoubt);
         var executed = replica.Machine.LastExecuted;
         _applied[replica.Id].Clear();
- _restores[replica.Id] = replica.Service.Restores;
- _startedSpoiled.Remove(replica.Id);
- if (!_plan.IsFaulty(replica.Id) && !Pages.CheckSaved(replica, records))
- {
- _startedSpoiled.Add(replica.Id);
- _report.Count(Occurrence.RestartsWithSpoiledPages);
- }
-
+        _restores[replica.Id] = replica.Service.Restores;
+        _startedSpoiled.Remove(replica.Id);
+        if (!_plan.IsFaulty(replica.Id) && !Pages.CheckSaved(replica, records))
+        {
+            _startedSpoiled.Add(replica.Id);
+            _report.Count(Occurrence.RestartsWithSpoiledPages);
+        }
 
         _digested[replica.Id] = executed;
         _doubleVotes.Restarted(replica.Id);
@@ -203,15 +206,16 @@ internal sealed class CheckedObserver : Observer
     /// in contrast, finds everything that was written.</remarks>
     public override void OnRecovered(SimulatedReplica replica)
     {
-        if (!_plan.IsFaulty(replica.Id) && !_startedSpoiled.Contains(replica.Id)) Shadows.RequireRebuilt(replica.Id, replica.Machine.LastExecuted);
+        if (!_plan.IsFaulty(replica.Id) && !_startedSpoiled.Contains(replica.Id))
+            Shadows.RequireRebuilt(replica.Id, replica.Machine.LastExecuted);
     }
 
     public override void OnStepped(SimulatedReplica replica, in Input input)
     {
         _bounds.Check(replica);
         _accounts.Stepped(replica.Id, input);
- if (replica.State.IsLost)
- _report.Count(Occurrence.StepsWithLostState);
+        if (replica.State.IsLost)
+            _report.Count(Occurrence.StepsWithLostState);
         if (input.Kind == InputKind.StateSaved && input.Saved < replica.Machine.LastExecuted)
             _report.Count(Occurrence.StatesKeptLate);
         if (
@@ -381,13 +385,13 @@ internal sealed class CheckedObserver : Observer
             case ProtocolEventKind.TransferCompleted when IsHonest(replica.Id):
                 _report.Count(Occurrence.TransfersCompleted);
                 break;
- case ProtocolEventKind.StateDamaged when !_plan.IsFaulty(replica.Id):
- PageChecker.FoundDamage(replica);
- break;
- case ProtocolEventKind.StateRepaired when what.Amount > 0:
- _report.Count(Occurrence.PagesRepaired);
- break;
-case ProtocolEventKind.Suspected:
+            case ProtocolEventKind.StateDamaged when !_plan.IsFaulty(replica.Id):
+                PageChecker.FoundDamage(replica);
+                break;
+            case ProtocolEventKind.StateRepaired when what.Amount > 0:
+                _report.Count(Occurrence.PagesRepaired);
+                break;
+            case ProtocolEventKind.Suspected:
                 OnSuspected((SuspicionCause)what.Amount);
                 break;
             case ProtocolEventKind.ViewChangeStarted when IsHonest(replica.Id):
@@ -421,15 +425,15 @@ case ProtocolEventKind.Suspected:
     }
 
     /// <summary>The state may be older than the corrupt or lost one. Whatever is executed again is compared again.</summary>
- private void OnRestored(ReplicaId replica, StateSnapshot state)
- {
- _restores[replica]++;
- _agreement.Restored(replica, state.Sequence);
- _atMostOnce.Restarted(replica, state.Sequence);
- _digests.Digested(replica, state.Sequence, state.Digest);
- }
+    private void OnRestored(ReplicaId replica, StateSnapshot state)
+    {
+        _restores[replica]++;
+        _agreement.Restored(replica, state.Sequence);
+        _atMostOnce.Restarted(replica, state.Sequence);
+        _digests.Digested(replica, state.Sequence, state.Digest);
+    }
 
- private void OnSuspected(SuspicionCause cause)
+    private void OnSuspected(SuspicionCause cause)
     {
         _wasSuspected = true;
         _report.Count(
@@ -514,6 +518,7 @@ case ProtocolEventKind.Suspected:
         if (isFirst)
             _agreedTime.Executed(sequence, batch, _time.Now);
 
- bool IsOfBatch((int Restores, OperationContext Context, byte[] Operation) one) => one.Context.Sequence == sequence && one.Restores == _restores[replica.Id];
+        bool IsOfBatch((int Restores, OperationContext Context, byte[] Operation) one) =>
+            one.Context.Sequence == sequence && one.Restores == _restores[replica.Id];
     }
 }

@@ -20,7 +20,7 @@ internal sealed class FaultSchedule(
     private readonly SimulationReport _report = cluster.Report;
     private readonly DiskFaults _disks = new(plan, cluster, line => trace?.Note(line));
     private readonly Prng _rot = new(plan.Seed ^ 0x2077_E9A6);
- private bool _isCorrupted; // the replica of the plan's DiskLoss
+    private bool _isCorrupted; // the replica of the plan's DiskLoss
 
     /// <summary>The replicas that the plan never makes faulty.</summary>
     public IEnumerable<SimulatedReplica> Correct => cluster.Replicas.Where(replica => !plan.IsFaulty(replica.Id));
@@ -76,9 +76,9 @@ internal sealed class FaultSchedule(
                 Lose(Primary, lost);
                 break;
             case PagesSpoiled spoiled:
- SpoilPages(cluster.Replicas[spoiled.Replica.Index], spoiled.PerMille);
- break;
- case Pause:
+                SpoilPages(cluster.Replicas[spoiled.Replica.Index], spoiled.PerMille);
+                break;
+            case Pause:
                 _report.Count(Occurrence.ProcessesPaused); // LoopOptions.Pauses does it
                 break;
             case ClockSet:
@@ -113,13 +113,13 @@ internal sealed class FaultSchedule(
     }
 
     /// <summary>Not beside a replica that is set back, because then no correct one might have a page.</summary>
- private void SpoilPages(SimulatedReplica replica, int perMille)
- {
- if (!replica.IsCrashed && !plan.IsFaulty(replica.Id) && plan.DiskLoss is null)
- replica.SpoilPages(perMille, _rot);
- }
+    private void SpoilPages(SimulatedReplica replica, int perMille)
+    {
+        if (!replica.IsCrashed && !plan.IsFaulty(replica.Id) && plan.DiskLoss is null)
+            replica.SpoilPages(perMille, _rot);
+    }
 
- private void AwaitReturn(DiskLoss loss, SimulatedReplica replica)
+    private void AwaitReturn(DiskLoss loss, SimulatedReplica replica)
     {
         if (!HasReturned)
         {

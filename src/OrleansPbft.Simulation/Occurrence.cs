@@ -359,26 +359,26 @@ internal enum Occurrence
     /// <summary>Somebody set the wall clock of a correct replica.</summary>
     ClocksSet,
 
- /// <summary>A page on the disk of a running, correct replica was damaged or deleted.</summary>
- PagesSpoiled,
+    /// <summary>A page on the disk of a running, correct replica was damaged or deleted.</summary>
+    PagesSpoiled,
 
- /// <summary>A replica took a step after its service had met such a page, and before the repair.</summary>
- StepsWithLostState,
+    /// <summary>A replica took a step after its service had met such a page, and before the repair.</summary>
+    StepsWithLostState,
 
- /// <summary>A replica started from a saved state that had such a page.</summary>
- RestartsWithSpoiledPages,
+    /// <summary>A replica started from a saved state that had such a page.</summary>
+    RestartsWithSpoiledPages,
 
- /// <summary>A replica fetched the pages that it had found damaged.</summary>
- PagesRepaired,
+    /// <summary>A replica fetched the pages that it had found damaged.</summary>
+    PagesRepaired,
 
- /// <summary>The garbage collector deleted a root of a state that had been stable.</summary>
- StatesCollected,
+    /// <summary>The garbage collector deleted a root of a state that had been stable.</summary>
+    StatesCollected,
 
- /// <summary>A leaf of a saved or stable state, or a parent of leaves, was looked for on the disk.</summary>
- PagesVerified,
+    /// <summary>A leaf of a saved or stable state, or a parent of leaves, was looked for on the disk.</summary>
+    PagesVerified,
 
- /// <summary>The same for a page above those, so a tree had three levels or more.</summary>
- HighPagesVerified,
+    /// <summary>The same for a page above those, so a tree had three levels or more.</summary>
+    HighPagesVerified,
 
     /// <summary>
     /// A run in which each replica kept a real journal. The occurrences from here to <see cref="FinalStatesCompared"/>

@@ -112,7 +112,7 @@ internal static class PlanGenerator
         DrawFarewells(new(seed ^ 0xFA2E_3E11), incidents);
         incidents.AddRange(DrawStandstills(new(seed ^ 0xC10C_57E9), options, safetyPhase));
         incidents.AddRange(DrawSpoiledPages(new(seed ^ 0x5B01_1ED0), cluster, safetyPhase));
- var isDurable = changes.IsDurable == true;
+        var isDurable = changes.IsDurable == true;
         // Its own generator, so that a seed draws everything else as without journals.
         var disks = new DiskPlanGenerator(new(seed ^ 0x9E6C63D0876A9A47));
         if (isDurable && changes.Faults is null && changes.Byzantine is null)
@@ -134,7 +134,7 @@ internal static class PlanGenerator
             options with
             {
                 Authentication = changes.Authentication ?? AuthenticationMode.Signatures,
- LeafBytes = new Prng(seed ^ 0x1EAF_B17E).Pick(32, 32, 256, ProtocolOptions.DefaultLeafBytes),
+                LeafBytes = new Prng(seed ^ 0x1EAF_B17E).Pick(32, 32, 256, ProtocolOptions.DefaultLeafBytes),
             }
         )
         {
@@ -398,14 +398,18 @@ internal static class PlanGenerator
     }
 
     /// <summary>The first replicas have the smallest caches, so they meet the damage most often.</summary>
- private static IEnumerable<Incident> DrawSpoiledPages(Prng random, ClusterSize cluster, TimeSpan safetyPhase)
- {
- var replica = new ReplicaId(random.Pick(0, random.Between(0, cluster.Replicas - 1)));
- for (var i = cluster.MaxFaulty == 0 ? 0 : random.Pick(0, 1, 2, 4); i > 0; i--)
- yield return new PagesSpoiled(random.Between(TimeSpan.Zero, safetyPhase), replica, random.Pick(50, 300, 1000));
- }
+    private static IEnumerable<Incident> DrawSpoiledPages(Prng random, ClusterSize cluster, TimeSpan safetyPhase)
+    {
+        var replica = new ReplicaId(random.Pick(0, random.Between(0, cluster.Replicas - 1)));
+        for (var i = cluster.MaxFaulty == 0 ? 0 : random.Pick(0, 1, 2, 4); i > 0; i--)
+            yield return new PagesSpoiled(
+                random.Between(TimeSpan.Zero, safetyPhase),
+                replica,
+                random.Pick(50, 300, 1000)
+            );
+    }
 
- private static BadLink DrawLink(Prng random, TimeSpan at, TimeSpan span, ClusterSize cluster, int clients)
+    private static BadLink DrawLink(Prng random, TimeSpan at, TimeSpan span, ClusterSize cluster, int clients)
     {
         var to = random.Between(0, cluster.Replicas - 1);
         var from = (to + random.Between(1, cluster.Replicas + clients - 1)) % (cluster.Replicas + clients);

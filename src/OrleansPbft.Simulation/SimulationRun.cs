@@ -367,10 +367,10 @@ internal sealed class SimulationRun : IDisposable
             }
 
             if (replica.Machine.IsStateDamaged)
- throw new SimulationFailedException($"Liveness: {replica.Id} has not repaired its pages.");
+                throw new SimulationFailedException($"Liveness: {replica.Id} has not repaired its pages.");
 
- _observer.Digested(replica);
- _observer.Pages.CheckAtEnd(replica);
+            _observer.Digested(replica);
+            _observer.Pages.CheckAtEnd(replica);
         }
     }
 }

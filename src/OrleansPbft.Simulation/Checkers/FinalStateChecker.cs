@@ -30,14 +30,13 @@ internal sealed class FinalStateChecker
         {
             var result = new ArrayBufferWriter<byte>();
             try
- {
- replica.Service.Query(KeyValueOperation.Get(key), result);
- }
- catch (DamagedPageException) when (replica.SpoiledPages.Count > 0)
- {
- return; // nobody had read that page yet. Its digest was compared, and the last reads follow
- }
-
+            {
+                replica.Service.Query(KeyValueOperation.Get(key), result);
+            }
+            catch (DamagedPageException) when (replica.SpoiledPages.Count > 0)
+            {
+                return; // nobody had read that page yet. Its digest was compared, and the last reads follow
+            }
 
             Check(replica.Id, key, result.WrittenMemory);
         }

@@ -21,7 +21,10 @@ internal sealed class PageChecker(SimulationReport report)
 
     /// <summary>Checks the state with which a start from these records begins. False if it has a spoiled page.</summary>
     public bool CheckSaved(SimulatedReplica replica, IEnumerable<JournalRecord> records) =>
-        Check(replica, records.Select(static one => one.Subject).OfType<StateSnapshot>().MaxBy(static one => one.Sequence));
+        Check(
+            replica,
+            records.Select(static one => one.Subject).OfType<StateSnapshot>().MaxBy(static one => one.Sequence)
+        );
 
     /// <summary>Checks both states at the end of a run, and counts the earlier ones whose garbage is gone.</summary>
     public void CheckAtEnd(SimulatedReplica replica)

@@ -17,7 +17,7 @@ internal sealed class ShadowChecker(
     ProtocolOptions options,
     ClusterId cluster,
     ViewChangeVotesChecker accounts,
- PageChecker pages,
+    PageChecker pages,
     SimulationReport report
 )
 {
@@ -42,8 +42,7 @@ internal sealed class ShadowChecker(
         var outbox = new Outbox();
         shadow.Start(now, outbox);
         if (pages.CheckSaved(replica, records))
- RequireRebuilt(replica.Id, shadow.LastExecuted);
-
+            RequireRebuilt(replica.Id, shadow.LastExecuted);
 
         var view = shadow.View;
         foreach (var peer in options.Cluster.All.Without(replica.Id))

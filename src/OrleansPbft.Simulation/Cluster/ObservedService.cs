@@ -12,9 +12,9 @@ internal sealed class ObservedService(IStateMachine service, ObservedService.App
     public bool IsCorrupted { get; private set; }
 
     /// <summary>How often it has taken over a state.</summary>
- public int Restores { get; private set; }
+    public int Restores { get; private set; }
 
- public string Name => service.Name;
+    public string Name => service.Name;
 
     public StateTree State
     {
@@ -41,7 +41,7 @@ internal sealed class ObservedService(IStateMachine service, ObservedService.App
         if (!service.Restore(state))
             return false;
         IsCorrupted = false;
- Restores++;
+        Restores++;
         return true;
     }
 

@@ -75,9 +75,9 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
     public ReplicaDisk Disk { get; }
 
     /// <summary>The pages that the plan has ever damaged or deleted. They may have been repaired since.</summary>
- public HashSet<PageId> SpoiledPages { get; } = [];
+    public HashSet<PageId> SpoiledPages { get; } = [];
 
- /// <summary>The other running replica with the same key; null if there is none.</summary>
+    /// <summary>The other running replica with the same key; null if there is none.</summary>
     public SimulatedReplica? Twin { get; set; }
 
     /// <summary>

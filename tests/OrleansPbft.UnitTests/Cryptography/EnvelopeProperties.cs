@@ -297,11 +297,7 @@ public sealed class EnvelopeProperties : IDisposable
             signer.Sign(new FetchBatch(new(5), Digest.Of("d"u8), R0)),
             signer.Sign(new FetchedBatch(new(5), Proposal(_cluster.Request(1), _cluster.Request(2)).Batch, R0)),
             signer.Sign(
-                new FetchChunks(
-                    new(128),
-                    [PageId.Header, PeerMessages.Id(1, 0xAB), PeerMessages.Id(2, 0xAB)],
-                    R0
-                )
+                new FetchChunks(new(128), [PageId.Header, PeerMessages.Id(1, 0xAB), PeerMessages.Id(2, 0xAB)], R0)
             ),
             signer.Sign(
                 new Chunks(

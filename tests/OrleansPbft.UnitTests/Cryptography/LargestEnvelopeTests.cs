@@ -52,10 +52,7 @@ public sealed class LargestEnvelopeTests : IDisposable
         var count = FetchChunks.MaxIds - 1;
         var chunks = Enumerable
             .Range(0, count)
-            .Select(i => new Chunk(
-                PeerMessages.Id(1, (byte)i),
-                new byte[(most / count) + (i < most % count ? 1 : 0)]
-            ));
+            .Select(i => new Chunk(PeerMessages.Id(1, (byte)i), new byte[(most / count) + (i < most % count ? 1 : 0)]));
         var message = new Chunks(new(128), [.. chunks, new(PeerMessages.Id(2, 1), new byte[last])], R1);
 
         var opened = Open(Options, _cluster.Signer(R1).Sign(message)).Chunks;

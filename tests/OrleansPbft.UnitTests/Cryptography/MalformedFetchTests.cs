@@ -85,10 +85,7 @@ public sealed class MalformedFetchTests : IDisposable
     [Fact]
     public void A_fetch_names_1_to_256_chunks_and_an_answer_has_0_to_256()
     {
-        var ids = Enumerable
-            .Range(0, FetchChunks.MaxIds + 1)
-            .Select(i => PeerMessages.IdBytes(i))
-            .ToArray();
+        var ids = Enumerable.Range(0, FetchChunks.MaxIds + 1).Select(i => PeerMessages.IdBytes(i)).ToArray();
 
         Expect(RejectReason.None, MessageKind.FetchChunks, Fetch(128, ids[..^1]));
         Expect(RejectReason.Malformed, MessageKind.FetchChunks, Fetch(128));

@@ -360,9 +360,7 @@ public sealed class RejectionTests : IDisposable
             Sample.Batch => signer.Sign(
                 new FetchedBatch(new(5), Proposal(cluster.Request(1), cluster.Request(2)).Batch, R0)
             ),
-            Sample.FetchChunks => signer.Sign(
-                new FetchChunks(new(128), [PageId.Header, PeerMessages.Id(1, 0xAB)], R0)
-            ),
+            Sample.FetchChunks => signer.Sign(new FetchChunks(new(128), [PageId.Header, PeerMessages.Id(1, 0xAB)], R0)),
             Sample.Chunks => signer.Sign(
                 new Chunks(
                     new(128),

@@ -27,8 +27,8 @@ public sealed class CrashTests
         var whole = new SimulatedStorage();
         Assert.Equal(Script.Length, Run(whole, fencingToken: 1));
         Assert.DoesNotContain("0000000001.segment", whole.List()); // old segments were deleted
- Assert.Equal(32, Disk.SavedIn(whole));
-Assert.InRange(whole.Operations, 150, 2000);
+        Assert.Equal(32, Disk.SavedIn(whole));
+        Assert.InRange(whole.Operations, 150, 2000);
 
         var (torn, unconfirmed, snapshots) = (0, 0, 0);
         for (var crashAt = 0L; crashAt < whole.Operations; crashAt++)
@@ -99,10 +99,7 @@ Assert.InRange(whole.Operations, 150, 2000);
         var confirmed = 0;
         try
         {
-            var journal = Disk.Open(
-                storage,
-                Disk.Options(seed: fencingToken)
-            ).Journal;
+            var journal = Disk.Open(storage, Disk.Options(seed: fencingToken)).Journal;
             confirmed = Append(journal, from: 0, Script.Length);
         }
         catch (SimulatedCrashException crash) when (crash.Data["confirmed"] is int before)
@@ -147,11 +144,7 @@ Assert.InRange(whole.Operations, 150, 2000);
         var confirmed = Append(journal, length, to);
         Assert.Equal(to, confirmed);
         storage = storage.AfterCrash(new((ulong)length));
-        RequirePrefix(
-            [.. Disk.Open(storage, Disk.Options(seed: 3)).Records],
-            confirmed,
-            "after it went on"
-        );
+        RequirePrefix([.. Disk.Open(storage, Disk.Options(seed: 3)).Records], confirmed, "after it went on");
     }
 
     /// <summary>

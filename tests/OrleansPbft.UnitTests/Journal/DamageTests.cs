@@ -33,14 +33,7 @@ public sealed class DamageTests
             .Inspect()
             .Segments.ToDictionary(static one => one.File, static one => one.UsedBytes);
         var (found, cut, harmless) = (0, 0, 0);
-        foreach (
-            var name in storage
-                .List()
-                .Where(static name =>
-                    name.EndsWith(".segment", StringComparison.Ordinal)
-                    
-                )
-        )
+        foreach (var name in storage.List().Where(static name => name.EndsWith(".segment", StringComparison.Ordinal)))
         {
             var bytes = storage.Contents(name);
             for (var at = 0; at < bytes.Length; at++)

@@ -119,7 +119,7 @@ public sealed class FetchedStateTests
         Assert.Equal(15, Append(whole));
         Assert.Equal(12, Disk.SavedIn(whole));
 
-for (var crashAt = 0L; crashAt <= whole.Operations; crashAt++)
+        for (var crashAt = 0L; crashAt <= whole.Operations; crashAt++)
         {
             var storage = new SimulatedStorage { CrashAt = crashAt };
             var confirmed = Append(storage);

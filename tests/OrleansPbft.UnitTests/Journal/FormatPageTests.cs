@@ -18,13 +18,7 @@ public sealed class FormatPageTests
     private static readonly Lazy<SimulatedStorage> Example = new(static () =>
     {
         var storage = new SimulatedStorage();
-        var journal = Disk.Open(
-            storage,
-            Disk.Options() with
-            {
-                DrawNonce = Counted(0x1122334455667788),
-            }
-        ).Journal;
+        var journal = Disk.Open(storage, Disk.Options() with { DrawNonce = Counted(0x1122334455667788) }).Journal;
         var cluster = new TestCluster(replicas: 1, checkpointInterval: 1, logWindow: 4).Start();
         cluster.Submit(Make.Ping());
         foreach (var record in cluster.Records[0])
@@ -40,7 +34,12 @@ public sealed class FormatPageTests
     {
         var written = Dump(Example.Value.Contents("0000000001.segment"));
         var engine = Example.Value.CreateEngine();
-        string[] pages = [.. engine.List(default, 9).Select(id => $"{id.Sequence} {id.Digest.ToHex()} {Convert.ToHexStringLower(engine.Read(id)!)}")];
+        string[] pages =
+        [
+            .. engine
+                .List(default, 9)
+                .Select(id => $"{id.Sequence} {id.Digest.ToHex()} {Convert.ToHexStringLower(engine.Read(id)!)}"),
+        ];
 
         Assert.True(
             written.SequenceEqual(Block("0000000001.segment")) && pages.SequenceEqual(Block("pages")),
@@ -54,7 +53,7 @@ public sealed class FormatPageTests
         var storage = new SimulatedStorage();
         storage.Create("0000000001.segment").Write(0, Parse(Block("0000000001.segment"), length: 8192));
         Example.Value.CreateEngine().CopyTo(storage);
-var inspector = new Inspection.JournalInspector(storage);
+        var inspector = new Inspection.JournalInspector(storage);
         var report = inspector.Inspect();
         var lines = inspector
             .Records()

@@ -235,7 +235,11 @@ public sealed class MemberDirectoryTests : IDisposable
     }
 
     private static JournalRecordKind[] RecordsOf(MemberDirectory directory) =>
-        [.. JournalDirectory.ReadOnly(directory.Journal, directory.Pages)!.Value.Records.Select(static one => one.Kind)];
+        [
+            .. JournalDirectory
+                .ReadOnly(directory.Journal, directory.Pages)!
+                .Value.Records.Select(static one => one.Kind),
+        ];
 
     private static void Vote(MemberDirectory directory)
     {

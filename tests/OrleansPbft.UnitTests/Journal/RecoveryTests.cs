@@ -14,11 +14,9 @@ public sealed class RecoveryTests
     /// </summary>
     [Theory]
     [InlineData(0)] // a snapshot at every checkpoint
-[InlineData(9_000)]
-[InlineData(long.MaxValue)] // only the snapshots that a state transfer needs
-public void A_replica_recovers_the_same_from_its_journal_as_from_all_its_records(
-        long snapshotLogBytes
-    )
+    [InlineData(9_000)]
+    [InlineData(long.MaxValue)] // only the snapshots that a state transfer needs
+    public void A_replica_recovers_the_same_from_its_journal_as_from_all_its_records(long snapshotLogBytes)
     {
         var options = Disk.Options(snapshotLogBytes: snapshotLogBytes);
         var storages = Enumerable.Range(0, 4).Select(static i => new SimulatedStorage($"disk {i}")).ToArray();

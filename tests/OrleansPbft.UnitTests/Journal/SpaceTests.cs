@@ -279,7 +279,8 @@ public sealed class SpaceTests
     {
         var cluster = new TestCluster(replicas: 1).Start();
         cluster.Submit(Make.Ping());
-        for (var i = 1; i <= 10; i++) cluster.Submit(Make.Put(i, $"key {i}"));
+        for (var i = 1; i <= 10; i++)
+            cluster.Submit(Make.Put(i, $"key {i}"));
         var storage = new SimulatedStorage();
         var journal = Disk.Open(storage, Disk.Options(segmentBytes: 256 << 10)).Journal;
         storage.MaxBytes = storage.BytesUsed + 100;
@@ -289,7 +290,8 @@ public sealed class SpaceTests
         Assert.Equal((JournalState.Healthy, 0), (journal.State, journal.Statistics.SnapshotsWritten));
         Assert.Equal(0, Disk.SavedIn(storage));
         storage.MaxBytes = long.MaxValue;
-        for (var i = 11; i <= 20; i++) cluster.Submit(Make.Put(i, $"key {i}"));
+        for (var i = 11; i <= 20; i++)
+            cluster.Submit(Make.Put(i, $"key {i}"));
         journal.SaveEach(cluster.Records[0].Where(static one => one.Sequence.Value > 11));
         for (var i = 0; i < 60; i++)
             journal.Save(Make.Prepared(21));

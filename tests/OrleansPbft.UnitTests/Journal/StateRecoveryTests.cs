@@ -278,7 +278,7 @@ public sealed class StateRecoveryTests : IDisposable
     )
     {
         using var pages = new RecoveryPages();
- var recovery = new StateRecovery(new(backup, journals, skipped ?? [], until), pages);
+        var recovery = new StateRecovery(new(backup, journals, skipped ?? [], until), pages);
         var state = recovery.Run(services ?? ServicesOf);
         _report = string.Join('\n', recovery.Report);
         return state.CopyTo(new MemoryPageStorage());

@@ -31,7 +31,6 @@ public sealed class RestoreTests
             Change(copy, new(seed), 60);
             Assert.Equal(Content(store), Content(copy));
             Assert.Equal(store.State.Root, copy.State.Root);
-            
         }
     }
 
@@ -47,7 +46,6 @@ public sealed class RestoreTests
         Change(store, new(2), 300);
         Assert.NotEqual(root, store.State.Root);
         Assert.True(new OrderedStore().Restore(fork));
-        
 
         Assert.Equal(root, fork.Root);
         Assert.Equal(content, Text(fork));
@@ -61,14 +59,12 @@ public sealed class RestoreTests
         var (root, content) = (store.State.Root, Content(store));
 
         Assert.False(store.Restore(new())); // there is no revision
-        
-Assert.Equal(root, store.State.Root);
+
+        Assert.Equal(root, store.State.Root);
         Assert.Equal(content, Content(store));
         Assert.True(store.Restore(Tree(revision: 5, version: 5)));
         Assert.Equal((5, 1), (store.Revision, store.Count));
     }
-
-
 
     [Fact]
     public void A_counter_is_restored_from_its_number_alone()
@@ -84,7 +80,7 @@ Assert.Equal(root, store.State.Root);
 
         Assert.Equal(counter.Service.Root, copy.Service.Root);
         Assert.True(Counter.TryRead(copy.Apply(Counter.Add(1)), out value) && value == 43);
-        
+
         Assert.NotEqual(counter.Service.Root, copy.Service.Root);
     }
 

@@ -38,11 +38,14 @@ public sealed class DamagedPageTests
         Assert.Equal(1, cluster.AwaitRepair(3));
         replicas.AssertAllAt(7, 0, 1, 3);
         replicas.Forget();
- replicas.Submit(request); // the client asks again
- Assert.Equal(replicas.RepliesOf(0).Single().Results.ToArray(), replicas.RepliesOf(3).Single().Results.ToArray());
- }
+        replicas.Submit(request); // the client asks again
+        Assert.Equal(
+            replicas.RepliesOf(0).Single().Results.ToArray(),
+            replicas.RepliesOf(3).Single().Results.ToArray()
+        );
+    }
 
- /// <summary>The operation only needs its own leaf. The merge after the batch needs the neighbour.</summary>
+    /// <summary>The operation only needs its own leaf. The merge after the batch needs the neighbour.</summary>
     [Fact]
     public void A_damaged_page_that_is_met_while_the_tree_is_updated_is_repaired_too()
     {
@@ -51,7 +54,11 @@ public sealed class DamagedPageTests
         foreach (var sibling in path[^2].References.Where(one => one.Id != path[^1].Id))
             cluster.Disks[3].Rot(sibling.Id);
 
-        cluster.Submit([.. Enumerable.Range(1, path[^1].Length - 1).Select(i => KeyValueOperation.Delete(System.Text.Encoding.UTF8.GetString(path[^1].KeyAt(i))))]);
+        cluster.Submit([
+            .. Enumerable
+                .Range(1, path[^1].Length - 1)
+                .Select(i => KeyValueOperation.Delete(System.Text.Encoding.UTF8.GetString(path[^1].KeyAt(i)))),
+        ]);
 
         Assert.Single(cluster.Replicas.Events(3, ProtocolEventKind.StateRepaired));
         cluster.AssertAllEqual();
@@ -203,7 +210,8 @@ public sealed class DamagedPageTests
             }
         }
 
-        public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) => Apply(operation, default, result);
+        public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
+            Apply(operation, default, result);
 
         public bool Restore(StateTree state) => _store.Restore(state);
     }

@@ -51,17 +51,17 @@ public sealed class GarbageCollectorTests
         replicas.Cut.Add(3);
         Assert.True(IsServed());
 
-        RequireKept(
-            state,
-            release: () =>
-            {
-                Assert.True(IsServed());
-                if (getsBeyond)
-                    replicas.Give(0, Input.Of(new Checkpoint(_cluster.StableAt(0).Sequence, _cluster.StableAt(0).Digest, new(3))));
-                else
-                    replicas.PassUnrecorded(seconds: 301, step: TimeSpan.FromMilliseconds(500));
-            }
-        );
+        RequireKept(state, release: () =>
+        {
+            Assert.True(IsServed());
+            if (getsBeyond)
+                replicas.Give(
+                    0,
+                    Input.Of(new Checkpoint(_cluster.StableAt(0).Sequence, _cluster.StableAt(0).Digest, new(3)))
+                );
+            else
+                replicas.PassUnrecorded(seconds: 301, step: TimeSpan.FromMilliseconds(500));
+        });
 
         Assert.False(IsServed());
 
@@ -116,7 +116,11 @@ public sealed class GarbageCollectorTests
         cluster.AssertAllEqual();
         var fetched = replicas.Events(3, ProtocolEventKind.TransferCompleted).ToArray();
         Assert.Null(((IReplicaState)replicas[1].Replica).FindSnapshot(fetched[0].Sequence));
-        Assert.InRange(fetched.Sum(static one => one.Amount), 1, 2 * cluster.StableAt(1).Pages().Sum(static page => page.Bytes.Length));
+        Assert.InRange(
+            fetched.Sum(static one => one.Amount),
+            1,
+            2 * cluster.StableAt(1).Pages().Sum(static page => page.Bytes.Length)
+        );
         Assert.Contains(replicas.Log, static one => one is { Of: 3, Effect.Kind: EffectKind.Accuse });
     }
 

@@ -28,19 +28,26 @@ public sealed class StateTreeTests
         for (var step = 0; step < 4500; step++)
         {
             var key = $"{random.Next(400)}";
- if (random.Next(100) < (step / 1500 == 1 ? 97 : 20))
+            if (random.Next(100) < (step / 1500 == 1 ? 97 : 20))
                 Remove(key);
             else
                 Set(key, new string('v', random.Next(20) == 0 ? 1000 : random.Next(200)));
 
             var from = $"{random.Next(400)}";
-            Assert.Equal(_model.GetValueOrDefault(from), _tree.Get(Make.Bytes(from)) is { } found ? Text(found.Value) : null);
+            Assert.Equal(
+                _model.GetValueOrDefault(from),
+                _tree.Get(Make.Bytes(from)) is { } found ? Text(found.Value) : null
+            );
             if (random.Next(batchSize) > 0)
                 continue;
 
-            Assert.Equal(_model.SkipWhile(one => string.CompareOrdinal(one.Key, from) < 0).Take(20), Content(_tree, from).Take(20));
+            Assert.Equal(
+                _model.SkipWhile(one => string.CompareOrdinal(one.Key, from) < 0).Take(20),
+                Content(_tree, from).Take(20)
+            );
             Commit();
-            if (random.Next(16) < batchSize / 4) levels.Add(Check()[0].Level);
+            if (random.Next(16) < batchSize / 4)
+                levels.Add(Check()[0].Level);
         }
 
         Assert.True(levels.Max() >= 2);
@@ -83,7 +90,10 @@ public sealed class StateTreeTests
         var options = new ProtocolOptions { Cluster = new(4) };
         for (var i = 0; i < 32; i++)
         {
-            Set($"{i:d2}".PadLeft(StateEntry.MaxKeyBytes), new('v', i % 8 == 0 ? StateEntry.MaxBytes - StateEntry.MaxKeyBytes : 0));
+            Set(
+                $"{i:d2}".PadLeft(StateEntry.MaxKeyBytes),
+                new('v', i % 8 == 0 ? StateEntry.MaxBytes - StateEntry.MaxKeyBytes : 0)
+            );
             Commit();
         }
 
@@ -206,7 +216,11 @@ public sealed class StateTreeTests
             var page = _pages.Find(reference.Id)!;
             pages.Add(page);
             Assert.Equal(reference, page.Reference);
-            Assert.True(page.IsLeaf ? page.Size <= LeafBytes || page.Length == 1 : page.Bytes.Length <= 1 + (2 * LeafBytes) || page.Length < 4);
+            Assert.True(
+                page.IsLeaf
+                    ? page.Size <= LeafBytes || page.Length == 1
+                    : page.Bytes.Length <= 1 + (2 * LeafBytes) || page.Length < 4
+            );
             foreach (var (index, child) in page.References.Select(Visit).Index())
             {
                 Assert.Equal((page.Level - 1, Text(page[index].Key)), (child.Level, Text(child[0].Key)));

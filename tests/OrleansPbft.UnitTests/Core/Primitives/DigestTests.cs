@@ -3,7 +3,6 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>Digests are compared by value, and written as hexadecimal digits.</summary>
 public sealed class DigestTests
 {
-
     /// <summary>Digests are ordered by their bytes, whichever byte is the first to differ.</summary>
     [Fact]
     public void Digests_are_ordered_as_their_bytes()

@@ -38,7 +38,7 @@ public sealed class SessionShareTests
 
         _table = SessionTable.From(_table.State.Fork(), Options)!;
 
-Assert.Equal(0, OpenAll(Allow(200, by: Faulty)));
+        Assert.Equal(0, OpenAll(Allow(200, by: Faulty)));
     }
 
     [Fact]
@@ -50,7 +50,6 @@ Assert.Equal(0, OpenAll(Allow(200, by: Faulty)));
 
         Assert.Equal(8, OpenAll(Allow(200, by: Faulty)));
     }
-
 
     /// <summary>Begins sessions until there is no room, and returns how many.</summary>
     private int OpenAll(int client)

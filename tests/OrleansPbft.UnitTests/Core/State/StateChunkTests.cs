@@ -37,12 +37,18 @@ public sealed class StateChunkTests
     [Fact]
     public void Truncated_and_extended_chunks_are_refused() =>
         Assault(static chunk =>
-            [.. Enumerable.Range(0, chunk.Length).Select(length => chunk[..length]), [.. chunk, 0], [.. chunk, .. chunk[1..]]]
+            [
+                .. Enumerable.Range(0, chunk.Length).Select(length => chunk[..length]),
+                [.. chunk, 0],
+                [.. chunk, .. chunk[1..]],
+            ]
         );
 
     [Fact]
     public void Other_chunks_of_the_same_state_are_refused() =>
-        Assault(chunk => _donor.ReadAll().Select(static other => other.Bytes.ToArray()).Where(other => !other.SequenceEqual(chunk)));
+        Assault(chunk =>
+            _donor.ReadAll().Select(static other => other.Bytes.ToArray()).Where(other => !other.SequenceEqual(chunk))
+        );
 
     /// <summary>Whoever makes an unsigned backup chooses the digests too.</summary>
     [Fact]
@@ -111,7 +117,13 @@ public sealed class StateChunkTests
             .. Entry([.. "a"u8], 1, [.. Sha([0, .. a]), .. I64(1), .. I64(a.Length)]),
             .. Entry([.. "b"u8], 1, [.. Sha([0, .. b]), .. I64(1), .. I64(b.Length)]),
         ];
-        byte[] header = [.. I64(Make.Noon.Microseconds), 2, .. Tree(""u8, [0, .. session], 1, session.Length, I64(0)), .. Tree("KeyValueStore/1"u8, root, 2, a.Length + b.Length, I64(2))];
+        byte[] header =
+        [
+            .. I64(Make.Noon.Microseconds),
+            2,
+            .. Tree(""u8, [0, .. session], 1, session.Length, I64(0)),
+            .. Tree("KeyValueStore/1"u8, root, 2, a.Length + b.Length, I64(2)),
+        ];
         var configuration = Convert.FromHexString(donor.State.Configuration.ToHex());
 
         Assert.Equal(

@@ -13,7 +13,9 @@ public sealed class StateQuotaTests
     private const int Configuration = 2;
     private const int ValueBytes = 60_000;
 
-    private readonly ConfigurationUnderTest _epoch = new(TestMembers.Found(options: new() { Cluster = new(4), MaxStateMiB = 1 }));
+    private readonly ConfigurationUnderTest _epoch = new(
+        TestMembers.Found(options: new() { Cluster = new(4), MaxStateMiB = 1 })
+    );
     private readonly RecordingService _recorder = new();
     private ReplicatedState _state;
     private long _number;
@@ -31,7 +33,11 @@ public sealed class StateQuotaTests
         var before = Trees();
 
         Assert.All(
-            [Execute(Store, Put("new", 0)), Execute(Store, Put("1", ValueBytes + 1)), Execute(Recorder, Make.Bytes("new"))],
+            [
+                Execute(Store, Put("new", 0)),
+                Execute(Store, Put("1", ValueBytes + 1)),
+                Execute(Recorder, Make.Bytes("new")),
+            ],
             static result => Assert.Equal($"Rejected: {StateQuota.Refusal}", $"{result}")
         );
 
@@ -69,7 +75,8 @@ public sealed class StateQuotaTests
         Assert.True(_state.Restore(final));
         Assert.Equal(OperationStatus.Done, Execute(Store, Put("new", ValueBytes)).Status);
 
-        void Send(ConfigurationCommand command) => Assert.Equal(OperationStatus.Done, Execute(Configuration, command.Encode()).Status);
+        void Send(ConfigurationCommand command) =>
+            Assert.Equal(OperationStatus.Done, Execute(Configuration, command.Encode()).Status);
     }
 
     private static byte[] Put(string key, int bytes) => KeyValueOperation.Put(key, new byte[bytes]);
@@ -81,7 +88,9 @@ public sealed class StateQuotaTests
     {
         var outbox = new Outbox();
         var request = new Request(Make.Id(++_number), [ServiceAddress.Add(operation, service, services: 3)], default);
-        Assert.True(_state.Execute(_state.LastExecuted.Next, Make.Batch(Make.Noon, request), View.Initial, default, outbox));
+        Assert.True(
+            _state.Execute(_state.LastExecuted.Next, Make.Batch(Make.Noon, request), View.Initial, default, outbox)
+        );
         Assert.True(OperationResults.TryRead(outbox.Effects[0].ReplyMessage.Results, out var results));
         return results.Single();
     }

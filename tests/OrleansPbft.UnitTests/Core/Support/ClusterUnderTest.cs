@@ -13,7 +13,7 @@ internal sealed class ClusterUnderTest
     private readonly int _replicas;
     private readonly Func<ProtocolOptions, ProtocolOptions>? _configure;
     private readonly Func<int, IStateMachine>? _createSecond;
- private readonly Func<int, PageStore>? _createPages;
+    private readonly Func<int, PageStore>? _createPages;
 
     /// <param name="replicas">How many replicas there are.</param>
     /// <param name="configure">Changes the options.</param>
@@ -25,7 +25,7 @@ internal sealed class ClusterUnderTest
         Func<ProtocolOptions, ProtocolOptions>? configure = null,
         Func<int, IStateMachine>? createSecond = null,
         Func<int, PageStore>? createPages = null,
- params int[] down
+        params int[] down
     )
     {
         (_createSecond, _createPages) = (createSecond, createPages);
@@ -251,7 +251,17 @@ internal sealed class ClusterUnderTest
                 }
             )
         );
-        Members[index] = new(index, _replicas, options, journal, _createSecond?.Invoke(index), _createPages?.Invoke(index)) { Now = Now };
+        Members[index] = new(
+            index,
+            _replicas,
+            options,
+            journal,
+            _createSecond?.Invoke(index),
+            _createPages?.Invoke(index)
+        )
+        {
+            Now = Now,
+        };
         _leaders[index] = new(new(index), Members[index].Options);
         Perform(index, Members[index].Effects);
     }

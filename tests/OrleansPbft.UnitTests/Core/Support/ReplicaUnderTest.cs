@@ -15,7 +15,7 @@ internal sealed class ReplicaUnderTest
         Func<ProtocolOptions, ProtocolOptions>? configure = null,
         IEnumerable<JournalRecord>? journal = null,
         IStateMachine? secondService = null,
- PageStore? pages = null
+        PageStore? pages = null
     )
     {
         Options = new()
@@ -30,7 +30,7 @@ internal sealed class ReplicaUnderTest
         if (configure is not null)
             Options = configure(Options);
         pages ??= new(new MemoryPageStorage());
- State = new(Options, new(42), pages, secondService is null ? [Service] : [Service, secondService]);
+        State = new(Options, new(42), pages, secondService is null ? [Service] : [Service, secondService]);
         Replica = new(new(self), Options, State);
         if (journal is not null)
         {

@@ -29,7 +29,15 @@ internal sealed class StateUnderTest
     )
     {
         Storage = storage ?? new();
-        State = new(Options with { LeafBytes = leafBytes }, new(42), new PageStore(Storage, cacheBytes), service ?? new KeyValueStore());
+        State = new(
+            Options with
+            {
+                LeafBytes = leafBytes,
+            },
+            new(42),
+            new PageStore(Storage, cacheBytes),
+            service ?? new KeyValueStore()
+        );
     }
 
     public TestStorage Storage { get; }

@@ -13,7 +13,14 @@ internal sealed class StoreCluster
     /// <param name="logWindow">L.</param>
     public StoreCluster(Func<IStateMachine>? createStore = null, long cacheBytes = 0, int logWindow = 8) =>
         Replicas = new(
-            configure: options => options with { LeafBytes = 128, LogWindow = logWindow, SessionWindow = 4, PrimaryTerm = TimeSpan.FromDays(1) },
+            configure: options =>
+                options with
+                {
+                    LeafBytes = 128,
+                    LogWindow = logWindow,
+                    SessionWindow = 4,
+                    PrimaryTerm = TimeSpan.FromDays(1),
+                },
             createSecond: _ => createStore?.Invoke() ?? new KeyValueStore(),
             createPages: i => new(Disks[i], cacheBytes)
         );
@@ -29,7 +36,8 @@ internal sealed class StoreCluster
 
     public static byte[] Put(int key, int valueBytes = 20) => KeyValueOperation.Put(Key(key), new byte[valueBytes]);
 
-    public static ReadOnlyMemory<byte> ForStore(byte[] operation) => ServiceAddress.Add(operation, service: 1, services: 2);
+    public static ReadOnlyMemory<byte> ForStore(byte[] operation) =>
+        ServiceAddress.Add(operation, service: 1, services: 2);
 
     /// <summary>The pages from the root of the store down to the leaf of a key.</summary>
     public static Page[] PathTo(StateSnapshot state, int key)
@@ -47,7 +55,11 @@ internal sealed class StoreCluster
     /// <summary>Has one request ordered. No time passes.</summary>
     public Request Submit(params byte[][] operations)
     {
-        var request = new Request(Make.Id(++_number), [.. operations.Select(ForStore)], Make.Bytes($"request {_number}"));
+        var request = new Request(
+            Make.Id(++_number),
+            [.. operations.Select(ForStore)],
+            Make.Bytes($"request {_number}")
+        );
         Replicas.Submit(request);
         for (var i = 0; i < Disks.Length && Saves; i++)
         {
@@ -82,7 +94,9 @@ internal sealed class StoreCluster
     public long AwaitRepair(int replica)
     {
         Assert.True(
-            Replicas.Pass(TimeSpan.FromSeconds(30), () => Replicas.Events(replica, ProtocolEventKind.StateRepaired).Any()),
+            Replicas.Pass(TimeSpan.FromSeconds(30), () =>
+                Replicas.Events(replica, ProtocolEventKind.StateRepaired).Any()
+            ),
             Replicas.ToString()
         );
         return Replicas.Events(replica, ProtocolEventKind.StateRepaired).Sum(static repair => repair.Amount);

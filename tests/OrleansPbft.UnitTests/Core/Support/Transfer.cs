@@ -4,11 +4,15 @@ namespace OrleansPbft.Core.Tests;
 internal static class Transfer
 {
     /// <summary>Starts to download what <paramref name="snapshot"/> holds.</summary>
-    public static StateDownload To(this StateSnapshot snapshot, StateUnderTest receiver, SequenceNumber? completeUpTo = null) =>
-        new(new(snapshot.Sequence, snapshot.Digest), receiver.State, completeUpTo);
+    public static StateDownload To(
+        this StateSnapshot snapshot,
+        StateUnderTest receiver,
+        SequenceNumber? completeUpTo = null
+    ) => new(new(snapshot.Sequence, snapshot.Digest), receiver.State, completeUpTo);
 
     /// <summary>Reads a chunk as a donor does; null if it is not there.</summary>
-    public static byte[]? Read(this StateSnapshot donor, PageId id) => id.IsHeader ? donor.Header.Encode() : donor.Storage.Read(id);
+    public static byte[]? Read(this StateSnapshot donor, PageId id) =>
+        id.IsHeader ? donor.Header.Encode() : donor.Storage.Read(id);
 
     /// <summary>Fetches up to <paramref name="chunks"/> chunks. Each must be there and be accepted.</summary>
     public static StateDownload Fetch(this StateDownload download, StateSnapshot donor, int chunks = int.MaxValue)

@@ -1,4 +1,3 @@
-
 using OrleansPbft.Services;
 using OrleansPbft.Tests;
 
@@ -33,8 +32,8 @@ public sealed class StateTransferTests
             var before = StateUnderTest.Load(random, random.Next(200), keys);
             var after = StateUnderTest.Load(random, 40, keys, from: before.Count);
             var leafBytes = 1 << random.Next(6, 12);
- var donor = new StateUnderTest(leafBytes: leafBytes);
- donor.Execute(before);
+            var donor = new StateUnderTest(leafBytes: leafBytes);
+            donor.Execute(before);
             var snapshot = donor.State.TakeSnapshot();
             Assert.Equal((donor.State.LastExecuted, donor.Digest), (snapshot.Sequence, snapshot.Digest));
             var answers = after.Select(donor.Execute).ToArray();
@@ -83,7 +82,6 @@ public sealed class StateTransferTests
             donor.Execute(StateUnderTest.Load(random, 50, keys: 500, from: 100));
             var next = donor.State.TakeSnapshot();
             donor.Execute(StateUnderTest.Load(random, 50, keys: 500, from: 150));
-            
 
             Assert.NotEqual(snapshot.Digest, next.Digest);
             Assert.NotEqual(next.Digest, donor.Digest);
@@ -140,7 +138,7 @@ public sealed class StateTransferTests
         var receiver = new StateUnderTest();
         var download = snapshot.To(receiver);
         var (bytes, targets) = (0L, 1);
-        for (; !download.Fetch(snapshot,  chunks: 20).IsComplete && targets < 100; targets++)
+        for (; !download.Fetch(snapshot, chunks: 20).IsComplete && targets < 100; targets++)
         {
             bytes += download.BytesTaken;
             donor.Execute(StateUnderTest.Count(200 + targets, targets));
@@ -153,7 +151,6 @@ public sealed class StateTransferTests
         Assert.True(receiver.State.Restore(download.Target!));
         Assert.Equal(donor.Digest, receiver.Digest);
     }
-
 
     [Theory]
     [InlineData(true)]
@@ -231,9 +228,11 @@ public sealed class StateTransferTests
         Random random,
         IReadOnlyList<Batch> before,
         IReadOnlyList<Batch> after,
-        int keys, int leafBytes)
-{
- var receiver = new StateUnderTest(leafBytes: leafBytes);
+        int keys,
+        int leafBytes
+    )
+    {
+        var receiver = new StateUnderTest(leafBytes: leafBytes);
         switch (kind)
         {
             case Receiver.Older:
@@ -247,14 +246,14 @@ public sealed class StateTransferTests
                 break;
             case Receiver.Corrupted:
                 receiver.Execute(before);
- foreach (var page in receiver.State.TakeSnapshot().Pages().Where(_ => random.Next(10) == 0))
-   receiver.Storage.Rot(page.Id);
- break;
- }
+                foreach (var page in receiver.State.TakeSnapshot().Pages().Where(_ => random.Next(10) == 0))
+                    receiver.Storage.Rot(page.Id);
+                break;
+        }
 
- receiver.State.TakeSnapshot(); // writes its pages
- return receiver;
- }
+        receiver.State.TakeSnapshot(); // writes its pages
+        return receiver;
+    }
 
     /// <summary>A store that can refuse a state, or falsely claim that it took it.</summary>
     private sealed class PickyService : IStateMachine

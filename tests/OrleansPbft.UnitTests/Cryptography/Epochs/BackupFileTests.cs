@@ -100,11 +100,12 @@ public sealed class BackupFileTests : IDisposable
     private static StateSnapshot StateOf(byte value)
     {
         var tree = new StateTree();
- for (byte key = 0; key < 10; key++) tree.Set([key], [value]);
- return StateWith("S/1", tree, new(4096), new(7));
- }
+        for (byte key = 0; key < 10; key++)
+            tree.Set([key], [value]);
+        return StateWith("S/1", tree, new(4096), new(7));
+    }
 
- private static byte[] Encode(ClusterFile file, StateSnapshot state, string[]? signers = null) =>
+    private static byte[] Encode(ClusterFile file, StateSnapshot state, string[]? signers = null) =>
         Join(BackupFile.Encode(file, file.Current.Certify(state.Sequence, state.Header, signers), state.ReadAll()));
 
     private static byte[] Join(IEnumerable<ReadOnlyMemory<byte>> pieces) =>

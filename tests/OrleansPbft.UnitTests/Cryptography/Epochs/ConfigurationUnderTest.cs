@@ -127,7 +127,7 @@ internal sealed class ConfigurationUnderTest
     {
         var sequence = File.Start.Sequence.Next.RoundUp(Current.Options.CheckpointInterval);
         var final = StateWith(Service.Name, Service.State, sequence, Now);
- File = After(File, final);
+        File = After(File, final);
         Service = new(Current, Clients);
         Assert.True(Service.Restore(final.OpenTrees()[1]));
         Assert.False(Service.HasEnded);

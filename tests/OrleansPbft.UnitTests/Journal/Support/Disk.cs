@@ -9,11 +9,7 @@ namespace OrleansPbft.Journal.Tests;
 /// <summary>Journals on simulated disks, with small segments and seeded nonces. The caller does the flushes.</summary>
 internal static class Disk
 {
-    public static JournalOptions Options(
-        int segmentBytes = 8 << 10,
-        long snapshotLogBytes = 0,
-        ulong seed = 1
-    )
+    public static JournalOptions Options(int segmentBytes = 8 << 10, long snapshotLogBytes = 0, ulong seed = 1)
     {
         var random = new Prng(seed);
         return new()
@@ -21,7 +17,7 @@ internal static class Disk
             SegmentBytes = segmentBytes,
             MinSnapshotLogBytes = snapshotLogBytes,
             Inline = true,
-            
+
             DrawNonce = random.Next,
             Owner = "a test",
         };

@@ -57,7 +57,9 @@ public sealed class SabotageTests(ITestOutputHelper output)
     [Fact]
     public void A_snapshot_that_is_named_before_it_is_flushed_is_found_out() =>
         RequireFound(
-            new() { Medium = static medium => new SkippingStorage(medium, SimulatedEngine.FileName) }, CrashOutcome.Lost, "Pages"
+            new() { Medium = static medium => new SkippingStorage(medium, SimulatedEngine.FileName) },
+            CrashOutcome.Lost,
+            "Pages"
         );
 
     private void RequireFound(DiskConditions sabotaged, CrashOutcome outcome, params string[] properties)
@@ -122,7 +124,7 @@ public sealed class SabotageTests(ITestOutputHelper output)
 
         public IStorageEngine CreateEngine(bool isReadOnly = false) => new SimulatedEngine(this);
 
-    public IDisposable? TryLock(string name) => medium.TryLock(name);
+        public IDisposable? TryLock(string name) => medium.TryLock(name);
 
         private IJournalFile Of(string name, IJournalFile file) =>
             kind is not null && name.Contains(kind, StringComparison.Ordinal)
