@@ -118,14 +118,14 @@ internal static partial class ProtocolLog
     );
 
     [LoggerMessage(
-        2020,
+        2023,
         LogLevel.Error,
         "{Replica} cannot read a page of its state. It verifies all pages at {Sequence}, and fetches what it lacks. Check this machine's disk"
     )]
     private static partial void StateDamaged(this ILogger log, ReplicaId replica, SequenceNumber sequence);
 
     [LoggerMessage(
-        2021,
+        2024,
         LogLevel.Warning,
         "{Replica} has repaired its state at {Sequence}, with {Pages} pages from the others"
     )]

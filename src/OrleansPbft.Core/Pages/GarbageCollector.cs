@@ -6,12 +6,12 @@ namespace OrleansPbft.Core;
 /// <remarks>
 /// <para>The promise: no page is deleted that the saved state, a later one or a leased one has. A cycle marks the oldest
 /// state that is needed, and sweeps only pages that are not newer than it. A later state has no other old pages.</para>
-/// <para>It looks at four pages for each one that is written, so garbage stays in proportion to the state.</para>
+/// <para>It looks at two pages for each one that is written, so there is about as much garbage as state.</para>
 /// </remarks>
 internal sealed class GarbageCollector(ReplicaContext context, PageStore pages) : ReplicaComponent(context)
 {
-    private const int PagesPerWrite = 4;
-    private const int MaxPagesPerStep = 2048;
+    private const int PagesPerWrite = 2;
+    private const int MaxPagesPerStep = 1024;
 
     /// <summary>A cycle goes on without writes too, but never wakes an idle replica.</summary>
     private const int PagesPerHeartbeat = 1024;
@@ -89,7 +89,7 @@ internal sealed class GarbageCollector(ReplicaContext context, PageStore pages) 
                     return false; // what is below it is not known
                 foreach (var child in page?.References ?? [])
                     Mark(child.Id, hasChildren: page!.Level > 1, next.IsLeased);
-                budget -= PagesPerWrite;
+                budget--;
             }
 
             return budget <= 0 || Sweep(_pages.Storage.List(_swept, budget));

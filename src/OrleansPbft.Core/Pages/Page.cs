@@ -62,6 +62,9 @@ internal sealed class Page
     /// <summary>About how much memory it and the unsaved pages below it take; 0 once it is saved.</summary>
     public long UnsavedBytes { get; private set; }
 
+    /// <summary>For the cache: true if it was used since the cache last looked.</summary>
+    public bool WasUsed { get; set; }
+
     /// <summary>Its address. The first call hashes it, and what is new below it.</summary>
     public PageId Id => new(Sequence, _digest ??= ComputeDigest());
 

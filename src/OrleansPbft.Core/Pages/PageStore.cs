@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Reads pages, verifies each against its id, and keeps the most recently used ones in memory. Not thread-safe.</summary>
+/// <summary>Reads pages, verifies each against its id, and keeps recently used ones in memory. Not thread-safe.</summary>
 /// <remarks>Nothing that replicas agree on depends on what is cached, or on when a page is written.</remarks>
 /// <param name="storage">Has the pages.</param>
 /// <param name="maxBytes">About how much memory pages may take: half for saved ones, and half for those that are not saved yet.</param>
@@ -9,7 +9,7 @@ internal sealed class PageStore(IPageStorage storage, long maxBytes = PageStore.
     public const long DefaultBytes = 96 << 20;
 
     private readonly Dictionary<PageId, LinkedListNode<Page>> _cached = [];
-    private readonly LinkedList<Page> _byUse = []; // the least recently used one first
+    private readonly LinkedList<Page> _queue = []; // the next one to be evicted first
     private long _cachedBytes;
     private long _damage = -storage.Damage; // what it has found before is the matter of an earlier replica
 
@@ -32,8 +32,7 @@ internal sealed class PageStore(IPageStorage storage, long maxBytes = PageStore.
     {
         if (_cached.TryGetValue(id, out var node))
         {
-            _byUse.Remove(node);
-            _byUse.AddLast(node);
+            node.Value.WasUsed = true;
             return node.Value;
         }
 
@@ -76,24 +75,35 @@ internal sealed class PageStore(IPageStorage storage, long maxBytes = PageStore.
     public void Clear()
     {
         _cached.Clear();
-        _byUse.Clear();
+        _queue.Clear();
         _cachedBytes = 0;
     }
 
     private void Cache(Page page)
     {
         Remove(page.Id);
-        _cached.Add(page.Id, _byUse.AddLast(page));
+        _cached.Add(page.Id, _queue.AddLast(page));
         _cachedBytes += page.MemoryBytes;
         while (_cachedBytes > maxBytes - MaxUnsavedBytes)
-            Remove(_byUse.First!.Value.Id);
+        {
+            var oldest = _queue.First!;
+            if (!oldest.Value.WasUsed)
+            {
+                Remove(oldest.Value.Id);
+                continue;
+            }
+
+            oldest.Value.WasUsed = false; // a second chance
+            _queue.RemoveFirst();
+            _queue.AddLast(oldest);
+        }
     }
 
     private void Remove(PageId id)
     {
         if (!_cached.Remove(id, out var node))
             return;
-        _byUse.Remove(node);
+        _queue.Remove(node);
         _cachedBytes -= node.Value.MemoryBytes;
     }
 }

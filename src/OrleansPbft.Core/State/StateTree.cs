@@ -22,6 +22,7 @@ public sealed class StateTree
     private ImmutableArray<byte> _header = [];
     private PageStore? _pages;
     private Page? _root;
+    private Page? _lastLeaf; // that was searched, below this root
 
     /// <summary>Starts empty.</summary>
     public StateTree() { }
@@ -162,6 +163,7 @@ public sealed class StateTree
         if (next._changes.Count > 0)
             next._root = next.Apply(updater, sequence);
         next._changes.Clear();
+        next._lastLeaf = null;
         working.Become(next);
         return next;
     }
@@ -202,7 +204,7 @@ public sealed class StateTree
             other._header,
             other._changes.ToImmutable().ToBuilder()
         );
-        (LongCount, Size) = (other.LongCount, other.Size);
+        (LongCount, Size, _lastLeaf) = (other.LongCount, other.Size, null);
     }
 
     /// <summary>Returns a tree with the pages of this committed one, and the content of another.</summary>
@@ -222,9 +224,12 @@ public sealed class StateTree
 
     private StoreEntry? FindInPages(ReadOnlySpan<byte> key)
     {
-        var page = _root;
+        // A write often follows a read of its key.
+        var isAtLast = _lastLeaf is { } last && last.KeyAt(0).SequenceCompareTo(key) <= 0 && key.SequenceCompareTo(last.KeyAt(last.Length - 1)) <= 0;
+        var page = isAtLast ? _lastLeaf : _root;
         while (page is { IsLeaf: false })
             page = page.ChildAt(page.Locate(key), _pages);
+        _lastLeaf = page;
         BytesVisited += page?.Size ?? 0;
         return page?.Search(key) is >= 0 and var at ? page[at] : null;
     }

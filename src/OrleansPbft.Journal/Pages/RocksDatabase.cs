@@ -14,15 +14,14 @@ internal sealed unsafe class RocksDatabase : IDisposable
 {
     private const int PagesPerBatch = 512;
 
-    // Indexes and filters are partitioned and cached, so neither memory nor the time to open grows with the state.
+    // The replica has its own cache. Only the indexes and filters of open files stay in memory here: about 1 % of their size.
     private const string Settings = """
-        create_if_missing=true; max_open_files=400; max_file_opening_threads=1; info_log_level=WARN_LEVEL;
+        create_if_missing=true; max_open_files=256; max_file_opening_threads=1; info_log_level=WARN_LEVEL;
         keep_log_file_num=2; max_log_file_size=1048576; stats_dump_period_sec=0; stats_persist_period_sec=0;
         manifest_preallocation_size=65536; bytes_per_sync=1048576; compression=kNoCompression;
-        write_buffer_size=16777216; max_write_buffer_number=3; target_file_size_base=67108864;
+        write_buffer_size=16777216; max_write_buffer_number=2; target_file_size_base=67108864;
         max_bytes_for_level_base=67108864;
-        block_based_table_factory={block_cache=16M; index_type=kTwoLevelIndexSearch; partition_filters=true;
-        filter_policy=bloomfilter:10:false; cache_index_and_filter_blocks=true}
+        block_based_table_factory={no_block_cache=true; filter_policy=bloomfilter:10:false}
         """;
 
     // It makes no directory, and opens a database of which files are missing: the others may have what a recovery needs.
