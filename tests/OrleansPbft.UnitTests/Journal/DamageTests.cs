@@ -26,21 +26,14 @@ public sealed class DamageTests
     [Fact]
     public void A_flipped_bit_anywhere_is_found_or_harmless()
     {
-        var storage = WithSnapshot(out var appended);
+        var storage = WithSnapshot(out var appended, requests: 6);
         var intact = Disk.Open(storage.Copy()).Records.Described().ToList();
         Assert.Contains("StableState", intact[0], StringComparison.Ordinal);
         var used = new JournalInspector(storage)
             .Inspect()
             .Segments.ToDictionary(static one => one.File, static one => one.UsedBytes);
         var (found, cut, harmless) = (0, 0, 0);
-        foreach (
-            var name in storage
-                .List()
-                .Where(static name =>
-                    name.EndsWith(".segment", StringComparison.Ordinal)
-                    
-                )
-        )
+        foreach (var name in storage.List().Where(static name => name.EndsWith(".segment", StringComparison.Ordinal)))
         {
             var bytes = storage.Contents(name);
             for (var at = 0; at < bytes.Length; at++)
