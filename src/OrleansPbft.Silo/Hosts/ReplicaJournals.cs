@@ -219,7 +219,7 @@ internal sealed class ReplicaJournals(
         {
             throw new JournalMismatchException(
                 $"{refusal} That code did not stop cleanly, so this build would execute its last calls again, perhaps with other results. "
-                    + "Start the previous build, stop it with Ctrl-C or SIGTERM, and then start this one."
+                    + "Start the previous build, stop it with Ctrl-C or SIGTERM, and then start this one. The same goes for another MaxStateMiB."
             );
         }
 
