@@ -76,7 +76,7 @@ internal sealed class FaultSchedule(
                 Lose(Primary, lost);
                 break;
             case PagesSpoiled spoiled:
-                SpoilPages(cluster.Replicas[spoiled.Replica.Index], spoiled.PerMille);
+                SpoilPages(spoiled);
                 break;
             case Pause:
                 _report.Count(Occurrence.ProcessesPaused); // LoopOptions.Pauses does it
@@ -113,10 +113,15 @@ internal sealed class FaultSchedule(
     }
 
     /// <summary>Not beside a replica that is set back, because then no correct one might have a page.</summary>
-    private void SpoilPages(SimulatedReplica replica, int perMille)
+    private void SpoilPages(PagesSpoiled incident)
     {
-        if (!replica.IsCrashed && !plan.IsFaulty(replica.Id) && plan.DiskLoss is null)
-            replica.SpoilPages(perMille, _rot);
+        var replica = cluster.Replicas[incident.Replica.Index];
+        if (replica.IsCrashed || plan.IsFaulty(replica.Id) || plan.DiskLoss is not null)
+            return;
+
+        replica.SpoilPages(incident.PerMille, _rot);
+        if (incident.For > TimeSpan.Zero)
+            TakeDown(ReplicaSet.Empty.With(replica.Id), incident.For);
     }
 
     private void AwaitReturn(DiskLoss loss, SimulatedReplica replica)

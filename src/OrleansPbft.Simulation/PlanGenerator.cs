@@ -111,7 +111,7 @@ internal static class PlanGenerator
         var incidents = DrawIncidents(random.Fork(), options, clients, safetyPhase);
         DrawFarewells(new(seed ^ 0xFA2E_3E11), incidents);
         incidents.AddRange(DrawStandstills(new(seed ^ 0xC10C_57E9), options, safetyPhase));
-        incidents.AddRange(DrawSpoiledPages(new(seed ^ 0x5B01_1ED0), cluster, safetyPhase));
+        incidents.AddRange(DrawSpoiledPages(new(seed ^ 0x5B01_1ED0), cluster, drawnFaults, safetyPhase));
         var isDurable = changes.IsDurable == true;
         // Its own generator, so that a seed draws everything else as without journals.
         var disks = new DiskPlanGenerator(new(seed ^ 0x9E6C63D0876A9A47));
@@ -398,14 +398,27 @@ internal static class PlanGenerator
     }
 
     /// <summary>The first replicas have the smallest caches, so they meet the damage most often.</summary>
-    private static IEnumerable<Incident> DrawSpoiledPages(Prng random, ClusterSize cluster, TimeSpan safetyPhase)
+    private static IEnumerable<Incident> DrawSpoiledPages(
+        Prng random,
+        ClusterSize cluster,
+        SortedDictionary<ReplicaId, FaultKind> faults,
+        TimeSpan safetyPhase
+    )
     {
-        var replica = new ReplicaId(random.Pick(0, random.Between(0, cluster.Replicas - 1)));
-        for (var i = cluster.MaxFaulty == 0 ? 0 : random.Pick(0, 1, 2, 4); i > 0; i--)
+        ReplicaId[] correct =
+        [
+            .. cluster.All.ToIndexes().Select(static index => new ReplicaId(index)).Except(faults.Keys),
+        ];
+        if (correct.Length < 2)
+            yield break;
+
+        var replica = random.Chance(600) ? correct[0] : random.Pick<ReplicaId>(correct);
+        for (var i = random.Pick(0, 2, 3, 5); i > 0; i--)
             yield return new PagesSpoiled(
                 random.Between(TimeSpan.Zero, safetyPhase),
+                TimeSpan.FromMilliseconds(random.Pick(0, 0, 0, 50)),
                 replica,
-                random.Pick(50, 300, 1000)
+                random.Pick(100, 500, 1000)
             );
     }
 

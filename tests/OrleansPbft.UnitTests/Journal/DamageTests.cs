@@ -26,7 +26,7 @@ public sealed class DamageTests
     [Fact]
     public void A_flipped_bit_anywhere_is_found_or_harmless()
     {
-        var storage = WithSnapshot(out var appended, requests: 6);
+        var storage = WithSnapshot(out var appended);
         var intact = Disk.Open(storage.Copy()).Records.Described().ToList();
         Assert.Contains("StableState", intact[0], StringComparison.Ordinal);
         var used = new JournalInspector(storage)
@@ -41,7 +41,7 @@ public sealed class DamageTests
                 if (at > 100 && at < 4090 && at % 50 != 0)
                     continue; // the unused bytes of a head all behave alike
                 // And so do bytes that were never used.
-                if (at > HeadBytes && IsBlank(bytes, at) && at % 50 != 0)
+                if (at > HeadBytes && IsBlank(bytes, at) && (bytes.Length - at) % 50 != 1)
                     continue;
                 var copy = storage.Copy();
                 copy.Damage(name, Flip(at, bit: at % 8));
@@ -387,7 +387,7 @@ public sealed class DamageTests
         var cluster = new TestCluster(replicas: 1).Start();
         cluster.Submit(Make.Ping());
         for (var i = 1; i <= requests; i++)
-            cluster.Submit(Make.Put(i, $"key {i % 3}"));
+            cluster.Submit(Make.Put(i, $"key {i % 3}", valueBytes: 60));
         var storage = new SimulatedStorage();
         var journal = Disk.Open(storage, Disk.Options()).Journal;
         foreach (var record in cluster.Records[0])
