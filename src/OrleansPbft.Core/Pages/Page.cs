@@ -150,10 +150,34 @@ internal sealed class Page
         (_children, UnsavedBytes) = (null, 0);
     }
 
+    /// <summary>Writes only the leaves below it. The pages above them would change again soon.</summary>
+    public void SaveLeaves(PageStore pages)
+    {
+        if (_children is null)
+            return;
+        UnsavedBytes = MemoryBytes;
+        for (var i = 0; i < _children.Length; i++)
+        {
+            if (_children[i] is not { } child)
+                continue;
+            if (child.IsLeaf)
+            {
+                child.Save(pages);
+                FillDigest(i);
+                _children[i] = null;
+            }
+
+            child.SaveLeaves(pages);
+            UnsavedBytes += child.UnsavedBytes;
+        }
+    }
+
+    private void FillDigest(int index) => _children![index]?.Id.Digest.CopyTo(_bytes.AsSpan(_offsets[index + 1] - ReferenceBytes));
+
     private Digest ComputeDigest()
     {
         for (var i = 0; i < _children?.Length; i++)
-            _children[i]?.Id.Digest.CopyTo(_bytes.AsSpan(_offsets[i + 1] - ReferenceBytes));
+            FillDigest(i);
         return Digest.Of(_bytes);
     }
 }

@@ -224,8 +224,7 @@ internal sealed class ReplicatedState
             return false;
         }
 
-        if (_trees.Sum(static tree => tree.UnsavedBytes) > Pages.MaxUnsavedBytes)
-            Save();
+        LimitUnsavedPages();
         // The sequence numbers up to the next checkpoint are skipped, so that no batches are needed to get there.
         if (HasEnded)
             LastExecuted = sequence.RoundUp(_options.CheckpointInterval);
@@ -290,6 +289,18 @@ internal sealed class ReplicatedState
             trees[i] = _trees[i].Commit(i == 0 ? _sessions.State : _services[i - 1].State, _updater, LastExecuted);
         RequireState();
         _trees = trees;
+    }
+
+    private void LimitUnsavedPages()
+    {
+        if (UnsavedBytes() <= Pages.MaxUnsavedBytes)
+            return;
+        foreach (var tree in _trees)
+            tree.SaveLeaves();
+        if (UnsavedBytes() > Pages.MaxUnsavedBytes / 8 * 7)
+            Save();
+
+        long UnsavedBytes() => _trees.Sum(static tree => tree.UnsavedBytes);
     }
 
     private void Save()

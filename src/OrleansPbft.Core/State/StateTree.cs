@@ -171,6 +171,9 @@ public sealed class StateTree
     /// <summary>Writes the pages that are only in memory.</summary>
     internal void Save() => _root?.Save(_pages!);
 
+    /// <inheritdoc cref="Page.SaveLeaves"/>
+    internal void SaveLeaves() => _root?.SaveLeaves(_pages!);
+
     /// <summary>The entries that another saved tree lacks, or has otherwise. It skips the pages that both have.</summary>
     internal IEnumerable<StoreEntry> Except(StateTree other) => _root is null ? [] : Except(_root, other);
 

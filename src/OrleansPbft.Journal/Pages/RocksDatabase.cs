@@ -21,13 +21,13 @@ internal sealed unsafe class RocksDatabase : IDisposable
         manifest_preallocation_size=65536; bytes_per_sync=1048576; compression=kNoCompression;
         write_buffer_size=16777216; max_write_buffer_number=2; target_file_size_base=67108864;
         max_bytes_for_level_base=67108864;
-        block_based_table_factory={no_block_cache=true; filter_policy=bloomfilter:10:false}
+        block_based_table_factory={filter_policy=bloomfilter:10:false}
         """;
 
     // It makes no directory, and opens a database of which files are missing: the others may have what a recovery needs.
     private const string ReadOnlySettings = Settings + "; create_if_missing=false; paranoid_checks=false";
 
-    private static readonly nint Reading = rocksdb_readoptions_create();
+    private static readonly nint Reading = WithoutCache();
     private static readonly nint Flushing = rocksdb_flushoptions_create();
     private static readonly nint Writing = WithoutLog();
 
@@ -135,6 +135,13 @@ internal sealed unsafe class RocksDatabase : IDisposable
 
     private static PageId IdAt(nint iterator) =>
         PageId.Read(new(rocksdb_iter_key(iterator, out var length), (int)length));
+
+    private static nint WithoutCache()
+    {
+        var options = rocksdb_readoptions_create();
+        rocksdb_readoptions_set_fill_cache(options, 0);
+        return options;
+    }
 
     /// <summary>The journal is the log: what a crash takes from here is executed again.</summary>
     private static nint WithoutLog()

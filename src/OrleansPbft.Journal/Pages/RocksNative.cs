@@ -48,6 +48,9 @@ internal static unsafe partial class RocksNative
     public static partial nint rocksdb_readoptions_create();
 
     [LibraryImport(Library)]
+    public static partial void rocksdb_readoptions_set_fill_cache(nint options, byte value);
+
+    [LibraryImport(Library)]
     public static partial nint rocksdb_get_pinned(
         nint db,
         nint options,
