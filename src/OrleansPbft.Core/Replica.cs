@@ -140,7 +140,8 @@ internal sealed class Replica : IReplicaState
 
     bool IReplicaState.IsFetchingState => _stateTransfer.IsFetching;
 
-    IEnumerable<StateSnapshot> IReplicaState.LeasedStates => _donor.Leased.Append(_stateTransfer.Target).OfType<StateSnapshot>();
+    IEnumerable<StateSnapshot> IReplicaState.LeasedStates =>
+        _donor.Leased.Append(_stateTransfer.Target).OfType<StateSnapshot>();
 
     bool IReplicaState.IsStateLost => _executor.IsStateLost;
 

@@ -12,7 +12,9 @@ namespace OrleansPbft.Benchmarks;
 /// <param name="keyOrder">"random" or "ordered": where in the store each new key goes.</param>
 internal sealed class MeasuredFederation(string tree, int replicas, int port, string keyOrder) : IDisposable
 {
-    private readonly DirectoryInfo _folder = Directory.CreateDirectory(Path.Combine("artifacts", $"storage-{Guid.NewGuid():N}"));
+    private readonly DirectoryInfo _folder = Directory.CreateDirectory(
+        Path.Combine("artifacts", $"storage-{Guid.NewGuid():N}")
+    );
     private readonly Process?[] _silos = new Process?[replicas];
     private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
 
@@ -26,28 +28,54 @@ internal sealed class MeasuredFederation(string tree, int replicas, int port, st
 
     /// <summary>The size of the first replica's files, in MiB.</summary>
     public double Disk =>
-        new DirectoryInfo(MemberOf(0)).GetFiles("*", SearchOption.AllDirectories).Sum(static file => file.Exists ? file.Length : 0) / 1048576.0;
+        new DirectoryInfo(MemberOf(0))
+            .GetFiles("*", SearchOption.AllDirectories)
+            .Sum(static file => file.Exists ? file.Length : 0) / 1048576.0;
 
     private string Cluster => Path.Combine(_folder.FullName, "cluster");
 
     public async Task StartAsync(params string[] keyOptions)
     {
-        await RunAsync("client", "OrleansPbft.ClientConsole", ["keys", "init", "--replicas", $"{replicas}", "--out", Cluster, "--port", $"{port}", "--http-port", $"{port + 100}", .. keyOptions]);
+        await RunAsync(
+            "client",
+            "OrleansPbft.ClientConsole",
+            [
+                "keys",
+                "init",
+                "--replicas",
+                $"{replicas}",
+                "--out",
+                Cluster,
+                "--port",
+                $"{port}",
+                "--http-port",
+                $"{port + 100}",
+                .. keyOptions,
+            ]
+        );
         await Task.WhenAll(Enumerable.Range(0, replicas).Select(replica => StartAsync(replica, executed: 0)));
     }
 
     /// <summary>Runs eng/load. Returns the calls a second, and the slowest call in seconds.</summary>
     public async Task<(double Rate, double Slowest)> LoadAsync(int callers, string work, long first, long second)
     {
-        var output = await RunAsync("eng/load", "Load", [Path.Combine(Cluster, "client"), keyOrder, $"{callers}", work, $"{first}", $"{second}"]);
-        double[] numbers = [.. output.Split(' ').Select(static word => double.Parse(word, CultureInfo.InvariantCulture))];
+        var output = await RunAsync(
+            "eng/load",
+            "Load",
+            [Path.Combine(Cluster, "client"), keyOrder, $"{callers}", work, $"{first}", $"{second}"]
+        );
+        double[] numbers =
+        [
+            .. output.Split(' ').Select(static word => double.Parse(word, CultureInfo.InvariantCulture)),
+        ];
         return (numbers[0], numbers[1]);
     }
 
     /// <summary>Kills the last silo. Returns the seconds until its successor has executed as much.</summary>
     public async Task<double> RestartAsync()
     {
-        var executed = await ExecutedAsync(replicas - 1) ?? throw new InvalidOperationException("The silo does not answer.");
+        var executed = await ExecutedAsync(replicas - 1)
+            ?? throw new InvalidOperationException("The silo does not answer.");
         Kill(replicas - 1);
         var clock = Stopwatch.StartNew();
         await StartAsync(replicas - 1, executed);
@@ -65,7 +93,15 @@ internal sealed class MeasuredFederation(string tree, int replicas, int port, st
     private string MemberOf(int replica) => Path.Combine(Cluster, $"replica-{replica}");
 
     private Process Start(string project, string assembly, string[] arguments) =>
-        Process.Start(new ProcessStartInfo("dotnet", [Path.Combine(tree, project, "bin/Release/net10.0", $"{assembly}.dll"), .. arguments]) { RedirectStandardOutput = true })!;
+        Process.Start(
+            new ProcessStartInfo(
+                "dotnet",
+                [Path.Combine(tree, project, "bin/Release/net10.0", $"{assembly}.dll"), .. arguments]
+            )
+            {
+                RedirectStandardOutput = true,
+            }
+        )!;
 
     private async Task<string> RunAsync(string project, string assembly, string[] arguments)
     {
@@ -78,12 +114,15 @@ internal sealed class MeasuredFederation(string tree, int replicas, int port, st
     private async Task StartAsync(int replica, long executed)
     {
         var silo = _silos[replica] = Start("silo", "OrleansPbft.SiloProgram", ["--config", MemberOf(replica)]);
-        silo.OutputDataReceived += (_, line) => File.AppendAllLines(Path.Combine(MemberOf(replica), "silo.log"), [line.Data ?? ""]);
+        silo.OutputDataReceived += (_, line) =>
+            File.AppendAllLines(Path.Combine(MemberOf(replica), "silo.log"), [line.Data ?? ""]);
         silo.BeginOutputReadLine();
         while (!(await ExecutedAsync(replica) >= executed))
         {
             if (silo.HasExited)
-                throw new InvalidOperationException(await File.ReadAllTextAsync(Path.Combine(MemberOf(replica), "silo.log")));
+                throw new InvalidOperationException(
+                    await File.ReadAllTextAsync(Path.Combine(MemberOf(replica), "silo.log"))
+                );
             await Task.Delay(50);
         }
     }
@@ -93,7 +132,9 @@ internal sealed class MeasuredFederation(string tree, int replicas, int port, st
     {
         try
         {
-            var status = await _http.GetFromJsonAsync<JsonElement>($"http://127.0.0.1:{port + 100 + replica}/v1/replicas/{replica}");
+            var status = await _http.GetFromJsonAsync<JsonElement>(
+                $"http://127.0.0.1:{port + 100 + replica}/v1/replicas/{replica}"
+            );
             return status.GetProperty("lastExecuted").GetInt64();
         }
         catch (HttpRequestException)

@@ -21,9 +21,11 @@ if (args is ["cost", .. var rest])
 if (args is ["storage", "compare" or "scale", .. var entries])
 {
     long[] sizes = [.. entries.Select(long.Parse)];
-    await (args[1] == "compare"
-        ? StorageReport.CompareAsync(sizes is [] ? [200_000, 3_000_000] : sizes)
-        : StorageReport.ScaleAsync(sizes is [] ? [1_000_000, 3_000_000, 10_000_000, 20_000_000] : sizes));
+    await (
+        args[1] == "compare"
+            ? StorageReport.CompareAsync(sizes is [] ? [200_000, 3_000_000] : sizes)
+            : StorageReport.ScaleAsync(sizes is [] ? [1_000_000, 3_000_000, 10_000_000, 20_000_000] : sizes)
+    );
     return 0;
 }
 

@@ -13,7 +13,8 @@ internal static class StorageReport
     /// <summary>Runs this version and the baseline in turns, and prints their ratios.</summary>
     public static async Task CompareAsync(long[] sizes)
     {
-        using MeasuredFederation now = new(".", 4, 7600, "random"), then = new("artifacts/baseline", 4, 7620, "random");
+        using MeasuredFederation now = new(".", 4, 7600, "random"),
+            then = new("artifacts/baseline", 4, 7620, "random");
         Series[] both = [new(now), new(then)];
         foreach (var series in both)
             await series.Federation.StartAsync();
@@ -30,14 +31,16 @@ internal static class StorageReport
             foreach (var series in both)
                 await series.RestartAsync();
             var (a, b) = (both[0].Summarize(), both[1].Summarize());
-            Console.WriteLine(Invariant($"\n{size,12:N0} entries   {"now",10} {"baseline",10} {"ratio",7}"));
+            Console.WriteLine(Invariant($"\n{size, 12:N0} entries   {"now", 10} {"baseline", 10} {"ratio", 7}"));
             Print("peak memory, MiB", static one => one.Memory);
             Print("restart, s", static one => one.Restart);
             Print("slowest call, s", static one => one.Slowest);
             Print("overwrites a second", static one => one.Writes);
 
             void Print(string name, Func<Point, double> read) =>
-                Console.WriteLine(Invariant($"{name,-22} {read(a),10:N1} {read(b),10:N1} {read(a) / read(b),7:N2}"));
+                Console.WriteLine(
+                    Invariant($"{name, -22} {read(a), 10:N1} {read(b), 10:N1} {read(a) / read(b), 7:N2}")
+                );
         }
     }
 
@@ -85,13 +88,36 @@ internal static class StorageReport
         {
             var (left, bottom) = (50 + (index % 2 * 380), 190 + (index / 2 * 225));
             var dots = sizes
-                .Zip(values, (size, value) => (Size: size, Value: value, X: left + (290 * Math.Log(size / sizes[0]) / Math.Max(1, Math.Log(sizes[^1] / sizes[0]))), Y: bottom - (125 * value / values.Max())))
+                .Zip(values, (size, value) =>
+                    (
+                        Size: size,
+                        Value: value,
+                        X: left + (290 * Math.Log(size / sizes[0]) / Math.Max(1, Math.Log(sizes[^1] / sizes[0]))),
+                        Y: bottom - (125 * value / values.Max())
+                    )
+                )
                 .ToArray();
-            svg.AppendLine(Invariant($"""<text x="{left + 145}" y="{bottom - 165}" font-weight="bold">{title}</text><path d="M{left - 20} {bottom - 140}v140h330" fill="none" stroke="#888"/><text x="{left - 28}" y="{bottom + 4}">0</text>"""));
-            svg.AppendLine(Invariant($"""<polyline points="{string.Join(' ', dots.Select(static dot => Invariant($"{dot.X:0},{dot.Y:0}")))}" fill="none" stroke="#0b62d6" stroke-width="2"/>"""));
+            svg.AppendLine(
+                Invariant(
+                    $"""<text x="{left + 145}" y="{bottom - 165}" font-weight="bold">{title}</text><path d="M{left - 20} {bottom - 140}v140h330" fill="none" stroke="#888"/><text x="{left - 28}" y="{bottom + 4}">0</text>"""
+                )
+            );
+            svg.AppendLine(
+                Invariant(
+                    $"""<polyline points="{string.Join(' ', dots.Select(static dot => Invariant($"{dot.X:0},{dot.Y:0}")))}" fill="none" stroke="#0b62d6" stroke-width="2"/>"""
+                )
+            );
             foreach (var (size, value, x, y) in dots)
-                svg.AppendLine(Invariant($"""<circle cx="{x:0}" cy="{y:0}" r="3" fill="#0b62d6"/><text x="{x:0}" y="{y - 9:0}">{value.ToString(value < 100 ? "0.0" : "0", null)}</text><text x="{x:0}" y="{bottom + 16}">{size:0.#}</text>"""));
-            svg.AppendLine(Invariant($"""<text x="{left + 145}" y="{bottom + 33}" fill="#555">million entries (logarithmic)</text>"""));
+                svg.AppendLine(
+                    Invariant(
+                        $"""<circle cx="{x:0}" cy="{y:0}" r="3" fill="#0b62d6"/><text x="{x:0}" y="{y - 9:0}">{value.ToString(value < 100 ? "0.0" : "0", null)}</text><text x="{x:0}" y="{bottom + 16}">{size:0.#}</text>"""
+                    )
+                );
+            svg.AppendLine(
+                Invariant(
+                    $"""<text x="{left + 145}" y="{bottom + 33}" fill="#555">million entries (logarithmic)</text>"""
+                )
+            );
         }
 
         return svg.AppendLine("</svg>").ToString();
@@ -127,7 +153,8 @@ internal static class StorageReport
             await Console.Error.WriteLineAsync(Invariant($"  restart: {_restarts[^1]:N1} s"));
         }
 
-        public Point Summarize() => new(_size, Math.Max(_memory, federation.PeakMemory), _slowest, Median(_restarts), Median(_writes));
+        public Point Summarize() =>
+            new(_size, Math.Max(_memory, federation.PeakMemory), _slowest, Median(_restarts), Median(_writes));
 
         private static double Median(List<double> values) => values.Order().ElementAt(values.Count / 2);
 
@@ -136,7 +163,11 @@ internal static class StorageReport
             await Console.Error.WriteAsync($"  {work} {first} {second}: ");
             var (rate, slowest) = await federation.LoadAsync(callers, work, first, second);
             (_memory, _slowest) = (Math.Max(_memory, federation.PeakMemory), Math.Max(_slowest, slowest));
-            await Console.Error.WriteLineAsync(Invariant($"{rate:N0} a second, slowest {slowest:N2} s, {federation.PeakMemory:N0} MiB, disk {federation.Disk:N0} MiB"));
+            await Console.Error.WriteLineAsync(
+                Invariant(
+                    $"{rate:N0} a second, slowest {slowest:N2} s, {federation.PeakMemory:N0} MiB, disk {federation.Disk:N0} MiB"
+                )
+            );
             return rate;
         }
     }

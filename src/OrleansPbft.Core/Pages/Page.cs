@@ -172,7 +172,8 @@ internal sealed class Page
         }
     }
 
-    private void FillDigest(int index) => _children![index]?.Id.Digest.CopyTo(_bytes.AsSpan(_offsets[index + 1] - ReferenceBytes));
+    private void FillDigest(int index) =>
+        _children![index]?.Id.Digest.CopyTo(_bytes.AsSpan(_offsets[index + 1] - ReferenceBytes));
 
     private Digest ComputeDigest()
     {

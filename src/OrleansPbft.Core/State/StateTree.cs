@@ -228,7 +228,10 @@ public sealed class StateTree
     private StoreEntry? FindInPages(ReadOnlySpan<byte> key)
     {
         // A write often follows a read of its key.
-        var isAtLast = _lastLeaf is { } last && last.KeyAt(0).SequenceCompareTo(key) <= 0 && key.SequenceCompareTo(last.KeyAt(last.Length - 1)) <= 0;
+        var isAtLast =
+            _lastLeaf is { } last
+            && last.KeyAt(0).SequenceCompareTo(key) <= 0
+            && key.SequenceCompareTo(last.KeyAt(last.Length - 1)) <= 0;
         var page = isAtLast ? _lastLeaf : _root;
         while (page is { IsLeaf: false })
             page = page.ChildAt(page.Locate(key), _pages);

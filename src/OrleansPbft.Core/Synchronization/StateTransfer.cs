@@ -57,8 +57,9 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     public override Instant NextDue =>
         _download is null
             ? (IsFetching && !_hasFailed ? Now : Instant.Never)
-            : _donors.Aggregate(_download.CanWalk ? _nextSliceAt ?? new(Now.Microseconds + 1) : Instant.Never, (due, donor) =>
-                Instant.Min(due, DueOf(donor))
+            : _donors.Aggregate(
+                _download.CanWalk ? _nextSliceAt ?? new(Now.Microseconds + 1) : Instant.Never,
+                (due, donor) => Instant.Min(due, DueOf(donor))
             );
 
     /// <summary>

@@ -181,7 +181,7 @@ internal sealed unsafe class RocksDatabase : IDisposable
         var message = $"RocksDB says: {text.TrimEnd('.')}.";
         string[] ofDamage = ["Corruption", "No such file", "Input/output error"];
         throw ofDamage.Any(text.Contains) ? new InvalidDataException(message)
-            : text.Contains("No space left on device", StringComparison.Ordinal) ? new StorageFullException(message)
-            : new IOException(message);
+        : text.Contains("No space left on device", StringComparison.Ordinal) ? new StorageFullException(message)
+        : new IOException(message);
     }
 }

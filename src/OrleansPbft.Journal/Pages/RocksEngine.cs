@@ -157,7 +157,10 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
         }
         catch (Exception failure) when (failure.GetBaseException() is DllNotFoundException missing)
         {
-            throw new IOException($"RocksDB's native library cannot be loaded. docs/guides/storage.md lists the platforms that it runs on. {missing.Message}", failure);
+            throw new IOException(
+                $"RocksDB's native library cannot be loaded. docs/guides/storage.md lists the platforms that it runs on. {missing.Message}",
+                failure
+            );
         }
         finally
         {
@@ -196,7 +199,9 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
             Delete(NewPath);
             var size = new DirectoryInfo(_path).GetFiles().Sum(static file => file.Exists ? file.Length : 0);
             if (new DriveInfo(_path).AvailableFreeSpace < size)
-                throw new StorageFullException($"{_path} is damaged, and {size >> 20} MiB are needed to copy what is sound.");
+                throw new StorageFullException(
+                    $"{_path} is damaged, and {size >> 20} MiB are needed to copy what is sound."
+                );
             new DirectoryStorage(NewPath).MakeDirectory();
             using var copy = new RocksDatabase(NewPath, isReadOnly: false);
             copy.Write(RocksSalvage.ReadAll(database));

@@ -135,7 +135,11 @@ public sealed class ClusterVerbTests : IAsyncDisposable
     public async Task An_interrupted_start_stops_its_silos_and_keeps_their_folders()
     {
         using var interrupt = new CancellationTokenSource();
-        var start = ConsoleRun.OfAsync(["cluster", "start", Folder, "--replicas", "1", .. Shell(Wait)], TextReader.Null, stop: interrupt);
+        var start = ConsoleRun.OfAsync(
+            ["cluster", "start", Folder, "--replicas", "1", .. Shell(Wait)],
+            TextReader.Null,
+            stop: interrupt
+        );
         await UntilAsync(() => Silo(0).ReadProcessId() is not null);
 
         Assert.Contains("Another console is starting", (await RunAsync("start")).Errors, StringComparison.Ordinal);
@@ -149,7 +153,11 @@ public sealed class ClusterVerbTests : IAsyncDisposable
     [Fact]
     public async Task An_application_that_hosts_a_silo_serves_once_it_has_started()
     {
-        var start = await StartAsync("echo '      Application started. Press Ctrl+C to shut down.';" + Wait, "--replicas", "1");
+        var start = await StartAsync(
+            "echo '      Application started. Press Ctrl+C to shut down.';" + Wait,
+            "--replicas",
+            "1"
+        );
 
         Assert.Equal(ExitCode.Done, start.ExitCode);
     }

@@ -24,7 +24,12 @@ public sealed class RecoverVerbTests : IDisposable
         );
         var header = empty.ComputeHeader() with { Timestamp = new(time.ToUnixTimeMilliseconds() * 1000) };
         var sequence = new SequenceNumber(file.Current.Options.CheckpointInterval);
-        var state = new StateSnapshot(sequence, header.ComputeDigest(Digest.Zero, sequence), header, empty.TakeSnapshot().Storage);
+        var state = new StateSnapshot(
+            sequence,
+            header.ComputeDigest(Digest.Zero, sequence),
+            header,
+            empty.TakeSnapshot().Storage
+        );
         File.WriteAllBytes(
             PathOf("backup.pbft"),
             [
