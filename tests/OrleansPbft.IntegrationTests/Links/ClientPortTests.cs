@@ -125,7 +125,7 @@ public sealed class ClientPortTests
 
         Assert.Contains(stranger.PublicKey.ClientId.ToString(), write.Message, StringComparison.Ordinal);
         Assert.Contains("keys allow", read.Message, StringComparison.Ordinal);
-        Assert.True(port.Counted["envelopes.rejected/ClientNotAllowed"] >= 2);
+        await port.Counted.Reach("envelopes.rejected/ClientNotAllowed", 2); // it counts after it has answered
         var written = await known.SubmitAsync("op"u8.ToArray(), TestContext.Current.CancellationToken).InTime();
         var answer = await known.QueryAsync("get"u8.ToArray(), TestContext.Current.CancellationToken).InTime();
         Assert.Equal("done"u8, written.Result.Data.Span);

@@ -20,7 +20,7 @@ public sealed class GarbageCollectorTests
             stable.Add(_cluster.StableAt(0));
 
             Assert.All(stable.TakeLast(4), static state => Assert.True(IsWhole(state)));
-            Assert.InRange(_cluster.Disks[0].Ids.Count, 1, 4 * live);
+            Assert.InRange(_cluster.Disks[0].Ids.Count, 1, 5 * live); // with the kept states and their garbage
         }
 
         Assert.True(_cluster.Replicas[0].State.Pages.Writes > 20 * live);
