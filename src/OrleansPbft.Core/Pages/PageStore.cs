@@ -46,6 +46,22 @@ internal sealed class PageStore(IPageStorage storage, long maxBytes = PageStore.
         return page;
     }
 
+    /// <summary>Copies a state from another storage. If that fails halfway, the pages here count as damaged.</summary>
+    /// <exception cref="DamagedPageException">A page cannot be read there.</exception>
+    public StateSnapshot Import(StateSnapshot state)
+    {
+        try
+        {
+            return state.CopyTo(storage);
+        }
+        catch (DamagedPageException)
+        {
+            _damage++;
+            FailedLoads++;
+            throw;
+        }
+    }
+
     /// <summary>Reads a page that should be there, without the cache. Null counts as <see cref="Damage"/>.</summary>
     public Page? Verify(PageId id)
     {

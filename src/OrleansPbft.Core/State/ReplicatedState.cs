@@ -133,7 +133,7 @@ internal sealed class ReplicatedState
             || !header.HasTreesOf(Initial.Header)
         )
             return false;
-        var trees = snapshot.CopyTo(Pages.Storage).OpenTrees(Pages);
+        var trees = Pages.Import(snapshot).OpenTrees(Pages);
         if (SessionTable.From(trees[0].Fork(), _options) is not { } sessions)
             return false;
         if (!RestoreServices(trees))

@@ -32,6 +32,14 @@ public sealed class SimulateVerbTests
     }
 
     [Fact]
+    public async Task A_replica_that_could_copy_only_a_part_of_its_saved_state_fetches_the_rest()
+    {
+        var run = await ConsoleRun.OfAsync("simulate", "--plan", "seed=539547987813,byzantine=0,ops=5");
+
+        Assert.Equal(ExitCode.Done, run.ExitCode);
+    }
+
+    [Fact]
     public async Task Two_Byzantine_replicas_of_four_make_a_sweep_fail_and_the_printed_command_repeats_it()
     {
         var sweep = await ConsoleRun.OfAsync(
