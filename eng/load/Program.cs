@@ -1,47 +1,116 @@
-// Calls the key-value store as an application would: one client, many callers, values of 100 bytes.
+// Calls a key-value store as an application would: one client object, many callers, values of 100 bytes.
 //
-//   Load FOLDER random|ordered CALLERS fill FROM TO
-//   Load FOLDER random|ordered CALLERS put|get KEYS SECONDS
+//   Load FOLDER|ETCD_ENDPOINTS random|ordered
 //
-// It prints the calls a second, and the slowest call in seconds. Any call that fails ends it.
+// Each line of its input is one measurement:
+//
+//   CALLERS fill FROM TO
+//   CALLERS bulk FROM TO        the same in bundles, which costs the client less. Not for etcd
+//   CALLERS put|get KEYS SECONDS [SECONDS BEFORE THAT, WHICH DO NOT COUNT]
+//
+// For each it prints the calls a second, and then in seconds the median call, the 99th percentile and the slowest one.
+// Any call that fails ends it.
 using System.Diagnostics;
 using System.Globalization;
+using dotnet_etcd;
+using Etcdserverpb;
+using Google.Protobuf;
+using Grpc.Core;
 using OrleansPbft.Client;
+using OrleansPbft.Services;
 
-var (isOrdered, callers, work) = (args[1] == "ordered", (int)Number(2), args[3]);
-var (next, keys) = work == "fill" ? (Number(4) - 1, Number(5)) : (0, Number(4));
-var duration = work == "fill" ? TimeSpan.MaxValue : TimeSpan.FromSeconds(Number(5));
-await using var client = await PbftClient.ConnectAsync(args[0], new() { RequestTimeout = TimeSpan.FromMinutes(2) });
-var store = new KeyValueClient(client);
-await store.GetAsync("connected", ordered: true);
-
-var clock = Stopwatch.StartNew();
-var results = await Task.WhenAll(Enumerable.Range(0, callers).Select(_ => Task.Run(CallAsync)));
-Console.WriteLine(
-    FormattableString.Invariant(
-        $"{results.Sum(static one => one.Calls) / clock.Elapsed.TotalSeconds} {results.Max(static one => one.Slowest).TotalSeconds}"
-    )
-);
-
-long Number(int index) => long.Parse(args[index], CultureInfo.InvariantCulture);
-
-async Task<(long Calls, TimeSpan Slowest)> CallAsync()
+const int BundleSize = 1000;
+var (put, get, putAll) = Directory.Exists(args[0]) ? await ConnectAsync(args[0]) : ConnectToEtcd(args[0]);
+await put("connected", []);
+while (await Console.In.ReadLineAsync() is { } line)
 {
-    var (calls, slowest) = (0L, TimeSpan.Zero);
-    for (; clock.Elapsed < duration; calls++)
-    {
-        var number = work == "fill" ? Interlocked.Increment(ref next) : Random.Shared.NextInt64(keys);
-        if (number >= keys)
-            break;
-        var key = $"k/{(isOrdered ? (ulong)number : unchecked((ulong)number * 0x9E3779B97F4A7C15)):x16}";
-        var value = new byte[100];
-        Random.Shared.NextBytes(value);
-        var began = clock.Elapsed;
-        var answer = await (work == "get" ? store.GetAsync(key) : store.PutAsync(key, value));
-        if (answer.Result.Version < 1)
-            throw new InvalidOperationException($"{key}: {answer.Result}");
-        slowest = TimeSpan.FromTicks(Math.Max(slowest.Ticks, (clock.Elapsed - began).Ticks));
-    }
+    var words = line.Split(' ');
+    var (callers, work, isFill) = ((int)Number(0), words[1], words[1] is "fill" or "bulk");
+    var size = work == "bulk" ? BundleSize : 1;
+    var (next, keys) = isFill ? (Number(2), Number(3)) : (0, Number(2));
+    var (from, until) = isFill ? (0, long.MaxValue) : (Number(4), Number(4) + Number(3));
 
-    return (calls, slowest);
+    var clock = Stopwatch.StartNew();
+    var all = await Task.WhenAll(Enumerable.Range(0, callers).Select(_ => Task.Run(CallAsync)));
+    var seconds = clock.Elapsed.TotalSeconds - from;
+    float[] times = [.. all.SelectMany(static own => own)];
+    Array.Sort(times);
+    Console.WriteLine(FormattableString.Invariant($"{times.Length / seconds * size} {At(0.5)} {At(0.99)} {At(1)}"));
+
+    long Number(int index) => index < words.Length ? long.Parse(words[index], CultureInfo.InvariantCulture) : 0;
+
+    float At(double quantile) => times[(int)(quantile * (times.Length - 1))];
+
+    async Task<List<float>> CallAsync()
+    {
+        List<float> own = [];
+        while (clock.Elapsed.TotalSeconds is var began && began < until)
+        {
+            var number = isFill ? Interlocked.Add(ref next, size) - size : Random.Shared.NextInt64(keys);
+            if (number >= keys)
+                break;
+            var call = work switch
+            {
+                "get" => get(KeyOf(number)),
+                "bulk" => putAll(
+                    Enumerable.Range(0, (int)Math.Min(size, keys - number)).Select(i => KeyOf(number + i))
+                ),
+                _ => put(KeyOf(number), RandomValue()),
+            };
+            if (!await call)
+                throw new InvalidOperationException($"{KeyOf(number)} is missing.");
+            if (clock.Elapsed.TotalSeconds is var ended && ended >= from)
+                own.Add((float)(ended - began));
+        }
+
+        return own;
+    }
 }
+
+string KeyOf(long number) =>
+    $"k/{(args[1] == "ordered" ? (ulong)number : unchecked((ulong)number * 0x9E3779B97F4A7C15)):x16}";
+
+static byte[] RandomValue()
+{
+    var value = new byte[100];
+    Random.Shared.NextBytes(value);
+    return value;
+}
+
+static async Task<Store> ConnectAsync(string folder)
+{
+    var client = await PbftClient.ConnectAsync(folder, new() { RequestTimeout = TimeSpan.FromMinutes(2) });
+    var store = new KeyValueClient(client);
+    return new(
+        async (key, value) => (await store.PutAsync(key, value)).Result.Version > 0,
+        async key => (await store.GetAsync(key)).Result.Version > 0,
+        async keys =>
+        {
+            var outcome = await client.SubmitAsync([.. keys.Select(key => KeyValueOperation.Put(key, RandomValue()))]);
+            return KeyValueAnswer.Of(outcome, outcome.Results.Length - 1).Result.Version > 0;
+        }
+    );
+}
+
+static Store ConnectToEtcd(string endpoints)
+{
+    var etcd = new EtcdClient(endpoints, configureChannelOptions: static channel =>
+        channel.Credentials = ChannelCredentials.Insecure
+    );
+    return new(
+        async (key, value) =>
+        {
+            var request = new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFrom(value) };
+            return (await etcd.PutAsync(request)).Header.Revision > 0;
+        },
+        async key => (await etcd.GetAsync(key)).Count > 0,
+        static _ => throw new NotSupportedException("etcd has no bundles of this size.")
+    );
+}
+
+/// <summary>Each call says whether the key has a value. Reads are linearizable.</summary>
+internal sealed record Store(
+    Func<string, byte[], Task<bool>> Put,
+    Func<string, Task<bool>> Get,
+    Func<IEnumerable<string>, Task<bool>> PutAll
+);

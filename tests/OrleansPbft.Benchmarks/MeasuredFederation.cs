@@ -1,22 +1,33 @@
 using System.Diagnostics;
-using System.Globalization;
 using System.Net.Http.Json;
 using System.Text.Json;
+using System.Text.RegularExpressions;
 
 namespace OrleansPbft.Benchmarks;
 
 /// <summary>A durable federation of real processes, built from a source tree of any version.</summary>
 /// <param name="tree">The source tree, in which silo, client and eng/load are built as Release.</param>
 /// <param name="replicas">n.</param>
-/// <param name="port">The first of its ports. The HTTP ports are 100 above.</param>
+/// <param name="port">The first of its ports. The HTTP ports are 100 above, and others up to 320.</param>
 /// <param name="keyOrder">"random" or "ordered": where in the store each new key goes.</param>
 internal sealed class MeasuredFederation(string tree, int replicas, int port, string keyOrder) : IDisposable
 {
     private readonly DirectoryInfo _folder = Directory.CreateDirectory(
-        Path.Combine("artifacts", $"storage-{Guid.NewGuid():N}")
+        Path.Combine("artifacts", $"federation-{Guid.NewGuid():N}")
     );
     private readonly Process?[] _silos = new Process?[replicas];
     private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
+
+    private readonly List<DelayRelay> _relays = [];
+    private Callers? _callers;
+
+    /// <summary>How long each message between two processes is under way.</summary>
+    public TimeSpan Delay { get; init; }
+
+    /// <summary>Settings for the silos, as on their command line.</summary>
+    public string[] Settings { get; init; } = [];
+
+    public Callers Callers => _callers ??= new(tree, Path.Combine(Cluster, "client"), keyOrder);
 
     /// <summary>The most memory that any silo has had resident since it started, in MiB.</summary>
     public double PeakMemory =>
@@ -34,41 +45,57 @@ internal sealed class MeasuredFederation(string tree, int replicas, int port, st
 
     private string Cluster => Path.Combine(_folder.FullName, "cluster");
 
+    private BuiltProgram ClientConsole => new(tree, "client", "OrleansPbft.ClientConsole");
+
     public async Task StartAsync(params string[] keyOptions)
     {
-        await RunAsync(
-            "client",
-            "OrleansPbft.ClientConsole",
-            [
-                "keys",
-                "init",
-                "--replicas",
-                $"{replicas}",
-                "--out",
-                Cluster,
-                "--port",
-                $"{port}",
-                "--http-port",
-                $"{port + 100}",
-                .. keyOptions,
-            ]
-        );
+        for (var replica = 0; replica < replicas && Delay > TimeSpan.Zero; replica++)
+            _relays.Add(new(port + replica, port + 200 + replica, Delay));
+        await ClientConsole.RunAsync([
+            "keys",
+            "init",
+            "--replicas",
+            $"{replicas}",
+            "--out",
+            Cluster,
+            "--port",
+            $"{port}",
+            "--http-port",
+            $"{port + 100}",
+            .. keyOptions,
+        ]);
         await Task.WhenAll(Enumerable.Range(0, replicas).Select(replica => StartAsync(replica, executed: 0)));
     }
 
-    /// <summary>Runs eng/load. Returns the calls a second, and the slowest call in seconds.</summary>
-    public async Task<(double Rate, double Slowest)> LoadAsync(int callers, string work, long first, long second)
+    /// <summary>Runs <c>pbft bench</c>, and returns the operations a second.</summary>
+    public async Task<double> BenchAsync(params string[] options)
     {
-        var output = await RunAsync(
-            "eng/load",
-            "Load",
-            [Path.Combine(Cluster, "client"), keyOrder, $"{callers}", work, $"{first}", $"{second}"]
+        var report = await ClientConsole.RunAsync([
+            "--config",
+            Path.Combine(Cluster, "client"),
+            "bench",
+            "--json",
+            .. options,
+        ]);
+        return JsonElement.Parse(report).GetProperty("operationsPerSecond").GetDouble();
+    }
+
+    /// <summary>How often replicas have left a view so far, by cause. Only with a <see cref="Delay"/>.</summary>
+    public async Task<Dictionary<string, int>> CountViewChangesAsync()
+    {
+        var pages = await Task.WhenAll(
+            Enumerable
+                .Range(0, replicas)
+                .Select(replica => _http.GetStringAsync($"http://127.0.0.1:{port + 300 + replica}/metrics"))
         );
-        double[] numbers =
-        [
-            .. output.Split(' ').Select(static word => double.Parse(word, CultureInfo.InvariantCulture)),
-        ];
-        return (numbers[0], numbers[1]);
+        return Regex
+            .Matches(
+                string.Concat(pages),
+                "^pbft_view_changes_total.*cause=\"([^\"]*)\".*} ([0-9]+)",
+                RegexOptions.Multiline
+            )
+            .GroupBy(static line => line.Groups[1].Value, static line => int.Parse(line.Groups[2].Value))
+            .ToDictionary(static cause => cause.Key, static cause => cause.Sum());
     }
 
     /// <summary>Kills the last silo. Returns the seconds until its successor has executed as much.</summary>
@@ -84,36 +111,29 @@ internal sealed class MeasuredFederation(string tree, int replicas, int port, st
 
     public void Dispose()
     {
+        _callers?.Dispose();
         for (var replica = 0; replica < replicas; replica++)
             Kill(replica);
+        _relays.ForEach(static relay => relay.Dispose());
         _http.Dispose();
         _folder.Delete(recursive: true);
     }
 
     private string MemberOf(int replica) => Path.Combine(Cluster, $"replica-{replica}");
 
-    private Process Start(string project, string assembly, string[] arguments) =>
-        Process.Start(
-            new ProcessStartInfo(
-                "dotnet",
-                [Path.Combine(tree, project, "bin/Release/net10.0", $"{assembly}.dll"), .. arguments]
-            )
-            {
-                RedirectStandardOutput = true,
-            }
-        )!;
-
-    private async Task<string> RunAsync(string project, string assembly, string[] arguments)
-    {
-        using var process = Start(project, assembly, arguments);
-        var output = await process.StandardOutput.ReadToEndAsync();
-        await process.WaitForExitAsync();
-        return process.ExitCode == 0 ? output : throw new InvalidOperationException($"{assembly} has failed. {output}");
-    }
-
     private async Task StartAsync(int replica, long executed)
     {
-        var silo = _silos[replica] = Start("silo", "OrleansPbft.SiloProgram", ["--config", MemberOf(replica)]);
+        string[] behindRelay =
+        [
+            $"--Pbft:Links:Listen=127.0.0.1:{port + 200 + replica}",
+            $"--Pbft:Monitoring:Urls=http://127.0.0.1:{port + 300 + replica}",
+        ];
+        var silo = _silos[replica] = new BuiltProgram(tree, "silo", "OrleansPbft.SiloProgram").Start([
+            "--config",
+            MemberOf(replica),
+            .. Settings,
+            .. _relays.Count > 0 ? behindRelay : [],
+        ]);
         silo.OutputDataReceived += (_, line) =>
             File.AppendAllLines(Path.Combine(MemberOf(replica), "silo.log"), [line.Data ?? ""]);
         silo.BeginOutputReadLine();

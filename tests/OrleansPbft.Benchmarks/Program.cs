@@ -11,7 +11,7 @@ using OrleansPbft.Client;
 // replicated grain costs, compared with the key-value store, in alternating runs. It needs this silo, once it says that
 // the invented money is gone: dotnet run -c Release --project samples/Bank -- --Pbft:Service=Grains,KeyValueStore
 // telemetry [pairs] [seconds] [ratio]: what exporting traces, metrics and logs costs, in alternating runs. storage: see
-// eng/measure-storage. Anything else goes to BenchmarkDotNet.
+// eng/measure-storage. speed: see eng/measure-speed. Anything else goes to BenchmarkDotNet.
 if (args is ["cost", .. var rest])
 {
     CostReport.Print(rest.Length > 0 ? int.Parse(rest[0]) : 4, rest.Length > 1 ? int.Parse(rest[1]) : 0);
@@ -25,6 +25,19 @@ if (args is ["storage", "compare" or "scale", .. var entries])
         args[1] == "compare"
             ? StorageReport.CompareAsync(sizes is [] ? [200_000, 3_000_000] : sizes)
             : StorageReport.ScaleAsync(sizes is [] ? [1_000_000, 3_000_000, 10_000_000, 20_000_000] : sizes)
+    );
+    return 0;
+}
+
+if (args is ["speed", "etcd" or "clients" or "distance", .. var replicas])
+{
+    await (
+        args[1] switch
+        {
+            "etcd" => SpeedReport.CompareWithEtcdAsync(),
+            "clients" => SpeedReport.CompareSeparateClientsAsync(),
+            _ => SpeedReport.MeasureDistanceAsync(replicas is [] ? [4, 7, 13] : [.. replicas.Select(int.Parse)]),
+        }
     );
     return 0;
 }

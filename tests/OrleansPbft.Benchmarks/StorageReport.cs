@@ -21,7 +21,7 @@ internal static class StorageReport
         foreach (var size in sizes)
         {
             foreach (var series in both)
-                await series.FillAsync(size, Callers);
+                await series.FillAsync(size, Callers, "fill");
             for (var round = 0; round < Rounds; round++)
             {
                 foreach (var series in both)
@@ -52,14 +52,14 @@ internal static class StorageReport
         var (series, points) = (new Series(federation), new List<(Point Point, double Reads)>());
         foreach (var size in sizes)
         {
-            await series.FillAsync(size, 8 * Callers);
+            await series.FillAsync(size, callers: 4, "bulk");
             for (var round = 0; round < Rounds; round++)
             {
                 await series.OverwriteAsync();
                 await series.RestartAsync();
             }
 
-            var (reads, _) = await federation.LoadAsync(Callers, "get", size, Seconds);
+            var reads = (await federation.Callers.RunAsync(Callers, "get", size, Seconds)).Rate;
             var point = series.Summarize();
             points.Add((point, reads));
             Console.WriteLine(
@@ -137,12 +137,12 @@ internal static class StorageReport
 
         public MeasuredFederation Federation => federation;
 
-        public async Task FillAsync(long size, int callers)
+        public async Task FillAsync(long size, int callers, string work)
         {
             _writes.Clear();
             _restarts.Clear();
             (_memory, _slowest) = (0, 0);
-            await LoadAsync(callers, "fill", _size, _size = size);
+            await LoadAsync(callers, work, _size, _size = size);
         }
 
         public async Task OverwriteAsync() => _writes.Add(await LoadAsync(Callers, "put", _size, Seconds));
@@ -154,14 +154,18 @@ internal static class StorageReport
         }
 
         public Point Summarize() =>
-            new(_size, Math.Max(_memory, federation.PeakMemory), _slowest, Median(_restarts), Median(_writes));
-
-        private static double Median(List<double> values) => values.Order().ElementAt(values.Count / 2);
+            new(
+                _size,
+                Math.Max(_memory, federation.PeakMemory),
+                _slowest,
+                Measurement.MedianOf(_restarts),
+                Measurement.MedianOf(_writes)
+            );
 
         private async Task<double> LoadAsync(int callers, string work, long first, long second)
         {
             await Console.Error.WriteAsync($"  {work} {first} {second}: ");
-            var (rate, slowest) = await federation.LoadAsync(callers, work, first, second);
+            var (rate, _, _, slowest) = await federation.Callers.RunAsync(callers, work, first, second);
             (_memory, _slowest) = (Math.Max(_memory, federation.PeakMemory), Math.Max(_slowest, slowest));
             await Console.Error.WriteLineAsync(
                 Invariant(
