@@ -93,9 +93,12 @@ internal static class Doctor
             yield return new(
                 "quota",
                 null,
-                Invariant(
-                    $"The state takes {storage.SizeBytes >> 20:N0} of {storage.QuotaBytes >> 20:N0} MiB. At the quota, calls that would make it larger are refused."
-                ),
+                Invariant($"The state takes {storage.SizeBytes >> 20:N0} of {storage.QuotaBytes >> 20:N0} MiB. ")
+                    + (
+                        storage.SizeBytes >= storage.QuotaBytes
+                            ? "It is full: calls that would make it larger are refused."
+                            : "Once it is full, calls that would make it larger will be refused."
+                    ),
                 "Delete something. Or make sure that each disk has room, and raise MaxStateMiB (docs/guides/storage.md)."
             );
         }
@@ -108,7 +111,12 @@ internal static class Doctor
                 health.Storage.IsDamaged
                     ? $"Replica {replica} has found damaged pages of its state, and is fetching them from the others."
                     : $"Replica {replica} had damaged pages of its state, and has repaired them.",
-                "Check that machine's disk and memory. If the repair does not end, no other replica has the pages either: see docs/guides/backups.md."
+                "Check that machine's disk and memory."
+                    + (
+                        health.Storage.IsDamaged
+                            ? " If the repair does not end, no other replica has the pages either: see docs/guides/backups.md."
+                            : ""
+                    )
             );
         }
 

@@ -21,7 +21,7 @@ export class HealthView {
       this.refresh().catch(() => {}); // app.js asks again in a few seconds, and the banner shows if the silo does not answer
     }
 
-    setText(byId('state-note'), describeState(status.replicas));
+    showState(status.replicas);
     replace(byId('session-rows'), ...status.replicas.map((replica) => row(
       replica.id, count(replica.sessions), count(replica.pending), count(replica.inFlight), count(replica.refusedBusy),
       count(sum(replica.rejected)), count(sum(replica.ignored)), count(replica.accusations))));
@@ -29,13 +29,14 @@ export class HealthView {
 }
 
 /** Says how large the state is, and how far each transfer has come. */
-function describeState(replicas) {
+function showState(replicas) {
   const known = replicas.filter((replica) => replica.health?.storage).map(({ id, health }) => ({ id, ...health.storage }));
-  if (known.length === 0) return '';
+  if (known.length === 0) return;
   const usual = known.toSorted((a, b) => a.sizeBytes - b.sizeBytes)[known.length >> 1]; // the median, because a replica may be behind
   const transfers = known.filter((one) => one.transferBytes > 0).map((one) =>
     `Replica ${one.id} has ${bytes(one.transferredBytes)} of ${bytes(one.transferBytes)} of the state that it ${one.isDamaged ? 'repairs' : 'fetches'}.`);
-  return [`The state takes ${bytes(usual.sizeBytes)} of ${bytes(usual.quotaBytes)}.`, ...transfers].join(' ');
+  setText(byId('state-note'), [`The state takes ${bytes(usual.sizeBytes)} of ${bytes(usual.quotaBytes)}.`, ...transfers].join(' '));
+  show(byId('state-full'), usual.sizeBytes >= usual.quotaBytes);
 }
 
 function showJournals(journals) {

@@ -83,8 +83,8 @@ public sealed class DoctorTests
 
     [Theory]
     [InlineData(799, null)]
-    [InlineData(800, "The state takes 800 of 1,000 MiB.")]
-    [InlineData(1001, "The state takes 1,001 of 1,000 MiB.")]
+    [InlineData(800, "The state takes 800 of 1,000 MiB. Once it is full")]
+    [InlineData(1001, "The state takes 1,001 of 1,000 MiB. It is full")]
     public void A_state_near_its_quota_is_reported_once_for_the_cluster(long mebibytes, string? cause)
     {
         // The replicas are never at quite the same batch.
