@@ -34,7 +34,8 @@ public sealed class ClientTraceTests
             transport.Send(ReplicaSet.Empty.With(new(1)), port.Signer.SignSmall(3).Envelope, "not a trace context")
         );
 
-        await port.Counted.Reach("requests", 4);
+        for (var i = 0; i < 4; i++)
+            await port.Node.Delivered.Reader.ReadAsync(TestContext.Current.CancellationToken).InTime();
         Assert.Equal([Trace, Trace, null, null], port.Node.Traces);
     }
 
@@ -50,7 +51,7 @@ public sealed class ClientTraceTests
 
         await PortUnderTest.SendAsync(socket, (byte[])[.. Notice(text), .. port.RequestFrame(1)]);
 
-        await port.Counted.Reach("requests", 1);
+        await port.Node.Delivered.Reader.ReadAsync(TestContext.Current.CancellationToken).InTime();
         Assert.Equal([text], port.Node.Traces);
     }
 

@@ -52,7 +52,7 @@ public sealed class AcceptanceTests : IAsyncDisposable
         _test.Reply(sent, ReplyStatus.ResultDropped, replicas: [2], sequence: 5);
         _test.Reply(sent, ReplyStatus.Executed, replicas: [3], SignedReplicas.Results("s"), sequence: 5);
 
-        Assert.False(task.IsCompleted);
+        await Assert.ThrowsAnyAsync<PbftException>(() => task.InTime()); // all have answered, so none can be accepted
     }
 
     /// <summary>A reply does not count if its replica signs in another's name.</summary>
