@@ -113,7 +113,7 @@ internal static class BackupFiles
         return new(path, options);
     }
 
-    private static BackupSummary Read(string path, ConsoleIo io, Action<string, StoreEntry> onEntry)
+    private static BackupSummary Read(string path, ConsoleIo io, Action<string, PageEntry> onEntry)
     {
         try
         {

@@ -38,7 +38,7 @@ public sealed record PbftClientOptions
 
     /// <summary>
     /// Whether concurrent calls share requests. While two requests are unanswered, further calls of one operation
-    /// gather into the next one. Each keeps its own result, error, time-out and cancellation.
+    /// gather into the next one, and so do queries. Each keeps its own result, error, time-out and cancellation.
     /// </summary>
     /// <value>
     /// True by default. Without it, as many requests are under way as a session's window holds, which is quicker for

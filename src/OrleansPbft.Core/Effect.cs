@@ -7,7 +7,8 @@ internal enum EffectKind : byte
     None = 0,
 
     /// <summary>Make <see cref="Effect.Record"/> durable before performing any later <see cref="Broadcast"/>,
-    /// <see cref="Send"/>, <see cref="Reply"/> or <see cref="AnswerRead"/>.</summary>
+    /// <see cref="Send"/>, <see cref="Reply"/> or <see cref="AnswerRead"/>. The last two need not wait for a
+    /// <see cref="JournalRecordKind.Committed"/>.</summary>
     Persist,
 
     /// <summary>

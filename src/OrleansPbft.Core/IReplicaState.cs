@@ -18,7 +18,7 @@ internal interface IReplicaState
     SequenceNumber HighestOpen { get; }
 
     /// <summary>
-    /// The highest sequence number that was ever prepared, executed or stable here. It never goes down.
+    /// The highest sequence number that was ever prepared or stable here, or is executed. No restart forgets a prepared one.
     /// </summary>
     SequenceNumber HighestPrepared { get; }
 

@@ -14,7 +14,7 @@ internal enum JournalRecordKind : byte
 
     /// <summary>
     /// d committed at (v, n), so it will be executed at n whatever happens. The record has its batch if no earlier one
-    /// does.
+    /// does. Replies do not wait for its flush (ADR 0054).
     /// </summary>
     Committed,
 

@@ -61,9 +61,9 @@ public sealed record ProtocolOptions
 
     /// <summary>The most bytes of results kept for one session. Beyond this, the oldest are dropped.</summary>
     /// <value>
-    /// 256 KiB by default. At least <see cref="MaxResultBytes"/>, and at most 256 MiB.
+    /// 512 KiB by default. At least <see cref="MaxResultBytes"/>, and at most 256 MiB.
     /// </value>
-    public int MaxSessionReplyBytes { get; init; } = 256 << 10;
+    public int MaxSessionReplyBytes { get; init; } = 512 << 10;
 
     /// <summary>B: the most operations in one request.</summary>
     /// <value>1024 by default.</value>

@@ -59,7 +59,7 @@ internal sealed class Replica : IReplicaState
             _agreement,
             _viewChanger,
             _donor = new(_context, state.Pages),
-            new GarbageCollector(_context, state.Pages),
+            new PageCollector(_context, state.Pages),
             new Scrubber(_context, state.Pages),
         ];
     }

@@ -63,7 +63,7 @@ internal abstract class ReplicaComponent(ReplicaContext context)
     protected View LastActiveView => Replica.LastNewView?.View ?? View.Initial;
 
     /// <summary>
-    /// True when this replica may reply to clients: its state is right, and no crash can take it back.
+    /// True when this replica may reply to clients: its state is right, and follows from one that is saved.
     /// </summary>
     protected bool CanReply => !Replica.IsDiverged && Replica.IsStateDurable;
 

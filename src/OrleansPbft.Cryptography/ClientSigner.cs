@@ -86,7 +86,7 @@ internal sealed class ClientSigner
             return request;
         var envelope = request.Envelope.ToArray(); // a copy, because the old envelope may still be on its way
         _sessions.WriteAuthenticator(
-            envelope.AsSpan(0, macs - EnvelopeEncoding.SignatureTagBytes),
+            SigningHash.OfEnvelope(envelope.AsSpan(0, macs - EnvelopeEncoding.SignatureTagBytes)),
             envelope.AsSpan(macs)
         );
         return new(request.Id, request.Operations, envelope);
@@ -147,9 +147,8 @@ internal sealed class ClientSigner
 
     private void Finish(Span<byte> envelope, ref WireWriter writer)
     {
-        var signed = envelope[..writer.Position];
-        _signer.Sign(envelope, ref writer, _sessions is null ? TagType.Signature : TagType.SignatureAndMacs);
-        _sessions?.WriteAuthenticator(signed, envelope[writer.Position..]);
+        var hash = _signer.Sign(envelope, ref writer, _sessions is null ? TagType.Signature : TagType.SignatureAndMacs);
+        _sessions?.WriteAuthenticator(hash, envelope[writer.Position..]);
     }
 
     private static ImmutableArray<ReadOnlyMemory<byte>> Slices(

@@ -14,11 +14,14 @@ internal sealed class EnvelopeSigner(KeyPair keyPair, SignatureCache? signatures
     /// <summary>
     /// Signs what was written of an envelope, and adds the signature. The type differs if MACs follow.
     /// </summary>
-    public void Sign(ReadOnlySpan<byte> envelope, ref WireWriter writer, TagType type = TagType.Signature)
+    /// <returns>The hash that was signed.</returns>
+    public Digest Sign(ReadOnlySpan<byte> envelope, ref WireWriter writer, TagType type = TagType.Signature)
     {
         Span<byte> signature = stackalloc byte[EnvelopeEncoding.SignatureBytes];
-        Sign(SigningHash.OfEnvelope(envelope[..writer.Position]), signature);
+        var hash = SigningHash.OfEnvelope(envelope[..writer.Position]);
+        Sign(hash, signature);
         writer.WriteByte((byte)type);
         writer.WriteBytes(signature);
+        return hash;
     }
 }

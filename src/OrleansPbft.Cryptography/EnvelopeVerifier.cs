@@ -340,12 +340,13 @@ internal sealed class EnvelopeVerifier(
         // The MAC is checked in any case. A good one shows that the client has a session with this replica, so the
         // reply can have a MAC, too.
         var macs = hasMacs && sessions is { Self.IsClient: false } ? sessions : null;
-        var isMacGood = macs is not null && macs.VerifyAuthenticator(frame, client);
+        var hash = SigningHash.OfEnvelope(frame.Signed.Span);
+        var isMacGood = macs is not null && macs.VerifyAuthenticator(frame, hash, client);
         if (isMacGood)
             keyGeneration = frame.SenderGeneration;
         if (isMacGood && proof == Proof.MacOrSignature)
             return RejectReason.None;
-        var reason = signatures.Verify(SigningHash.OfEnvelope(frame.Signed.Span), key, frame.Signature.Span);
+        var reason = signatures.Verify(hash, key, frame.Signature.Span);
         if (reason != RejectReason.None)
             return reason;
         // Only keys with a good signature, so that invented ones displace nobody.

@@ -225,8 +225,10 @@ internal sealed class SessionKeys : IDisposable
     /// Writes generation ‖ count ‖ a MAC for each replica, which a client adds to its signature. The MAC is zero for a
     /// replica without a session, and all are zero once this is disposed.
     /// </summary>
-    internal void WriteAuthenticator(ReadOnlySpan<byte> signed, Span<byte> destination)
+    internal void WriteAuthenticator(in Digest hash, Span<byte> destination)
     {
+        Span<byte> signed = stackalloc byte[Digest.Bytes];
+        hash.CopyTo(signed);
         var keys = new SessionMacKey?[_replicas];
         Span<long> generations = stackalloc long[_replicas];
         long own;
@@ -303,7 +305,7 @@ internal sealed class SessionKeys : IDisposable
     }
 
     /// <summary>True if a client's MAC for this replica is good. If not, the signature decides.</summary>
-    internal bool VerifyAuthenticator(in EnvelopeFrame frame, ClientId client)
+    internal bool VerifyAuthenticator(in EnvelopeFrame frame, in Digest hash, ClientId client)
     {
         var mac = frame.Macs.Span.Slice((int)_self.Id * EnvelopeEncoding.MacBytes, EnvelopeEncoding.MacBytes);
         if (!mac.ContainsAnyExcept((byte)0))
@@ -328,7 +330,8 @@ internal sealed class SessionKeys : IDisposable
             previousKey = previous is null ? null : _keys.PairOf(previous, from, theirs).Receiving;
         }
 
-        var signed = frame.Signed.Span;
+        Span<byte> signed = stackalloc byte[Digest.Bytes];
+        hash.CopyTo(signed);
         var own =
             IsMac(key, theirs.Generation, current.Generation, signed, mac) ? current
             : previous is not null && IsMac(previousKey, theirs.Generation, previous.Generation, signed, mac) ? previous

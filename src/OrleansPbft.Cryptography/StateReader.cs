@@ -27,7 +27,7 @@ internal sealed class StateReader : IDisposable
 
     /// <summary>Reads all entries in the order of their keys, each with the place of its tree in the header. Enumerate it once.</summary>
     /// <exception cref="InvalidDataException">The chunks are not the whole state that the header describes.</exception>
-    public IEnumerable<(int Tree, StoreEntry Entry)> ReadEntries() =>
+    public IEnumerable<(int Tree, PageEntry Entry)> ReadEntries() =>
         from one in ReadPages()
         where one.Page.IsLeaf
         from index in Enumerable.Range(0, one.Page.Length)
@@ -46,25 +46,18 @@ internal sealed class StateReader : IDisposable
 
     private IEnumerable<(int Tree, Page Page)> ReadPages()
     {
-        foreach (var (index, tree) in Header.Trees.Index().Where(static one => !one.Item.Root.IsEmpty))
+        foreach (var (index, tree) in Header.Trees.Index())
         {
-            for (Stack<PageReference> rest = new([tree.Root]); rest.TryPop(out var next); )
-            {
-                if (
-                    !_chunks.MoveNext()
-                    || _chunks.Current.Id != next.Id
-                    || Page.Read(next.Id, _chunks.Current.Bytes.ToArray()) is not { } page
-                )
-                    throw new InvalidDataException(
-                        $"Page {next.Id} of the state is missing, or does not have its digest."
-                    );
-                foreach (var child in page.References.Reverse())
-                    rest.Push(child);
+            foreach (var page in Page.ReadTree(tree.Root, ReadPage))
                 yield return (index, page);
-            }
         }
 
         if (_chunks.MoveNext())
             throw new InvalidDataException("Something follows the last tree of the state.");
     }
+
+    private Page ReadPage(PageId id) =>
+        _chunks.MoveNext() && _chunks.Current.Id == id && Page.Read(id, _chunks.Current.Bytes.ToArray()) is { } page
+            ? page
+            : throw new InvalidDataException($"Page {id} of the state is missing, or does not have its digest.");
 }

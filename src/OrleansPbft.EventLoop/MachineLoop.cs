@@ -5,7 +5,7 @@ namespace OrleansPbft.EventLoop;
 
 /// <summary>
 /// The loop around one machine of a replica. It takes inputs, steps the machine, makes its records durable, and only
-/// then lets anything leave.
+/// then lets anything leave that relies on them.
 /// </summary>
 /// <remarks>
 /// It makes all decisions of a host, but never waits. <see cref="Advance"/> goes as far as it can, and returns what

@@ -6,13 +6,17 @@ namespace OrleansPbft.Journal;
 /// The outbox of one machine, in front of its journal: nothing leaves before the records that it relies on are durable.
 /// </summary>
 /// <remarks>
-/// A silo and a simulation both perform a machine's effects through this, in three steps: <see cref="Append"/>,
-/// <see cref="FlushAsync"/> if that returned true, and <see cref="Perform"/>. One caller at a time.
+/// <para>A reply does not rely on the record that its batch has committed: the quorum whose COMMITs made it commit had
+/// flushed it as prepared, so it survives a crash of all replicas (ADR 0054). That record waits for the next flush, which
+/// is at the latest before the machine next sends anything to a peer.</para>
+/// <para>A silo and a simulation both perform a machine's effects through this, in three steps: <see cref="Append"/>,
+/// <see cref="FlushAsync"/> if that returned true, and <see cref="Perform"/>. One caller at a time.</para>
 /// </remarks>
 /// <param name="journal">Keeps the machine's records.</param>
 internal sealed class JournaledOutbox(IReplicaJournal journal)
 {
-    private bool _waits; // true while appended records are not durable
+    private bool _hasUnflushed; // true while appended records are not durable
+    private bool _waits; // true while the effects rely on those
 
     /// <summary>Performs one effect that is neither a record nor a wake-up.</summary>
     /// <param name="now">The time.</param>
@@ -23,16 +27,20 @@ internal sealed class JournaledOutbox(IReplicaJournal journal)
     public Outbox Outbox { get; } = new();
 
     /// <summary>Appends every record in the outbox.</summary>
-    /// <returns>True if there are any, or pages to write. The records must be durable before the rest may be performed.</returns>
+    /// <returns>True if the records must be durable before the rest may be performed, or if there are pages to write.</returns>
     /// <exception cref="JournalException">Nothing can be made durable any more.</exception>
     public bool Append()
     {
         foreach (ref readonly var effect in Outbox.Effects)
         {
-            if (effect.Kind != EffectKind.Persist)
-                continue;
-            _waits = true;
-            journal.Append(effect.Record);
+            if (effect.Kind == EffectKind.Persist)
+            {
+                _hasUnflushed = true;
+                _waits |= effect.Record.Kind != JournalRecordKind.Committed;
+                journal.Append(effect.Record);
+            }
+
+            _waits |= _hasUnflushed && effect.Kind is EffectKind.Broadcast or EffectKind.Send or EffectKind.Relay;
         }
 
         return _waits || journal.HasUnwrittenPages;
@@ -46,7 +54,7 @@ internal sealed class JournaledOutbox(IReplicaJournal journal)
     public async ValueTask FlushAsync(CancellationToken cancellationToken)
     {
         await journal.FlushAsync(cancellationToken).ConfigureAwait(false);
-        _waits = false;
+        _hasUnflushed = _waits = false;
     }
 
     /// <summary>Performs the effects in order, and empties the outbox.</summary>

@@ -192,7 +192,7 @@ internal sealed class ClientRegister : IStateMachine, IClientList
     private ListedEntry? Find(string client) =>
         _store.Find(Encoding.UTF8.GetBytes(client)) is { } entry ? Read(entry) : null;
 
-    private static ListedEntry Read(StoreEntry entry) =>
+    private static ListedEntry Read(PageEntry entry) =>
         JsonSerializer.Deserialize<ListedEntry>(entry.Value.Span, StateMachine<ClientCommand, ListedEntry[]>.Json)!;
 
     private static byte[] Write(ListedEntry entry) =>

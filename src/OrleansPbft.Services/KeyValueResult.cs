@@ -169,7 +169,7 @@ public sealed class KeyValueResult
         writer.Advance(bytes);
     }
 
-    internal static void WriteRange(System.Buffers.IBufferWriter<byte> writer, List<StoreEntry> entries, bool more)
+    internal static void WriteRange(System.Buffers.IBufferWriter<byte> writer, List<PageEntry> entries, bool more)
     {
         var head = writer.GetSpan(sizeof(byte) + sizeof(uint));
         head[0] = (byte)KeyValueOutcome.Range;

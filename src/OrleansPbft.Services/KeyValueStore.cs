@@ -33,7 +33,7 @@ public sealed class KeyValueStore : IStateMachine, ICountedService
     ]);
 
     private readonly OrderedStore _store = new();
-    private readonly List<StoreEntry> _range = [];
+    private readonly List<PageEntry> _range = [];
 
     /// <inheritdoc/>
     public string Name => "KeyValueStore/1";

@@ -119,7 +119,7 @@ public sealed class ServiceState
         return true;
     }
 
-    private IEnumerable<StoreEntry> Entries(string prefix, string from)
+    private IEnumerable<PageEntry> Entries(string prefix, string from)
     {
         var start = BytesOf(prefix);
         return _store
@@ -135,13 +135,13 @@ public sealed class ServiceState
 
     private static byte[] PartKey(byte[] key, int part) => part == 0 ? key : [FurtherPart, .. key, (byte)part];
 
-    private ReadOnlyMemory<byte> JsonOf(StoreEntry first)
+    private ReadOnlyMemory<byte> JsonOf(PageEntry first)
     {
         if (first.Value.Length != PartBytes)
             return first.Value;
         var value = new ArrayBufferWriter<byte>(2 * PartBytes);
         var (key, part) = (first.Key.ToArray(), 0);
-        for (StoreEntry? next = first; next is not null; next = _store.Find(PartKey(key, ++part)))
+        for (PageEntry? next = first; next is not null; next = _store.Find(PartKey(key, ++part)))
             value.Write(next.Value.Value.Span);
         return value.WrittenMemory;
     }

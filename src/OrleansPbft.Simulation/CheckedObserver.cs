@@ -166,13 +166,13 @@ internal sealed class CheckedObserver : Observer
             return;
         _doubleVotes.Sent(new(from), message);
         _accounts.Sent(new(from), message);
-        if (message.Kind == InputKind.Checkpoint)
-            Shadows.Vouched(new(from), message.Checkpoint.Sequence, $"{message.Checkpoint}");
+        Shadows.Sent(new(from), message);
     }
 
     public override void OnRestarted(SimulatedReplica replica, IEnumerable<JournalRecord> records)
     {
         _report.Count(Occurrence.Restarts);
+        Shadows.Restarted(replica.Id);
         if (replica.Machine.LastExecuted > SequenceNumber.Zero)
             _report.Count(Occurrence.RestartsFromSnapshot);
         if (replica.Machine is { IsActive: true, View.Number: > 0 })
@@ -249,7 +249,7 @@ internal sealed class CheckedObserver : Observer
     public override void OnReplied(SimulatedReplica replica, Reply reply)
     {
         if (reply.Status == ReplyStatus.Executed)
-            Shadows.Vouched(replica.Id, reply.Sequence, $"the answer to {reply.Request} at {reply.Sequence}");
+            Shadows.Replied(replica.Id, reply);
         if (reply.Status == ReplyStatus.Executed && !_answered.Add((replica.Id, reply.Request)))
             _report.Count(Occurrence.AnsweredFromCache);
     }

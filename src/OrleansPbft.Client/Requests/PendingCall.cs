@@ -10,9 +10,11 @@ internal sealed class PendingCall(
     Instant submitted,
     TimeSpan timeout,
     Activity? activity
-) : TaskCompletionSource<BundleOutcome>(TaskCreationOptions.RunContinuationsAsynchronously)
+) : TaskCompletionSource<BundleOutcome>(TaskCreationOptions.RunContinuationsAsynchronously), IQueuedCall<PendingCall>
 {
     public RequestDispatcher Dispatcher => dispatcher;
+
+    public bool HasEnded => Task.IsCompleted;
 
     public ReadOnlyMemory<byte>[] Operations => operations;
 
@@ -31,13 +33,11 @@ internal sealed class PendingCall(
     /// <summary>How many retransmissions the span lists.</summary>
     public int Retransmissions { get; set; }
 
-    /// <summary>Its place among the calls that wait; null while it is in a request.</summary>
     public LinkedListNode<PendingCall>? Place { get; set; }
 
     /// <summary>The request that carries it; null while it waits.</summary>
     public OpenRequest? Request { get; set; }
 
-    /// <summary>True if its result needs a whole request.</summary>
     public bool GoesAlone { get; set; }
 
     /// <summary>True if the call may have left this client, and so may be executed.</summary>
@@ -118,18 +118,48 @@ internal sealed class OpenRequest(SessionInUse session, long number, PendingCall
 }
 
 /// <summary>
-/// One read under way, guarded by the lock of its dispatcher. The task's result is null if the operations must be
+/// One query of a caller, guarded by the lock of its dispatcher. The task's result is null if the operations must be
 /// ordered instead.
 /// </summary>
-internal sealed class PendingRead(ReadDispatcher dispatcher, Read read, QuorumRead machine)
-    : TaskCompletionSource<BundleOutcome?>(TaskCreationOptions.RunContinuationsAsynchronously)
+internal sealed class PendingQuery(ReadDispatcher dispatcher, ReadOnlyMemory<byte>[] operations, Instant deadline)
+    : TaskCompletionSource<BundleOutcome?>(TaskCreationOptions.RunContinuationsAsynchronously),
+        IQueuedCall<PendingQuery>
 {
     public ReadDispatcher Dispatcher => dispatcher;
 
-    /// <summary>The signed read. It does not change when it is sent again.</summary>
-    public Read Read => read;
+    public ReadOnlyMemory<byte>[] Operations => operations;
+
+    /// <summary>When its time-out expires. Ordering then fails with the reason.</summary>
+    public Instant Deadline => deadline;
+
+    public LinkedListNode<PendingQuery>? Place { get; set; }
+
+    public bool GoesAlone { get; set; }
+
+    public bool HasEnded => Task.IsCompleted;
+
+    /// <summary>The read that carries it; null while it waits.</summary>
+    public OpenRead? Read { get; set; }
+
+    public CancellationTokenRegistration Cancellation { get; set; }
+}
+
+/// <summary>One READ under way: a bundle, or queries of one operation each. The lock of its dispatcher guards it.</summary>
+internal sealed class OpenRead(long number, PendingQuery[] queries, QuorumRead machine)
+{
+    public long Number => number;
+
+    /// <summary>Its queries, in the order of its operations. Some may have ended.</summary>
+    public PendingQuery[] Queries => queries;
+
+    public ReadOnlyMemory<byte>[] Operations { get; } =
+        queries is [var only] ? only.Operations : Array.ConvertAll(queries, static query => query.Operations[0]);
+
+    /// <summary>How many of its queries wait for the answer. At 0 it is given up.</summary>
+    public int Waiting { get; set; } = queries.Length;
 
     public QuorumRead Machine => machine;
 
-    public CancellationTokenRegistration Cancellation { get; set; }
+    /// <summary>The signed read; null while another thread signs it, which then sends it.</summary>
+    public Read? Signed { get; set; }
 }

@@ -4,19 +4,30 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Has a client's reads answered without ordering. <see cref="QuorumRead"/> makes the decisions. Thread-safe.
+/// Has a client's queries answered without ordering. <see cref="QuorumRead"/> makes the decisions. Thread-safe.
 /// </summary>
+/// <remarks>
+/// Concurrent queries share a READ (ADR 0032). A query joins only one that has not been sent, so it sees all that ended
+/// before it began.
+/// </remarks>
 internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
 {
+    /// <summary>While this many reads are under way, queries that can share one wait until they nearly fill it.</summary>
+    private const int SmallReadWindow = 2;
+
     private readonly Lock _gate = new(); // guards everything below
-    private readonly Dictionary<long, PendingRead> _reads = [];
+    private readonly CallQueue<PendingQuery> _queue;
+    private readonly Dictionary<long, OpenRead> _reads = [];
     private readonly DeadlineTimer _timer;
     private volatile ClientContext _context;
+    private int _queries; // that have not ended
+    private bool _isGathering;
     private bool _isDisposed;
 
     public ReadDispatcher(ClientContext context)
     {
         _context = context;
+        _queue = new(() => _context);
         _timer = new(context.Time, OnTimer);
         context.Mailbox.Add(this);
     }
@@ -26,37 +37,32 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
         get
         {
             lock (_gate)
-                return _reads.Count > 0;
+                return _queries > 0;
         }
     }
+
+    private PendingQuery[] Queries => [.. _queue.Calls, .. _reads.Values.SelectMany(static read => read.Queries)];
 
     /// <summary>
     /// Asks all replicas. The result is null if they do not agree in time, so that the operations must be ordered.
     /// </summary>
-    /// <exception cref="PbftBusyException">Too many reads are under way.</exception>
+    /// <exception cref="PbftBusyException">Too many queries are under way.</exception>
     public Task<BundleOutcome?> TryReadAsync(
         ReadOnlyMemory<byte>[] operations,
         TimeSpan timeout,
         CancellationToken cancellationToken
     )
     {
-        // The number is random, because nobody could count across restarts, or among several users of one key.
-        var number = Math.Max(1, BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & long.MaxValue);
-        var context = _context;
-        var (signed, options, now) = (
-            context.SignerOf(operations).SignRead(number, operations),
-            context.Options,
-            context.Now
+        var (options, now) = (_context.Options, _context.Now);
+        var query = new PendingQuery(
+            this,
+            operations,
+            timeout == Timeout.InfiniteTimeSpan ? Instant.Never : now.Plus(timeout)
         );
-        var readTimeout =
-            timeout == Timeout.InfiniteTimeSpan || options.RetransmitAfter < timeout
-                ? options.RetransmitAfter
-                : timeout;
-        var read = new PendingRead(this, signed, new(context.Cluster, signed.Client, number, now, readTimeout));
         lock (_gate)
         {
             ObjectDisposedException.ThrowIf(_isDisposed, typeof(PbftClient));
-            if (_reads.Count >= options.MaxWaitingCalls)
+            if (_queries >= options.MaxWaitingCalls)
             {
                 throw new PbftBusyException(
                     $"This client already has {options.MaxWaitingCalls} reads under way.",
@@ -65,22 +71,22 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
                 );
             }
 
-            // Ordering goes on in the new epoch, or fails with the reason.
-            if (context != _context || context.Transport.State == TransportState.Closed)
-                return Task.FromResult<BundleOutcome?>(null);
-            _reads.Add(number, read);
-            _timer.FireBy(read.Machine.Due, now);
-            read.Cancellation = cancellationToken.UnsafeRegister(
-                static (read, token) => ((PendingRead)read!).Dispatcher.Cancel((PendingRead)read, token),
-                read
+            if (_context.Transport.State == TransportState.Closed)
+                return Task.FromResult<BundleOutcome?>(null); // ordering fails with the reason
+            _queries++;
+            _queue.Add(query);
+            _timer.FireBy(query.Deadline, now);
+            query.Cancellation = cancellationToken.UnsafeRegister(
+                static (query, token) => ((PendingQuery)query!).Dispatcher.Cancel((PendingQuery)query, token),
+                query
             );
         }
 
-        Send(read, _context.Cluster.All);
-        return read.Task;
+        StartReads();
+        return query.Task;
     }
 
-    /// <summary>Continues in a later epoch. The reads under way are ordered there.</summary>
+    /// <summary>Continues in a later epoch. The queries under way are ordered there.</summary>
     public void Enter(ClientContext context)
     {
         lock (_gate)
@@ -88,7 +94,7 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
             _context.Mailbox.Remove(this);
             _context = context;
             context.Mailbox.Add(this);
-            EndAll(static read => read.TrySetResult(null));
+            OnClosed();
         }
     }
 
@@ -104,24 +110,24 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
     {
         if (reply.Kind != InputKind.ReadReply || reply.ReadReply.Client != _context.Signer.Client)
             return;
-        PendingRead? read;
+        OpenRead? again = null;
         lock (_gate)
         {
             var now = _context.Now;
-            if (
-                from != _context.Mailbox
-                || !_reads.TryGetValue(reply.ReadReply.Number, out read)
-                || !Advance(read, read.Machine.OnReply(now, reply.ReadReply), now)
-            )
+            if (from != _context.Mailbox || !_reads.TryGetValue(reply.ReadReply.Number, out var read))
                 return;
+            if (Advance(read, read.Machine.OnReply(now, reply.ReadReply), now))
+                again = read;
         }
 
-        Send(read, _context.Cluster.All);
+        if (again is not null)
+            Send(again, _context.Cluster.All);
+        StartReads();
     }
 
     public void OnConnected(ReplicaSet replicas)
     {
-        PendingRead[] reads;
+        OpenRead[] reads;
         lock (_gate)
             reads = [.. _reads.Values];
         foreach (var read in reads)
@@ -129,44 +135,96 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
     }
 
     public void OnNotListed() =>
-        EndAll(read =>
-            read.TrySetException(new PbftNotListedException(_context.Signer.Client, mayHaveExecuted: false))
-        );
+        EndAll(() => new PbftNotListedException(_context.Signer.Client, mayHaveExecuted: false));
 
-    public void OnClosed() => EndAll(static read => read.TrySetResult(null)); // ordering fails with the reason
+    public void OnClosed() => EndAll(static () => null); // ordering fails with the reason
 
     public ValueTask DisposeAsync()
     {
         lock (_gate)
             _isDisposed = true;
-        EndAll(static read =>
-            read.TrySetException(
-                new PbftConnectionException("The client was closed before the answer came.", mayHaveExecuted: false)
-            )
+        EndAll(static () =>
+            new PbftConnectionException("The client was closed before the answer came.", mayHaveExecuted: false)
         );
         _context.Mailbox.Remove(this);
         return _timer.DisposeAsync();
     }
 
-    private void Send(PendingRead read, ReplicaSet to) =>
-        _context.Transport.Send(to, read.Read.Envelope, traceParent: null);
+    /// <summary>Signs and sends reads of the waiting queries, as far as there is room. The caller must not hold the lock.</summary>
+    private void StartReads()
+    {
+        while (TakeRead(out var context) is { } read)
+        {
+            try
+            {
+                read.Signed = context.SignerOf(read.Operations).SignRead(read.Number, read.Operations);
+            }
+            catch (Exception failure)
+                when (failure is CryptographicException or ObjectDisposedException or ArgumentException)
+            {
+                lock (_gate)
+                    Array.ForEach(read.Queries, query => End(query, failure: failure));
+                continue;
+            }
+
+            context.Transport.Send(context.Cluster.All, read.Signed.Envelope, traceParent: null);
+        }
+    }
+
+    private OpenRead? TakeRead(out ClientContext context)
+    {
+        lock (_gate)
+        {
+            context = _context;
+            var mayWait = _queue.IsFirstShared && !_queue.IsNearlyFull;
+            if (_queue.Count == 0 || (mayWait && (_isGathering || _reads.Count >= SmallReadWindow)))
+                return null;
+            // The number is random, because nobody could count across restarts, or among several users of one key.
+            var number = Math.Max(
+                1,
+                BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & long.MaxValue
+            );
+            var (queries, now, timeout) = (_queue.Take(out _), context.Now, context.Options.RetransmitAfter);
+            var read = new OpenRead(number, queries, new(context.Cluster, context.Signer.Client, number, now, timeout));
+            foreach (var query in queries)
+                query.Read = read;
+            _reads.Add(number, read);
+            _timer.FireBy(read.Machine.Due, now);
+            return read;
+        }
+    }
+
+    private void Send(OpenRead read, ReplicaSet to)
+    {
+        if (read.Signed is { } signed)
+            _context.Transport.Send(to, signed.Envelope, traceParent: null);
+    }
 
     private void OnTimer()
     {
-        PendingRead[] again;
+        OpenRead[] again;
         lock (_gate)
         {
             _timer.Reset();
             var now = _context.Now;
+            foreach (var query in Queries)
+            {
+                if (query.Deadline <= now)
+                    End(query);
+                else if (!query.HasEnded)
+                    _timer.FireBy(query.Deadline, now);
+            }
+
             again = Array.FindAll(_reads.Values.ToArray(), read => Advance(read, read.Machine.Tick(now), now));
         }
 
         foreach (var read in again)
             Send(read, _context.Cluster.All);
+        StartReads();
     }
 
     /// <summary>Does what the machine of a read has decided. Returns true if the read must be sent again.</summary>
-    private bool Advance(PendingRead read, ReadStep step, Instant now)
+    private bool Advance(OpenRead read, ReadStep step, Instant now)
     {
         if (step is not (ReadStep.Accept or ReadStep.Order))
         {
@@ -176,54 +234,86 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
             return step == ReadStep.AskAgain;
         }
 
-        Remove(read);
-        if (step == ReadStep.Order || read.Machine.Accepted is not { } accepted)
+        _reads.Remove(read.Number);
+        var agreed = read.Machine.Agreed;
+        if (agreed is null || (step == ReadStep.Order && read.Queries.Length == 1))
         {
-            read.TrySetResult(null);
+            Array.ForEach(read.Queries, query => End(query));
         }
-        else if (
-            OperationResults.TryRead(accepted.Results, out var results)
-            && results.Length == read.Read.Operations.Length
-        )
+        else if (OperationResults.TryRead(agreed.Results, out var results) && results.Length == read.Operations.Length)
         {
-            read.TrySetResult(
-                new(results, accepted.View, accepted.Sequence, accepted.Agreed) { Path = AnswerPath.Quorum }
+            Accept(
+                read.Queries,
+                new(results, agreed.View, agreed.Sequence, agreed.Agreed) { Path = AnswerPath.Quorum }
             );
         }
         else
         {
-            read.TrySetException(
-                new PbftFaultyClusterException(
-                    $"Replicas {accepted.Agreed} agreed on an answer to a read that no correct replica gives."
-                )
-            );
+            var message = $"Replicas {agreed.Agreed} agreed on an answer to a read that no correct replica gives.";
+            Array.ForEach(read.Queries, query => End(query, failure: new PbftFaultyClusterException(message)));
         }
 
         return false;
     }
 
-    private void Cancel(PendingRead read, CancellationToken token)
+    /// <summary>Gives each query of a read its own results. Only those that the service has rejected are ordered.</summary>
+    private void Accept(PendingQuery[] queries, BundleOutcome outcome)
     {
-        lock (_gate)
-            Remove(read);
-        read.TrySetCanceled(token);
+        foreach (var (query, result) in queries.Zip(outcome.Results))
+        {
+            query.Read = null;
+            if (queries.Length == 1)
+                End(query, outcome);
+            else if (result.Status != OperationStatus.ResultTooLarge)
+                End(query, result.Status == OperationStatus.Rejected ? null : outcome with { Results = [result] });
+        }
+
+        _queue.OnAnswered(queries, outcome);
+        if (_isGathering || queries.Length == 1)
+            return;
+        _isGathering = true;
+        Gathering.Begin(() =>
+        {
+            lock (_gate)
+                _isGathering = false;
+            StartReads();
+        });
     }
 
-    private void EndAll(Action<PendingRead> end)
+    private void Cancel(PendingQuery query, CancellationToken token)
     {
         lock (_gate)
         {
-            foreach (var read in _reads.Values.ToArray())
-            {
-                Remove(read);
-                end(read);
-            }
+            if (query.TrySetCanceled(token))
+                Withdraw(query);
+        }
+
+        ThreadPool.UnsafeQueueUserWorkItem(static dispatcher => dispatcher.StartReads(), this, preferLocal: false);
+    }
+
+    /// <summary>Ends all queries: each with a failure, or without one to have it ordered.</summary>
+    private void EndAll(Func<Exception?> makeFailure)
+    {
+        lock (_gate)
+        {
+            foreach (var query in Queries)
+                End(query, failure: makeFailure());
         }
     }
 
-    private void Remove(PendingRead read)
+    /// <summary>Ends a query, unless it has ended. Without an outcome or a failure, it is ordered.</summary>
+    private void End(PendingQuery query, BundleOutcome? outcome = null, Exception? failure = null)
     {
-        _reads.Remove(read.Read.Number);
-        read.Cancellation.Unregister(); // Dispose would wait for a callback, which may wait for the lock
+        if (failure is null ? query.TrySetResult(outcome) : query.TrySetException(failure))
+            Withdraw(query);
+    }
+
+    private void Withdraw(PendingQuery query)
+    {
+        _queries--;
+        _queue.Remove(query);
+        query.Cancellation.Unregister(); // Dispose would wait for a callback, which may wait for the lock
+        if (query.Read is { } read && --read.Waiting == 0)
+            _reads.Remove(read.Number);
     }
 }

@@ -12,12 +12,8 @@ namespace OrleansPbft.Client;
 /// </remarks>
 internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
 {
-    // How often other work may go first, after many calls were answered together. Their callers usually call again at
-    // once.
-    private const int GatherTurns = 2;
-
     private readonly Lock _gate = new(); // guards everything below
-    private readonly CallQueue _queue;
+    private readonly CallQueue<PendingCall> _queue;
     private readonly CallErrors _errors;
     private readonly CallSpans _spans = new();
     private readonly DeadlineTimer _timer;
@@ -56,6 +52,16 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
                 return _queue.Count > 0 || Requests.Any();
         }
     }
+
+    /// <summary>
+    /// How far the numbers may run ahead of an unanswered request that calls could share. Replicas keep the largest
+    /// results of that many, so no caller loses its result because of other callers. A request costs as much as hundreds
+    /// of calls in it, so few calls wait earlier.
+    /// </summary>
+    private int Window =>
+        _queue.IsNearlyFull
+            ? Math.Clamp(_context.Protocol.MaxSessionReplyBytes / _context.Protocol.MaxResultBytes, 2, 4)
+            : 2;
 
     private IEnumerable<OpenRequest> Requests => _sessions.SelectMany(static session => session.InFlight.Values);
 
@@ -258,7 +264,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     /// <summary>Makes requests of the waiting calls, as far as there is room.</summary>
     private void StartRequests(Instant now, PendingCall? authenticatedByCaller = null)
     {
-        while (_queue.Count > 0 && CurrentSession(now) is { HasRoom: true } session)
+        while (_queue.Count > 0 && CurrentSession(now) is var session && session.HasRoom(Window))
         {
             var calls = _queue.Take(out var isShared);
             var request = new OpenRequest(session, session.Machine.Begin(now, _effects), calls);
@@ -448,39 +454,23 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     /// <summary>Gives each call of a request its own results.</summary>
     private void Accept(PendingCall[] calls, BundleOutcome outcome, Instant now)
     {
-        if (calls is [var only])
-        {
-            only.Accept(outcome, now);
-            return;
-        }
-
         for (var i = 0; i < calls.Length; i++)
         {
-            if (outcome.Results[i].Status != OperationStatus.ResultTooLarge)
+            if (calls.Length == 1)
+                calls[i].Accept(outcome, now);
+            else if (outcome.Results[i].Status != OperationStatus.ResultTooLarge)
                 calls[i].Accept(outcome with { Results = [outcome.Results[i]] }, now);
         }
 
-        _queue.RequeueMisfits(calls, outcome);
-        if (_isGathering)
+        _queue.OnAnswered(calls, outcome);
+        if (_isGathering || calls.Length == 1)
             return;
         _isGathering = true;
-        GatherLater(GatherTurns);
+        Gathering.Begin(EndGathering);
     }
 
-    /// <summary>
-    /// Starts the next request after the callers that were just answered have had their turn. Otherwise the first of
-    /// them would get a request of its own.
-    /// </summary>
-    private void GatherLater(int turns) => ThreadPool.UnsafeQueueUserWorkItem(Gather, turns, preferLocal: false);
-
-    private void Gather(int turns)
+    private void EndGathering()
     {
-        if (turns > 0 && ThreadPool.PendingWorkItemCount > 0)
-        {
-            GatherLater(turns - 1);
-            return;
-        }
-
         lock (_gate)
         {
             _isGathering = false;

@@ -7,10 +7,6 @@ namespace OrleansPbft.Client;
 /// </summary>
 internal sealed class SessionInUse(ClientSession machine)
 {
-    // How far the numbers may run ahead of an unanswered request that calls could share. Replicas keep the largest
-    // results of that many, so no caller loses its result because of other callers.
-    private const int SharedWindow = 2;
-
     private readonly List<long> _shared = []; // the numbers of the requests in flight that calls could share, in order
 
     public ClientSession Machine => machine;
@@ -18,8 +14,9 @@ internal sealed class SessionInUse(ClientSession machine)
     public Dictionary<long, OpenRequest> InFlight { get; } = [];
 
     /// <summary>True if another request may begin.</summary>
-    public bool HasRoom =>
-        machine.CanBegin && (_shared is not [var oldest, ..] || machine.NextNumber - oldest < SharedWindow);
+    /// <param name="window">How far its number may be ahead of an unanswered request that calls could share.</param>
+    public bool HasRoom(int window) =>
+        machine.CanBegin && (_shared is not [var oldest, ..] || machine.NextNumber - oldest < window);
 
     public void Add(OpenRequest request, bool isShared)
     {

@@ -98,6 +98,9 @@ internal sealed class QuorumRead
     /// <summary>The answer, once there is one.</summary>
     public AcceptedRead? Accepted { get; private set; }
 
+    /// <summary>What the replicas have agreed on, even if an operation in it is rejected and so must be ordered.</summary>
+    public AcceptedRead? Agreed { get; private set; }
+
     /// <summary>Takes an authenticated answer.</summary>
     public ReadStep OnReply(Instant now, ReadReply reply)
     {
@@ -206,6 +209,7 @@ internal sealed class QuorumRead
     /// </summary>
     private ReadStep Accept(AcceptedRead acceptable)
     {
+        Agreed = acceptable;
         if (OperationResults.TryRead(acceptable.Results, out var results))
         {
             foreach (var result in results)

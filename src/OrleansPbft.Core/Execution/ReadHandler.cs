@@ -60,7 +60,7 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
         {
             var (read, prepared) = _waiting.Dequeue();
             _waitingBytes -= read.Envelope.Length;
-            if (!CanAnswer)
+            if (!CanAnswer || !Replica.IsAllowed(read.Client)) // what it has waited for may have removed its client
                 continue;
             if (_admission.HasRoom(read.Client, Now, charged: ReadAdmission.CostOf(read)))
                 Answer(read, prepared);

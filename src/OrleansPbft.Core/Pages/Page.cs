@@ -70,7 +70,7 @@ internal sealed class Page
 
     public PageReference Reference => new(Id, Count, Size);
 
-    public StoreEntry this[int index] => StoreEntry.Read(_bytes.AsMemory(_offsets[index]));
+    public PageEntry this[int index] => PageEntry.Read(_bytes.AsMemory(_offsets[index]));
 
     /// <summary>The children of a saved page; none for a leaf.</summary>
     public IEnumerable<PageReference> References => Enumerable.Range(0, IsLeaf ? 0 : Length).Select(ReferenceAt);
@@ -83,10 +83,10 @@ internal sealed class Page
         List<int> offsets = [1];
         for (var at = 1; at < bytes.Length; offsets.Add(at))
         {
-            if (bytes.Length - at < StoreEntry.HeadBytes)
+            if (bytes.Length - at < PageEntry.HeadBytes)
                 return null;
-            var (key, value) = StoreEntry.LengthsOf(bytes.AsSpan(at));
-            var end = (long)at + StoreEntry.HeadBytes + key + value;
+            var (key, value) = PageEntry.LengthsOf(bytes.AsSpan(at));
+            var end = (long)at + PageEntry.HeadBytes + key + value;
             if (end > bytes.Length || (bytes[0] > 0 && value != ReferenceBytes))
                 return null;
             at = (int)end;
@@ -95,8 +95,20 @@ internal sealed class Page
         return new(id.Sequence, bytes, [.. offsets], children: null) { _digest = id.Digest, UnsavedBytes = 0 };
     }
 
+    /// <summary>Reads all pages of a tree, each before its children. It keeps only the references along the path.</summary>
+    public static IEnumerable<Page> ReadTree(PageReference root, Func<PageId, Page> read)
+    {
+        for (Stack<PageReference> rest = new(root.IsEmpty ? [] : [root]); rest.TryPop(out var next); )
+        {
+            var page = read(next.Id);
+            foreach (var child in page.References.Reverse())
+                rest.Push(child);
+            yield return page;
+        }
+    }
+
     public ReadOnlySpan<byte> KeyAt(int index) =>
-        _bytes.AsSpan(_offsets[index] + StoreEntry.HeadBytes, StoreEntry.LengthsOf(_bytes.AsSpan(_offsets[index])).Key);
+        _bytes.AsSpan(_offsets[index] + PageEntry.HeadBytes, PageEntry.LengthsOf(_bytes.AsSpan(_offsets[index])).Key);
 
     /// <summary>Where an entry begins in <see cref="Bytes"/>. With <see cref="Length"/>, where the last one ends.</summary>
     public int OffsetAt(int index) => _offsets[index];
@@ -107,7 +119,7 @@ internal sealed class Page
     /// <summary>Describes a child. The digest of one that is held is right only after <see cref="Id"/>.</summary>
     public PageReference ReferenceAt(int index) => ReferenceIn(this[index]);
 
-    public static PageReference ReferenceIn(StoreEntry entry)
+    public static PageReference ReferenceIn(PageEntry entry)
     {
         var value = entry.Value.Span;
         return new(

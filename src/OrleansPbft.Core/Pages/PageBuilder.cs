@@ -19,9 +19,9 @@ internal sealed class PageBuilder(int level, int maxBytes)
 
     /// <summary>The child that was added last, and the page itself if it is held.</summary>
     public (PageReference Reference, Page? Held) Last =>
-        (Page.ReferenceIn(StoreEntry.Read(_bytes.AsMemory(_offsets[^2]))), _children[^1]);
+        (Page.ReferenceIn(PageEntry.Read(_bytes.AsMemory(_offsets[^2]))), _children[^1]);
 
-    public void Add(StoreEntry entry, Page? held = null)
+    public void Add(PageEntry entry, Page? held = null)
     {
         entry.CopyTo(Reserve(entry.EncodedBytes));
         _offsets.Add(_offsets[^1] + entry.EncodedBytes);

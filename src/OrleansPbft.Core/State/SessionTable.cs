@@ -14,7 +14,7 @@ namespace OrleansPbft.Core;
 internal sealed class SessionTable(ProtocolOptions options)
 {
     /// <summary>The results of all sessions together may take as much as those of this many full ones.</summary>
-    private const int FullSessions = 1024;
+    private const int FullSessions = 512;
 
     private static readonly Comparer<Session> ByExpiry = Comparer<Session>.Create(
         static (left, right) => (left.Id.Value, left.Client.Value).CompareTo((right.Id.Value, right.Client.Value))

@@ -34,7 +34,7 @@ public sealed class StateEntry
     /// <summary>Its value.</summary>
     public ImmutableArray<byte> Value { get; }
 
-    internal static StateEntry Of(StoreEntry entry) => new([.. entry.Key.Span], entry.Version, [.. entry.Value.Span]);
+    internal static StateEntry Of(PageEntry entry) => new([.. entry.Key.Span], entry.Version, [.. entry.Value.Span]);
 
     internal static void RequireFit(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {

@@ -3,7 +3,7 @@ using System.Text;
 namespace OrleansPbft.Core;
 
 /// <summary>The state as it was at one checkpoint: its header, and where its pages are. Any thread may read it.</summary>
-/// <remarks>The pages stay while the replica needs this state, or while it is leased (<see cref="GarbageCollector"/>).</remarks>
+/// <remarks>The pages stay while the replica needs this state, or while it is leased (<see cref="PageCollector"/>).</remarks>
 /// <param name="Sequence">n of the checkpoint.</param>
 /// <param name="Digest">The state's digest there: what the CHECKPOINT says.</param>
 /// <param name="Header">Names the trees and their roots.</param>
@@ -22,7 +22,7 @@ internal sealed record StateSnapshot(SequenceNumber Sequence, Digest Digest, Sta
 
     /// <summary>The most bytes that any page takes: a leaf with the largest entry, or with the largest result.</summary>
     public static int MaxChunkBytes(ProtocolOptions options) =>
-        1 + StoreEntry.HeadBytes + Math.Max(StateEntry.MaxBytes, Session.EntryOverheadBytes + options.MaxResultBytes);
+        1 + PageEntry.HeadBytes + Math.Max(StateEntry.MaxBytes, Session.EntryOverheadBytes + options.MaxResultBytes);
 
     /// <summary>Opens the trees, in the order of the header. Changes to them do not show here.</summary>
     /// <param name="pages">Reads <see cref="Storage"/>; null for a small cache of their own.</param>
@@ -41,6 +41,10 @@ internal sealed record StateSnapshot(SequenceNumber Sequence, Digest Digest, Sta
         foreach (var page in ReadPages())
             yield return new(page.Id, page.Bytes);
     }
+
+    /// <summary>Reads and verifies all pages.</summary>
+    /// <exception cref="DamagedPageException">A page cannot be read.</exception>
+    public void Verify() => _ = ReadPages().Count();
 
     /// <summary>Returns the same state in another storage, to which it copies all pages. Nothing is copied to its own.</summary>
     /// <exception cref="DamagedPageException">A page cannot be read.</exception>
@@ -82,13 +86,9 @@ internal sealed record StateSnapshot(SequenceNumber Sequence, Digest Digest, Sta
 
     private IEnumerable<Page> ReadPages()
     {
-        var (pages, rest) = (new PageStore(Storage), new Stack<PageReference>(Roots.Reverse()));
-        while (rest.TryPop(out var next))
-        {
-            var page = pages.Find(next.Id) ?? throw new DamagedPageException(next.Id);
-            foreach (var child in page.References.Reverse())
-                rest.Push(child);
-            yield return page;
-        }
+        var pages = new PageStore(Storage);
+        return Roots.SelectMany(root =>
+            Page.ReadTree(root, id => pages.Find(id) ?? throw new DamagedPageException(id))
+        );
     }
 }

@@ -120,13 +120,13 @@ public sealed class StateTree
     }
 
     /// <summary>The entry at a key, without a copy.</summary>
-    internal StoreEntry? Get(ReadOnlySpan<byte> key) =>
+    internal PageEntry? Get(ReadOnlySpan<byte> key) =>
         _changes.Count > 0 && _changes.TryGetValue(Change.Removal(key.ToArray()), out var change)
             ? change.Result
             : FindInPages(key);
 
     /// <summary>Makes a change, and returns what was at its key before.</summary>
-    internal StoreEntry? Make(Change change)
+    internal PageEntry? Make(Change change)
     {
         var committed = FindInPages(change.Key);
         var before =
@@ -139,7 +139,7 @@ public sealed class StateTree
     }
 
     /// <summary>The entries at or after a key, in order. Later changes do not show.</summary>
-    internal IEnumerable<StoreEntry> From(ReadOnlySpan<byte> key)
+    internal IEnumerable<PageEntry> From(ReadOnlySpan<byte> key)
     {
         var (start, changes) = (key.ToArray(), _changes.ToImmutable());
         var first = changes.IndexOf(Change.Removal(start));
@@ -175,10 +175,10 @@ public sealed class StateTree
     internal void SaveLeaves() => _root?.SaveLeaves(_pages!);
 
     /// <summary>The entries that another saved tree lacks, or has otherwise. It skips the pages that both have.</summary>
-    internal IEnumerable<StoreEntry> Except(StateTree other) => _root is null ? [] : Except(_root, other);
+    internal IEnumerable<PageEntry> Except(StateTree other) => _root is null ? [] : Except(_root, other);
 
-    private static IEnumerable<StoreEntry> Merge(
-        IEnumerable<StoreEntry> committed,
+    private static IEnumerable<PageEntry> Merge(
+        IEnumerable<PageEntry> committed,
         ImmutableSortedSet<Change> changes,
         int next
     )
@@ -225,7 +225,7 @@ public sealed class StateTree
         return result;
     }
 
-    private StoreEntry? FindInPages(ReadOnlySpan<byte> key)
+    private PageEntry? FindInPages(ReadOnlySpan<byte> key)
     {
         // A write often follows a read of its key.
         var isAtLast =
@@ -240,7 +240,7 @@ public sealed class StateTree
         return page?.Search(key) is >= 0 and var at ? page[at] : null;
     }
 
-    private IEnumerable<StoreEntry> Scan(Page root, byte[] start)
+    private IEnumerable<PageEntry> Scan(Page root, byte[] start)
     {
         Stack<(Page Page, int Next)> path = [];
         for (var page = root; ; )
@@ -260,7 +260,7 @@ public sealed class StateTree
         }
     }
 
-    private IEnumerable<StoreEntry> Except(Page page, StateTree other) =>
+    private IEnumerable<PageEntry> Except(Page page, StateTree other) =>
         Enumerable
             .Range(0, page.Length)
             .SelectMany(i =>

@@ -289,7 +289,7 @@ internal sealed class JournalInspector
         using var pages = new BufferedPageStorage(_ofState.CreateEngine(isReadOnly: true));
         try
         {
-            _ = snapshot.In(pages).ReadAll().Count(); // reading a page verifies it
+            snapshot.In(pages).Verify();
             return null;
         }
         catch (DamagedPageException damage)

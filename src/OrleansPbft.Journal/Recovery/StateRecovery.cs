@@ -51,7 +51,7 @@ internal sealed class StateRecovery
         try
         {
             var state = Execute(createServices);
-            _ = state.ReadAll().Count(); // reading a page verifies it
+            state.Verify();
             return state;
         }
         catch (DamagedPageException damaged)

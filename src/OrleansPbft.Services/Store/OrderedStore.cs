@@ -44,17 +44,17 @@ internal sealed class OrderedStore
     }
 
     /// <summary>The entry at <paramref name="key"/>, or null.</summary>
-    public StoreEntry? Find(ReadOnlySpan<byte> key) => _tree.Get(key);
+    public PageEntry? Find(ReadOnlySpan<byte> key) => _tree.Get(key);
 
     /// <inheritdoc cref="StateTree.From"/>
-    public IEnumerable<StoreEntry> From(ReadOnlySpan<byte> key) => _tree.From(key);
+    public IEnumerable<PageEntry> From(ReadOnlySpan<byte> key) => _tree.From(key);
 
     /// <summary>Writes <paramref name="value"/> at <paramref name="key"/>, and returns the entry. Both are copied.</summary>
     /// <exception cref="ArgumentException">It is larger than a <see cref="StateEntry"/> may be.</exception>
-    public StoreEntry Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    public PageEntry Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         StateEntry.RequireFit(key, value);
-        var entry = new StoreEntry(key.ToArray(), Revision + 1, value.ToArray());
+        var entry = new PageEntry(key.ToArray(), Revision + 1, value.ToArray());
         Make(new(entry));
         return entry;
     }
@@ -108,7 +108,7 @@ internal sealed class OrderedStore
         return true;
     }
 
-    private StoreEntry? Make(Change change)
+    private PageEntry? Make(Change change)
     {
         var before = _tree.Make(change);
         if (before is null && change.IsRemoval)

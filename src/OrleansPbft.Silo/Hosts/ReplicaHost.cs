@@ -41,7 +41,9 @@ internal sealed class ReplicaHost : MachineHost
     private int _sessionsOpen;
     private ReplicaCondition _condition;
     private volatile DivergenceDocument? _divergence;
-    private volatile StateStorageDocument? _storage;
+    private long _stateSize;
+    private volatile bool _isStateDamaged;
+    private volatile Tuple<long, long>? _transfer;
     private volatile bool _hasStarted;
 
     public ReplicaHost(
@@ -114,7 +116,7 @@ internal sealed class ReplicaHost : MachineHost
         {
             Disk = Disk?.Describe(_loop.FlushWait),
             Divergence = _divergence,
-            Storage = _storage,
+            Storage = _hasStarted ? DescribeStorage() : null,
         };
 
     /// <summary>Gets the status of this replica.</summary>
@@ -276,15 +278,8 @@ internal sealed class ReplicaHost : MachineHost
         Volatile.Write(ref _inFlight, _machine.InFlight);
         Volatile.Write(ref _sessionsOpen, _machine.Sessions);
         _condition = _machine.Condition;
-        _storage = new()
-        {
-            SizeBytes = _machine.StateSize,
-            QuotaBytes = _options.MaxStateBytes,
-            IsDamaged = _machine.IsStateDamaged,
-            Repairs = _repairs,
-            TransferredBytes = _machine.TransferProgress?.Present,
-            TransferBytes = _machine.TransferProgress?.Total,
-        };
+        Volatile.Write(ref _stateSize, _machine.StateSize);
+        (_isStateDamaged, _transfer) = (_machine.IsStateDamaged, _machine.TransferProgress?.ToTuple());
         // It leaves with the votes, so whatever holds those up also silences this.
         var progress = new ReplicaProgress(
             _condition,
@@ -306,6 +301,20 @@ internal sealed class ReplicaHost : MachineHost
     // The replica's id is the seed. So a fault does the same again if the messages are the same.
     private BehaviourContext MakeFaultContext() =>
         new(Id, _options.Cluster, _faultSigner, new Prng((ulong)Id.Index)) { Timeout = _options.RequestTimeout };
+
+    private StateStorageDocument DescribeStorage()
+    {
+        var transfer = _transfer;
+        return new()
+        {
+            SizeBytes = Volatile.Read(ref _stateSize),
+            QuotaBytes = _options.MaxStateBytes,
+            IsDamaged = _isStateDamaged,
+            Repairs = Volatile.Read(ref _repairs),
+            TransferredBytes = transfer?.Item1,
+            TransferBytes = transfer?.Item2,
+        };
+    }
 
     private void OnAccused(Evidence evidence)
     {

@@ -22,6 +22,29 @@ internal sealed class ShadowChecker(
 )
 {
     private readonly Dictionary<ReplicaId, (SequenceNumber Sequence, string Said)> _vouched = [];
+    private readonly Dictionary<ReplicaId, Reply> _replied = []; // the last one in the order, since the replica has started
+
+    /// <summary>
+    /// Notes a reply. It may precede the flush of its commit record, so it counts only from the replica's next message to
+    /// a peer. Until then the votes of a quorum keep its batch (ADR 0054).
+    /// </summary>
+    public void Replied(ReplicaId replica, Reply reply)
+    {
+        if (_replied.GetValueOrDefault(replica) is not { } last || reply.Sequence > last.Sequence)
+            _replied[replica] = reply;
+    }
+
+    /// <summary>Notes a message to a peer.</summary>
+    public void Sent(ReplicaId replica, in Input message)
+    {
+        if (message.Kind == InputKind.Checkpoint)
+            Vouched(replica, message.Checkpoint.Sequence, $"{message.Checkpoint}");
+        // A proposal may be its leader's, which has flushed earlier.
+        if (message.Kind != InputKind.PrePrepare && _replied.Remove(replica, out var reply))
+            Vouched(replica, reply.Sequence, $"the answer to {reply.Request} at {reply.Sequence}");
+    }
+
+    public void Restarted(ReplicaId replica) => _replied.Remove(replica);
 
     /// <summary>Notes that the replica told others about the state at
     /// <paramref name="sequence"/>, or about the result of an operation there.</summary>

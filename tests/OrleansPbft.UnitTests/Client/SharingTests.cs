@@ -9,6 +9,8 @@ public sealed class SharingTests : IAsyncDisposable
 {
     private readonly ClientUnderTest _test = new(window: 64, sharesRequests: true);
 
+    private int NearlyFull => (_test.Replicas.Options.MaxOperationsPerRequest / 2) + 1;
+
     public ValueTask DisposeAsync() => _test.DisposeAsync();
 
     [Fact]
@@ -29,11 +31,104 @@ public sealed class SharingTests : IAsyncDisposable
         );
     }
 
-    /// <summary>
-    /// Replicas keep the largest results of two requests. A third could push out one whose reply was lost.
-    /// </summary>
+    /// <summary>Replicas keep the largest results of four requests. A fifth could push out one whose reply was lost.</summary>
     [Fact]
-    public async Task No_request_runs_two_ahead_of_an_unanswered_one()
+    public async Task Calls_that_nearly_fill_a_request_do_not_wait_until_four_are_unanswered()
+    {
+        var (options, unanswered) = (_test.Replicas.Options, await FourUnansweredAsync());
+        Assert.Equal([1, 1, NearlyFull, NearlyFull], unanswered.Select(static sent => sent.Operations.Length));
+
+        for (var i = 0; i <= NearlyFull; i++)
+            _ = Submit("b");
+        Answer(unanswered[0]);
+
+        Assert.Equal(NearlyFull + 1, (await _test.Transport.NextAsync()).Operations.Length);
+        Assert.True(options.MaxSessionReplyBytes >= 4 * options.MaxResultBytes);
+    }
+
+    /// <summary>A read that is under way may have been answered before the query began, so it would miss a write.</summary>
+    [Fact]
+    public async Task Queries_share_the_next_read_and_only_a_rejected_one_is_ordered()
+    {
+        var first = await TwoUnansweredReadsAsync();
+        Task<OperationOutcome>[] queries = [Query("get"), Query("!b"), Query("c")];
+        Assert.False(_test.Transport.TryNext(out _));
+
+        AnswerRead(first);
+        var shared = await _test.Transport.NextAsync();
+        Assert.Equal(["get", "!b", "c"], shared.Operations);
+        Assert.DoesNotContain(queries, static query => query.IsCompleted);
+        AnswerRead(shared);
+        var ordered = await _test.Transport.NextAsync();
+        Answer(ordered);
+
+        Assert.Equal(["!b"], ordered.Operations);
+        Assert.Equal(
+            ["get Quorum", "Rejected: !b Ordered", "c Quorum"],
+            (await Task.WhenAll(queries).InTime()).Select(static outcome => $"{outcome.Result} {outcome.Path}")
+        );
+    }
+
+    [Fact]
+    public async Task A_query_whose_result_found_no_room_is_read_again()
+    {
+        var (first, bytes) = (await TwoUnansweredReadsAsync(), _test.Replicas.Options.MaxResultBytes * 2 / 3);
+        Task<OperationOutcome>[] queries = [Query($"#{bytes}"), Query($"#{bytes + 1}")];
+
+        AnswerRead(first);
+        AnswerRead(await _test.Transport.NextAsync());
+        var again = await _test.Transport.NextAsync();
+        AnswerRead(again);
+
+        Assert.True(again.IsRead);
+        Assert.Equal(
+            [bytes, bytes + 1],
+            (await Task.WhenAll(queries).InTime()).Select(static one => one.Result.Data.Length)
+        );
+    }
+
+    [Fact]
+    public async Task Queries_with_large_results_do_not_wait_for_each_other()
+    {
+        var large = $"#{_test.Replicas.Options.MaxResultBytes * 2 / 3}";
+        var first = Query(large);
+        AnswerRead(await _test.Transport.NextAsync());
+        await first.InTime();
+
+        for (var i = 0; i < 8; i++)
+        {
+            _ = Query(large);
+            Assert.Equal([large], (await _test.Transport.NextAsync()).Operations);
+        }
+    }
+
+    [Fact]
+    public async Task A_query_that_is_cancelled_or_times_out_leaves_the_others_alone()
+    {
+        var first = await TwoUnansweredReadsAsync();
+        using var cancel = new CancellationTokenSource();
+        var cancelled = _test.Client.QueryAsync(ClientUnderTest.Bytes("a"), cancel.Token);
+        var late = _test.Client.QueryAsync(
+            ClientUnderTest.Bytes("b"),
+            TimeSpan.FromMilliseconds(100),
+            TestContext.Current.CancellationToken
+        );
+        var patient = Query("c");
+
+        _test.Time.Advance(TimeSpan.FromMilliseconds(100));
+        await Assert.ThrowsAsync<PbftTimeoutException>(() => late.InTime());
+        AnswerRead(first);
+        var shared = await _test.Transport.NextAsync();
+        await cancel.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => cancelled.InTime());
+        AnswerRead(shared);
+
+        Assert.Equal(["a", "c"], shared.Operations);
+        Assert.Equal("c", ClientUnderTest.Text(await patient.InTime()));
+    }
+
+    [Fact]
+    public async Task No_small_request_runs_two_ahead_of_an_unanswered_one()
     {
         var (_, first) = await _test.SubmitNextAsync();
         var (second, sent) = await _test.SubmitNextAsync();
@@ -48,7 +143,6 @@ public sealed class SharingTests : IAsyncDisposable
         Answer(first);
 
         Assert.Equal(["x", "y"], (await _test.Transport.NextAsync()).Operations);
-        Assert.True(_test.Replicas.Options.MaxSessionReplyBytes >= 2 * _test.Replicas.Options.MaxResultBytes);
     }
 
     [Fact]
@@ -156,7 +250,7 @@ public sealed class SharingTests : IAsyncDisposable
                     : $"op {i}"
                 ),
         ];
-        Sent[] blocking = [(await _test.SubmitNextAsync()).Sent, (await _test.SubmitNextAsync()).Sent];
+        var blocking = await FourUnansweredAsync();
         var calls = operations.Select(Submit).ToArray();
         var largest = 0;
         _test.Transport.Answer = sent =>
@@ -217,6 +311,42 @@ public sealed class SharingTests : IAsyncDisposable
         var (_, first) = await _test.SubmitNextAsync();
         await _test.SubmitNextAsync();
         return first;
+    }
+
+    private async Task<List<Sent>> FourUnansweredAsync()
+    {
+        List<Sent> unanswered = [];
+        foreach (var calls in (int[])[1, 1, NearlyFull, NearlyFull])
+        {
+            for (var i = 0; i < calls; i++)
+                _ = Submit("a");
+            unanswered.Add(await _test.Transport.NextAsync());
+        }
+
+        return unanswered;
+    }
+
+    private async Task<Sent> TwoUnansweredReadsAsync()
+    {
+        var (_, first) = await _test.QueryAsync();
+        await _test.QueryAsync();
+        return first;
+    }
+
+    private Task<OperationOutcome> Query(string operation) =>
+        _test.Client.QueryAsync(ClientUnderTest.Bytes(operation), TestContext.Current.CancellationToken);
+
+    private void AnswerRead(Sent sent)
+    {
+        for (var replica = 0; replica < 3; replica++)
+            _test.Transport.Deliver(
+                _test.Replicas.SignRead(
+                    replica,
+                    sent.Request.Client,
+                    sent.Request.Number,
+                    Execute(sent, static _ => { })
+                )
+            );
     }
 
     private void Answer(Sent sent) => _test.Reply(sent, ReplyStatus.Executed, [0, 1], Execute(sent, static _ => { }));

@@ -53,7 +53,9 @@ public sealed class SessionVectorTests : IDisposable
             Assert.Equal(hash, SigningHash.OfEnvelope(frame.Signed.Span).ToHex());
         if (frame.TagType != TagType.SignatureAndMacs)
             return;
-        Assert.True(_receiver.VerifyAuthenticator(frame, _cluster.Client.Client));
+        Assert.True(
+            _receiver.VerifyAuthenticator(frame, SigningHash.OfEnvelope(frame.Signed.Span), _cluster.Client.Client)
+        );
         Assert.Equal(macs + 1, _receiver.Agreements);
     }
 

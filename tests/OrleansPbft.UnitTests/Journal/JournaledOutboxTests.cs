@@ -60,6 +60,41 @@ public sealed class JournaledOutboxTests
     }
 
     [Fact]
+    public async Task A_reply_precedes_the_flush_of_its_commit_record_but_a_message_to_a_peer_does_not()
+    {
+        var (backup, proposal) = Vote();
+        backup.Step(
+            Make.Noon,
+            Input.Of(new Vote(VotePhase.Prepare, proposal.View, proposal.Sequence, proposal.Digest, new(2))),
+            _leaving.Outbox
+        );
+        _journal.Flush.SetResult();
+        Assert.True(_leaving.Append());
+        await _leaving.FlushAsync(Stop);
+        Perform();
+        _performed.Clear();
+
+        backup.Step(
+            Make.Noon,
+            Input.Of(new Vote(VotePhase.Commit, proposal.View, proposal.Sequence, proposal.Digest, new(0))),
+            _leaving.Outbox
+        );
+        backup.Step(
+            Make.Noon,
+            Input.Of(new Vote(VotePhase.Commit, proposal.View, proposal.Sequence, proposal.Digest, new(2))),
+            _leaving.Outbox
+        );
+        Assert.False(_leaving.Append());
+        Assert.Equal(JournalRecordKind.Committed, _journal.Appended[^1].Kind);
+        Perform();
+        Assert.Contains(EffectKind.Reply, _performed);
+
+        _leaving.Outbox.Add(Effect.Broadcast(new Checkpoint(proposal.Sequence, default, new(1))));
+        Assert.True(_leaving.Append());
+        Assert.Throws<InvalidOperationException>(() => Perform());
+    }
+
+    [Fact]
     public void A_step_without_records_needs_no_flush()
     {
         Assert.False(_leaving.Append());
@@ -70,11 +105,13 @@ public sealed class JournaledOutboxTests
         _leaving.Perform(Make.Noon, (Instant _, in Effect effect) => _performed.Add(effect.Kind));
 
     /// <summary>A backup receives a request, and votes for its proposal.</summary>
-    private void Vote()
+    private (Replica Backup, PrePrepare Proposal) Vote()
     {
         var backup = new TestMember(1, new TestCluster(replicas: 4).Options, records: null, new(), Make.Noon);
         backup.Replica.Step(Make.Noon, Input.Of(Make.Ping()), _leaving.Outbox);
-        backup.Replica.Step(Make.Noon, Make.Signed(Make.PrePrepare(1, Make.Ping())).AsInput(), _leaving.Outbox);
+        var proposal = Make.PrePrepare(1, Make.Ping());
+        backup.Replica.Step(Make.Noon, Make.Signed(proposal).AsInput(), _leaving.Outbox);
+        return (backup.Replica, proposal);
     }
 
     private sealed class GatedJournal : IReplicaJournal

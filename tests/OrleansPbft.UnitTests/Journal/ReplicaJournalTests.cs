@@ -19,6 +19,21 @@ public sealed class ReplicaJournalTests
         Assert.Equal((1, JournalState.Healthy), (recovered.Journal.FencingToken, recovered.Journal.State));
     }
 
+    /// <summary>Its reply may have left before the commit record was flushed, so other code must not execute it.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_journal_with_a_prepared_batch_has_no_final_state(bool isPrepared)
+    {
+        var storage = new SimulatedStorage();
+        var proposed = Make.PrePrepared(Make.PrePrepare(1, Make.Ping()));
+        Disk.Open(storage).Journal.Save(isPrepared ? [proposed, Make.Prepared(1)] : [proposed]);
+
+        var directory = JournalDirectory.Acquire(storage.AfterKill(), Make.Cluster, new(0), Disk.Options());
+
+        Assert.Equal(!isPrepared, directory.TryLoadFinalState(out _));
+    }
+
     [Fact]
     public void A_journal_in_which_the_replica_never_wrote_is_still_new()
     {

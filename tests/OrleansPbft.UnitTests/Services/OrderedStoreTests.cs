@@ -239,7 +239,7 @@ public sealed class OrderedStoreTests
 
     private static long? Delete(OrderedStore store, string key) => store.Delete(Encoding.UTF8.GetBytes(key));
 
-    private static string Text(StoreEntry? entry) => Encoding.UTF8.GetString(entry!.Value.Value.Span);
+    private static string Text(PageEntry? entry) => Encoding.UTF8.GetString(entry!.Value.Value.Span);
 
     private static string[] Content(OrderedStore store) =>
         [.. store.From(default).Select(e => $"{Encoding.UTF8.GetString(e.Key.Span)} {Text(e)} {e.Version}")];

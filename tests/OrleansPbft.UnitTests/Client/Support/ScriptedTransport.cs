@@ -71,7 +71,10 @@ internal sealed class ScriptedTransport(WireLimits limits) : IClusterTransport
             RejectReason.None,
             MessageEncoding.TryReadRead(frame, limits, ClientId.Of(frame.ClientKey.Span), out var read)
         );
-        return new(new(read!.Client, SessionId.None, read.Number), to, frame.Envelope, IsRead: true);
+        return new(new(read!.Client, SessionId.None, read.Number), to, frame.Envelope, IsRead: true)
+        {
+            Operations = [.. read.Operations.Select(static one => Encoding.UTF8.GetString(one.Span))],
+        };
     }
 
     public IDisposable Attach(ClientId client, IEnvelopeReceiver receiver)

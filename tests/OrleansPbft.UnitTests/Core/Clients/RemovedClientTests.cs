@@ -94,6 +94,25 @@ public sealed class RemovedClientTests
         }
     }
 
+    /// <summary>After a crash of all replicas, a removal that was acknowledged may be only prepared again.</summary>
+    [Fact]
+    public void A_read_that_waits_for_the_removal_of_its_client_is_not_answered()
+    {
+        var cluster = new ClusterUnderTest(4, createSecond: CreateList);
+        cluster.Submit(Allow(1));
+        cluster.Loses = static (_, to, input) =>
+            to == 3 && input is { Kind: InputKind.Vote, Vote.Phase: VotePhase.Commit };
+        cluster.Submit(Remove(2));
+        cluster.Give(3, Input.Of(Make.Read(1, Alice)));
+        cluster.Give(3, Input.Of(Make.Read(1, Operator)));
+
+        cluster.Loses = static (_, _, _) => false;
+        cluster.Pass(cluster[3].Options.RequestTimeout);
+
+        var answers = cluster.Log.Where(static one => one.Effect.Kind == EffectKind.AnswerRead);
+        Assert.Equal([Make.Client(Operator)], answers.Select(static one => one.Effect.ReadReplyMessage.Client));
+    }
+
     private ClientRegister CreateList(int replica)
     {
         _lists.Add(new([(Make.Client(Operator), "operator")]));

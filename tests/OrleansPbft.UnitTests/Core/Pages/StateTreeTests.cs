@@ -207,7 +207,7 @@ public sealed class StateTreeTests
         List<Page> pages = [];
         Assert.Equal(_model, Content(_tree));
         Assert.Equal((_tree.LongCount, _tree.Size), (_committed.Reference.Count, _committed.Reference.Size));
-        Assert.Equal(_model.Sum(static one => StoreEntry.HeadBytes + one.Key.Length + one.Value.Length), _tree.Size);
+        Assert.Equal(_model.Sum(static one => PageEntry.HeadBytes + one.Key.Length + one.Value.Length), _tree.Size);
         Assert.True(Visit(_committed.Reference) is { IsLeaf: true } or { Length: > 1 });
         return pages;
 

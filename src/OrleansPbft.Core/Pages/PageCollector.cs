@@ -8,7 +8,7 @@ namespace OrleansPbft.Core;
 /// state that is needed, and sweeps only pages that are not newer than it. A later state has no other old pages.</para>
 /// <para>It looks at two pages for each one that is written, so there is about as much garbage as state.</para>
 /// </remarks>
-internal sealed class GarbageCollector(ReplicaContext context, PageStore pages) : ReplicaComponent(context)
+internal sealed class PageCollector(ReplicaContext context, PageStore pages) : ReplicaComponent(context)
 {
     private const int PagesPerWrite = 2;
     private const int MaxPagesPerStep = 1024;

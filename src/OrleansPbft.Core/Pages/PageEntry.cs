@@ -4,7 +4,7 @@ namespace OrleansPbft.Core;
 
 /// <summary>An entry as a page has it. Key and value may be parts of that page, and never change.</summary>
 /// <remarks>Encoded: key's length (u16) ‖ value's length (u32) ‖ version (i64) ‖ key ‖ value.</remarks>
-internal readonly record struct StoreEntry(ReadOnlyMemory<byte> Key, long Version, ReadOnlyMemory<byte> Value)
+internal readonly record struct PageEntry(ReadOnlyMemory<byte> Key, long Version, ReadOnlyMemory<byte> Value)
 {
     public const int HeadBytes = sizeof(ushort) + sizeof(uint) + sizeof(long);
 
@@ -14,7 +14,7 @@ internal readonly record struct StoreEntry(ReadOnlyMemory<byte> Key, long Versio
     public static (int Key, uint Value) LengthsOf(ReadOnlySpan<byte> head) =>
         (BinaryPrimitives.ReadUInt16LittleEndian(head), BinaryPrimitives.ReadUInt32LittleEndian(head[2..]));
 
-    public static StoreEntry Read(ReadOnlyMemory<byte> bytes)
+    public static PageEntry Read(ReadOnlyMemory<byte> bytes)
     {
         var (key, value) = LengthsOf(bytes.Span);
         var version = BinaryPrimitives.ReadInt64LittleEndian(bytes.Span[6..]);
@@ -32,12 +32,12 @@ internal readonly record struct StoreEntry(ReadOnlyMemory<byte> Key, long Versio
     }
 
     /// <summary>True if the other entry of the same key has the same version and value.</summary>
-    public bool IsSameAs(StoreEntry? other) =>
+    public bool IsSameAs(PageEntry? other) =>
         other is { } one && Version == one.Version && Value.Span.SequenceEqual(one.Value.Span);
 }
 
 /// <summary>Sets an entry, or removes the one at its key.</summary>
-internal readonly record struct Change(StoreEntry Entry, bool IsRemoval = false)
+internal readonly record struct Change(PageEntry Entry, bool IsRemoval = false)
 {
     public static IComparer<Change> ByKey { get; } =
         Comparer<Change>.Create(static (left, right) => left.Key.SequenceCompareTo(right.Key));
@@ -45,7 +45,7 @@ internal readonly record struct Change(StoreEntry Entry, bool IsRemoval = false)
     public ReadOnlySpan<byte> Key => Entry.Key.Span;
 
     /// <summary>What is at the key afterwards.</summary>
-    public StoreEntry? Result => IsRemoval ? null : Entry;
+    public PageEntry? Result => IsRemoval ? null : Entry;
 
     public static Change Removal(ReadOnlyMemory<byte> key) => new(new(key, 0, default), IsRemoval: true);
 }

@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>Garbage stays in proportion to the state, and no page that is needed is ever deleted.</summary>
-public sealed class GarbageCollectorTests
+public sealed class PageCollectorTests
 {
     private const int Keys = 60;
 
