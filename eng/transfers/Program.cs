@@ -9,7 +9,9 @@ using Transfers;
 const int Callers = 256;
 const int Rounds = 3;
 
-var builder = Host.CreateApplicationBuilder(args);
+var builder = Host.CreateApplicationBuilder(
+    new HostApplicationBuilderSettings { ContentRootPath = AppContext.BaseDirectory }
+);
 builder.Logging.SetMinimumLevel(LogLevel.Error);
 builder.UseOrleans(static silo =>
     silo.UseLocalhostClustering(7660, 7661).AddMemoryGrainStorageAsDefault().UseTransactions().AddPbft()
