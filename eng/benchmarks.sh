@@ -1,7 +1,7 @@
 # shellcheck shell=bash
-# What eng/measure-storage and eng/measure-speed share. They source it in the repository's root.
+# What the scripts eng/measure* share. They source it in the repository's root.
 
-build() { for project in "$@"; do dotnet build --nologo -v quiet -clp:"ErrorsOnly;NoSummary" -c Release "$project"; done; }
+build() { dotnet build --nologo -v quiet -clp:"ErrorsOnly;NoSummary" -c Release "$@"; }
 
 # The baseline is the last version that kept its state in memory. It gets today's callers.
 build_baseline() {
@@ -13,7 +13,7 @@ build_baseline() {
   fi
   mkdir -p $baseline/eng/load
   cp -p eng/load/Load.csproj eng/load/Program.cs $baseline/eng/load
-  build $baseline/silo $baseline/client $baseline/eng/load
+  for project in silo client eng/load; do build $baseline/$project; done
 }
 
 benchmark() { dotnet tests/OrleansPbft.Benchmarks/bin/Release/net10.0/OrleansPbft.Benchmarks.dll "$@"; }

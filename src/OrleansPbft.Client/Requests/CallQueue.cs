@@ -5,10 +5,16 @@ namespace OrleansPbft.Client;
 /// <summary>
 /// The calls that wait for a request or a read. It decides which of them share one (ADR 0032). Its owner's lock guards it.
 /// </summary>
-internal sealed class CallQueue<TCall>(Func<ClientContext> context)
-    where TCall : class, IQueuedCall<TCall>
+/// <param name="context">Gets the current epoch.</param>
+/// <param name="gate">The owner's lock.</param>
+/// <param name="onResumed">Is called without the lock when <see cref="IsPaused"/> has ended.</param>
+internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, Action onResumed)
+    where TCall : QueuedCall
 {
-    private readonly LinkedList<TCall> _calls = [];
+    /// <summary>How often other work of the thread pool may go first during a pause.</summary>
+    private const int MaxYields = 2;
+
+    private readonly LinkedList<QueuedCall> _calls = [];
     private int _maxShared = context().Protocol.MaxOperationsPerRequest; // how many calls the next request may have
 
     public int Count => _calls.Count;
@@ -19,7 +25,13 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context)
     /// <summary>True if the first call could share its request with calls that are still to come.</summary>
     public bool IsFirstShared => _calls.First?.Value is { GoesAlone: false } first && MayShare(first);
 
-    public IEnumerable<TCall> Calls => _calls;
+    /// <summary>
+    /// True until callers that were answered together have had their turn. They usually call again at once, and without
+    /// a pause the first of them would get a request of its own.
+    /// </summary>
+    public bool IsPaused { get; private set; }
+
+    public IEnumerable<TCall> Calls => _calls.Cast<TCall>();
 
     public void Add(TCall call) => call.Place = _calls.AddLast(call);
 
@@ -58,20 +70,40 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context)
             if (taken.Count > 0 && context().RequestBytes(taken.Count + 1, bytes) > context().Protocol.MaxRequestBytes)
                 break;
             Remove(call);
-            taken.Add(call);
+            taken.Add((TCall)call);
         }
 
         return [.. taken];
     }
 
     /// <summary>
-    /// Takes note of an answer, after its calls have got their results. Those for whose results the others left no room
-    /// have changed nothing, and are requeued. The next requests get as many calls as are likely to fit.
+    /// Gives each call of a request its own results. Those for whose results the others left no room have changed
+    /// nothing, and are requeued.
     /// </summary>
-    public void OnAnswered(TCall[] calls, BundleOutcome outcome)
+    public void Complete(TCall[] calls, BundleOutcome outcome, Action<TCall, BundleOutcome> accept)
     {
+        for (var i = 0; i < calls.Length; i++)
+        {
+            if (calls.Length == 1)
+                accept(calls[i], outcome);
+            else if (outcome.Results[i].Status != OperationStatus.ResultTooLarge)
+                accept(calls[i], outcome with { Results = [outcome.Results[i]] });
+        }
+
         if (!MayShare(calls[0]))
             return;
+        calls[0].GoesAlone = true; // if it is still unanswered, it had nearly all the room
+        Requeue(calls);
+        AdjustSize(calls.Length, outcome);
+        if (IsPaused || calls.Length == 1)
+            return;
+        IsPaused = true;
+        ResumeAfter(MaxYields);
+    }
+
+    /// <summary>Lets the next requests have as many calls as are likely to fit.</summary>
+    private void AdjustSize(int calls, BundleOutcome outcome)
+    {
         var (fitted, bytes, limits) = (0, 1L, context().Protocol);
         foreach (var result in outcome.Results)
         {
@@ -79,29 +111,28 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context)
                 (fitted, bytes) = (fitted + 1, bytes + result.Data.Length);
         }
 
-        calls[0].GoesAlone = true; // if it is still unanswered, it had nearly all the room
-        Requeue(calls);
-        var most =
-            fitted < calls.Length ? fitted : Math.Min(2 * _maxShared, (long)fitted * limits.MaxResultBytes / bytes);
+        var most = fitted < calls ? fitted : Math.Min(2 * _maxShared, (long)fitted * limits.MaxResultBytes / bytes);
         _maxShared = (int)Math.Clamp(most, 1, limits.MaxOperationsPerRequest);
+    }
+
+    private void ResumeAfter(int yields) =>
+        ThreadPool.UnsafeQueueUserWorkItem(Resume, yields, preferLocal: false);
+
+    private void Resume(int yields)
+    {
+        if (yields > 0 && ThreadPool.PendingWorkItemCount > 0)
+        {
+            ResumeAfter(yields - 1);
+            return;
+        }
+
+        lock (gate)
+            IsPaused = false;
+        onResumed();
     }
 
     /// <summary>
     /// A bundle shares with nobody. Its operations must follow each other, so none could be sent again alone.
     /// </summary>
-    private bool MayShare(TCall call) => context().Options.SharesRequests && call.Operations.Length == 1;
-}
-
-/// <summary>What a <see cref="CallQueue{TCall}"/> needs of a call.</summary>
-internal interface IQueuedCall<TCall>
-{
-    ReadOnlyMemory<byte>[] Operations { get; }
-
-    /// <summary>Its place among the calls that wait; null while it is under way.</summary>
-    LinkedListNode<TCall>? Place { get; set; }
-
-    /// <summary>True if its result needs a whole request.</summary>
-    bool GoesAlone { get; set; }
-
-    bool HasEnded { get; }
+    private bool MayShare(QueuedCall call) => context().Options.SharesRequests && call.Operations.Length == 1;
 }

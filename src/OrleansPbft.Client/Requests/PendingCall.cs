@@ -4,18 +4,9 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Client;
 
 /// <summary>One call of a caller, until it has its answer. The lock of its dispatcher guards its fields.</summary>
-internal sealed class PendingCall(
-    RequestDispatcher dispatcher,
-    ReadOnlyMemory<byte>[] operations,
-    Instant submitted,
-    TimeSpan timeout,
-    Activity? activity
-) : TaskCompletionSource<BundleOutcome>(TaskCreationOptions.RunContinuationsAsynchronously), IQueuedCall<PendingCall>
+internal abstract class QueuedCall(ReadOnlyMemory<byte>[] operations, Instant submitted, TimeSpan timeout)
+    : TaskCompletionSource<BundleOutcome?>(TaskCreationOptions.RunContinuationsAsynchronously)
 {
-    public RequestDispatcher Dispatcher => dispatcher;
-
-    public bool HasEnded => Task.IsCompleted;
-
     public ReadOnlyMemory<byte>[] Operations => operations;
 
     public Instant Submitted => submitted;
@@ -27,23 +18,39 @@ internal sealed class PendingCall(
     public Instant Deadline { get; } =
         timeout == System.Threading.Timeout.InfiniteTimeSpan ? Instant.Never : submitted.Plus(timeout);
 
+    /// <summary>Its place among the calls that wait; null while it is under way.</summary>
+    public LinkedListNode<QueuedCall>? Place { get; set; }
+
+    /// <summary>True if its result needs a whole request.</summary>
+    public bool GoesAlone { get; set; }
+
+    public bool HasEnded => Task.IsCompleted;
+
+    public CancellationTokenRegistration Cancellation { get; set; }
+}
+
+/// <summary>A call that is ordered. The task's result is never null.</summary>
+internal sealed class PendingCall(
+    RequestDispatcher dispatcher,
+    ReadOnlyMemory<byte>[] operations,
+    Instant submitted,
+    TimeSpan timeout,
+    Activity? activity
+) : QueuedCall(operations, submitted, timeout)
+{
+    public RequestDispatcher Dispatcher => dispatcher;
+
     /// <summary>The span of the call; null if it is not traced.</summary>
     public Activity? Activity => activity;
 
     /// <summary>How many retransmissions the span lists.</summary>
     public int Retransmissions { get; set; }
 
-    public LinkedListNode<PendingCall>? Place { get; set; }
-
     /// <summary>The request that carries it; null while it waits.</summary>
     public OpenRequest? Request { get; set; }
 
-    public bool GoesAlone { get; set; }
-
     /// <summary>True if the call may have left this client, and so may be executed.</summary>
     public bool WasSent => Request?.WasSent == true;
-
-    public CancellationTokenRegistration Cancellation { get; set; }
 
     /// <summary>Ends the call with its results, unless it has ended already.</summary>
     public void Accept(BundleOutcome outcome, Instant now)
@@ -117,31 +124,18 @@ internal sealed class OpenRequest(SessionInUse session, long number, PendingCall
     void IThreadPoolWorkItem.Execute() => Calls[0].Dispatcher.AuthenticateAndSend(this);
 }
 
-/// <summary>
-/// One query of a caller, guarded by the lock of its dispatcher. The task's result is null if the operations must be
-/// ordered instead.
-/// </summary>
-internal sealed class PendingQuery(ReadDispatcher dispatcher, ReadOnlyMemory<byte>[] operations, Instant deadline)
-    : TaskCompletionSource<BundleOutcome?>(TaskCreationOptions.RunContinuationsAsynchronously),
-        IQueuedCall<PendingQuery>
+/// <summary>A call that is answered without ordering. The task's result is null if it must be ordered instead.</summary>
+internal sealed class PendingQuery(
+    ReadDispatcher dispatcher,
+    ReadOnlyMemory<byte>[] operations,
+    Instant submitted,
+    TimeSpan timeout
+) : QueuedCall(operations, submitted, timeout)
 {
     public ReadDispatcher Dispatcher => dispatcher;
 
-    public ReadOnlyMemory<byte>[] Operations => operations;
-
-    /// <summary>When its time-out expires. Ordering then fails with the reason.</summary>
-    public Instant Deadline => deadline;
-
-    public LinkedListNode<PendingQuery>? Place { get; set; }
-
-    public bool GoesAlone { get; set; }
-
-    public bool HasEnded => Task.IsCompleted;
-
     /// <summary>The read that carries it; null while it waits.</summary>
     public OpenRead? Read { get; set; }
-
-    public CancellationTokenRegistration Cancellation { get; set; }
 }
 
 /// <summary>One READ under way: a bundle, or queries of one operation each. The lock of its dispatcher guards it.</summary>

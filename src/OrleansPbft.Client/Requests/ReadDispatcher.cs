@@ -21,13 +21,12 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
     private readonly DeadlineTimer _timer;
     private volatile ClientContext _context;
     private int _queries; // that have not ended
-    private bool _isGathering;
     private bool _isDisposed;
 
     public ReadDispatcher(ClientContext context)
     {
         _context = context;
-        _queue = new(() => _context);
+        _queue = new(() => _context, _gate, StartReads);
         _timer = new(context.Time, OnTimer);
         context.Mailbox.Add(this);
     }
@@ -54,11 +53,7 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
     )
     {
         var (options, now) = (_context.Options, _context.Now);
-        var query = new PendingQuery(
-            this,
-            operations,
-            timeout == Timeout.InfiniteTimeSpan ? Instant.Never : now.Plus(timeout)
-        );
+        var query = new PendingQuery(this, operations, now, timeout);
         lock (_gate)
         {
             ObjectDisposedException.ThrowIf(_isDisposed, typeof(PbftClient));
@@ -94,7 +89,7 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
             _context.Mailbox.Remove(this);
             _context = context;
             context.Mailbox.Add(this);
-            OnClosed();
+            EndAll(static () => null);
         }
     }
 
@@ -110,19 +105,21 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
     {
         if (reply.Kind != InputKind.ReadReply || reply.ReadReply.Client != _context.Signer.Client)
             return;
-        OpenRead? again = null;
+        OpenRead? read;
+        ReadStep step;
         lock (_gate)
         {
             var now = _context.Now;
-            if (from != _context.Mailbox || !_reads.TryGetValue(reply.ReadReply.Number, out var read))
+            if (from != _context.Mailbox || !_reads.TryGetValue(reply.ReadReply.Number, out read))
                 return;
-            if (Advance(read, read.Machine.OnReply(now, reply.ReadReply), now))
-                again = read;
+            step = read.Machine.OnReply(now, reply.ReadReply);
+            Advance(read, step, now);
         }
 
-        if (again is not null)
-            Send(again, _context.Cluster.All);
-        StartReads();
+        if (step == ReadStep.AskAgain)
+            Send(read, _context.Cluster.All);
+        else if (step != ReadStep.Wait)
+            StartReads();
     }
 
     public void OnConnected(ReplicaSet replicas)
@@ -177,7 +174,7 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
         {
             context = _context;
             var mayWait = _queue.IsFirstShared && !_queue.IsNearlyFull;
-            if (_queue.Count == 0 || (mayWait && (_isGathering || _reads.Count >= SmallReadWindow)))
+            if (_queue.Count == 0 || (mayWait && (_queue.IsPaused || _reads.Count >= SmallReadWindow)))
                 return null;
             // The number is random, because nobody could count across restarts, or among several users of one key.
             var number = Math.Max(
@@ -235,16 +232,17 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
         }
 
         _reads.Remove(read.Number);
-        var agreed = read.Machine.Agreed;
-        if (agreed is null || (step == ReadStep.Order && read.Queries.Length == 1))
+        if (read.Machine.Accepted is not { } agreed)
         {
             Array.ForEach(read.Queries, query => End(query));
         }
         else if (OperationResults.TryRead(agreed.Results, out var results) && results.Length == read.Operations.Length)
         {
-            Accept(
+            Array.ForEach(read.Queries, static query => query.Read = null);
+            _queue.Complete(
                 read.Queries,
-                new(results, agreed.View, agreed.Sequence, agreed.Agreed) { Path = AnswerPath.Quorum }
+                new(results, agreed.View, agreed.Sequence, agreed.Agreed) { Path = AnswerPath.Quorum },
+                (query, outcome) => End(query, QuorumRead.NeedsOrdering(outcome.Results) ? null : outcome)
             );
         }
         else
@@ -254,30 +252,6 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
         }
 
         return false;
-    }
-
-    /// <summary>Gives each query of a read its own results. Only those that the service has rejected are ordered.</summary>
-    private void Accept(PendingQuery[] queries, BundleOutcome outcome)
-    {
-        foreach (var (query, result) in queries.Zip(outcome.Results))
-        {
-            query.Read = null;
-            if (queries.Length == 1)
-                End(query, outcome);
-            else if (result.Status != OperationStatus.ResultTooLarge)
-                End(query, result.Status == OperationStatus.Rejected ? null : outcome with { Results = [result] });
-        }
-
-        _queue.OnAnswered(queries, outcome);
-        if (_isGathering || queries.Length == 1)
-            return;
-        _isGathering = true;
-        Gathering.Begin(() =>
-        {
-            lock (_gate)
-                _isGathering = false;
-            StartReads();
-        });
     }
 
     private void Cancel(PendingQuery query, CancellationToken token)

@@ -24,7 +24,6 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     private readonly List<ClientEffect> _effects = [];
     private volatile ClientContext _context;
     private ClientSessionOptions _sessionOptions;
-    private bool _isGathering;
     private bool _isDisposed;
 
     public RequestDispatcher(ClientContext context)
@@ -37,7 +36,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             RetransmitAfter = context.Options.RetransmitAfter,
             MaxRetransmitAfter = context.Options.MaxRetransmitAfter,
         };
-        _queue = new(() => _context);
+        _queue = new(() => _context, _gate, OnResumed);
         _errors = new(() => _context);
         _timer = new(context.Time, OnTimer);
         _sessionIds = new(context.Protocol.MaxSessionLifetime);
@@ -102,7 +101,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
                 return Fail(call, _errors.Closed(wasSent: false));
             if (call.Deadline <= now)
                 return TimeOut(call);
-            if (!_isGathering)
+            if (!_queue.IsPaused)
                 StartRequests(now, authenticatedByCaller: call);
             authenticateHere = call.Request;
             if (authenticateHere is null && _context.Options.MaxWaitingCalls is var most && _queue.Count > most)
@@ -126,7 +125,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
 
         if (authenticateHere is not null)
             AuthenticateAndSend(authenticateHere);
-        return call.Task;
+        return call.Task!;
     }
 
     /// <summary>Continues in a later epoch. Sessions and numbers stay, so no request is executed twice.</summary>
@@ -354,7 +353,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
                     _timer.FireBy(call.Deadline, now);
             }
 
-            if (!_isGathering)
+            if (!_queue.IsPaused)
                 StartRequests(now);
         }
 
@@ -420,7 +419,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
                 Fail(call, _errors.Disagreement(operation));
         }
 
-        if (!_isGathering)
+        if (!_queue.IsPaused)
             StartRequests(now);
     }
 
@@ -439,7 +438,11 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             && results.Length == request.Operations.Length
         )
         {
-            Accept(calls, new(results, request.Session.Machine.View, reply.Sequence, accepted.Agreed), now);
+            _queue.Complete(
+                calls,
+                new(results, request.Session.Machine.View, reply.Sequence, accepted.Agreed),
+                (call, outcome) => call.Accept(outcome, now)
+            );
             return;
         }
 
@@ -451,31 +454,10 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
                 Fail(call, _errors.Refused(accepted, isOfAnotherRequest));
     }
 
-    /// <summary>Gives each call of a request its own results.</summary>
-    private void Accept(PendingCall[] calls, BundleOutcome outcome, Instant now)
-    {
-        for (var i = 0; i < calls.Length; i++)
-        {
-            if (calls.Length == 1)
-                calls[i].Accept(outcome, now);
-            else if (outcome.Results[i].Status != OperationStatus.ResultTooLarge)
-                calls[i].Accept(outcome with { Results = [outcome.Results[i]] }, now);
-        }
-
-        _queue.OnAnswered(calls, outcome);
-        if (_isGathering || calls.Length == 1)
-            return;
-        _isGathering = true;
-        Gathering.Begin(EndGathering);
-    }
-
-    private void EndGathering()
+    private void OnResumed()
     {
         lock (_gate)
-        {
-            _isGathering = false;
             StartRequests(_context.Now);
-        }
     }
 
     private void Cancel(PendingCall call, CancellationToken token)
@@ -506,12 +488,12 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     private Task<BundleOutcome> Fail(PendingCall call, Exception cause)
     {
         if (call.Task.IsCompleted)
-            return call.Task;
+            return call.Task!;
         call.Cancellation.Unregister(); // Dispose would wait for a callback, which may wait for the lock
         _spans.OnFailed(call, cause, _context.Now);
         call.TrySetException(cause);
         Withdraw(call);
-        return call.Task;
+        return call.Task!;
     }
 
     /// <summary>

@@ -1,3 +1,5 @@
+using System.Collections.Immutable;
+
 namespace OrleansPbft.Core;
 
 /// <summary>What a client must do next about a read.</summary>
@@ -98,8 +100,9 @@ internal sealed class QuorumRead
     /// <summary>The answer, once there is one.</summary>
     public AcceptedRead? Accepted { get; private set; }
 
-    /// <summary>What the replicas have agreed on, even if an operation in it is rejected and so must be ordered.</summary>
-    public AcceptedRead? Agreed { get; private set; }
+    /// <summary>True if the service has rejected an operation. It may be no query, and only ordering it can tell.</summary>
+    public static bool NeedsOrdering(ImmutableArray<OperationResult> results) =>
+        results.Any(static result => result.Status == OperationStatus.Rejected);
 
     /// <summary>Takes an authenticated answer.</summary>
     public ReadStep OnReply(Instant now, ReadReply reply)
@@ -203,22 +206,8 @@ internal sealed class QuorumRead
         return new(views[^_cluster.WeakQuorum]);
     }
 
-    /// <summary>
-    /// Accepts an answer. If the service rejected an operation as no query, the operations are ordered instead: only
-    /// the service can tell.
-    /// </summary>
     private ReadStep Accept(AcceptedRead acceptable)
     {
-        Agreed = acceptable;
-        if (OperationResults.TryRead(acceptable.Results, out var results))
-        {
-            foreach (var result in results)
-            {
-                if (result.Status == OperationStatus.Rejected)
-                    return End(ReadStep.Order);
-            }
-        }
-
         Accepted = acceptable;
         return End(ReadStep.Accept);
     }

@@ -229,12 +229,14 @@ internal sealed class SimulatedClient
                 SendToAll(message);
                 WakeForRead(message.Number);
                 break;
-            case ReadStep.Accept:
+            case ReadStep.Accept
+                when !OperationResults.TryRead(machine.Accepted!.Results, out var results)
+                    || !QuorumRead.NeedsOrdering(results):
                 _reads.Remove(message.Number);
                 Completed++;
                 _cluster.Observer.OnReadEnded(this, message, machine.Accepted);
                 break;
-            case ReadStep.Order:
+            default:
                 _reads.Remove(message.Number);
                 _cluster.Observer.OnReadEnded(this, message, null);
                 Submit([.. message.Operations]);

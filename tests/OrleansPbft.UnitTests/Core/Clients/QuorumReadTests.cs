@@ -145,22 +145,17 @@ public sealed class QuorumReadTests
         Assert.Equal(ReadStep.Accept, Answer(_read, 3, "a"));
     }
 
-    [Fact]
-    public void A_read_that_the_service_rejects_as_a_query_is_ordered()
+    [Theory]
+    [InlineData(OperationStatus.Rejected, true)]
+    [InlineData(OperationStatus.Failed, false)]
+    public void Only_what_the_service_rejects_as_a_query_is_ordered(OperationStatus status, bool isOrdered)
     {
         foreach (var replica in new[] { 0, 1 })
-            Answer(_read, replica, "not read-only", status: OperationStatus.Rejected);
+            Answer(_read, replica, "", status: status);
 
-        Assert.Equal(ReadStep.Order, Answer(_read, 2, "not read-only", status: OperationStatus.Rejected));
-    }
-
-    [Fact]
-    public void A_failure_of_the_service_counts_as_an_answer()
-    {
-        foreach (var replica in new[] { 0, 1 })
-            Answer(_read, replica, "", status: OperationStatus.Failed);
-
-        Assert.Equal(ReadStep.Accept, Answer(_read, 2, "", status: OperationStatus.Failed));
+        Assert.Equal(ReadStep.Accept, Answer(_read, 2, "", status: status));
+        Assert.True(OperationResults.TryRead(_read.Accepted!.Results, out var results));
+        Assert.Equal(isOrdered, QuorumRead.NeedsOrdering(results));
     }
 
     [Fact]
