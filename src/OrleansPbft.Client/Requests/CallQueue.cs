@@ -45,7 +45,7 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
         }
     }
 
-    public void Remove(TCall call)
+    public void Remove(QueuedCall call)
     {
         if (call.Place is { } place)
             _calls.Remove(place);
