@@ -52,6 +52,8 @@ internal sealed class ConsoleProgram
         root.Add(GrainsVerb.Create(context));
         root.Add(RolesVerb.Create(context));
         root.Add(SubmitVerb.Create(context));
+        foreach (var verb in LedgerVerbs.Create(context))
+            root.Add(verb);
         root.Add(StatusVerb.Create(context));
         root.Add(DoctorVerb.Create(context));
         root.Add(TraceVerb.Create(context));

@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Text.Json.Nodes;
 using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Clusters;
+using OrleansPbft.ClientConsole.Ledger;
 
 namespace OrleansPbft.ClientConsole;
 
@@ -32,6 +33,12 @@ internal static class Failures
             ),
             PbftException other => Of(ExitCode.Failure, other),
             StartFailedException failure => VerbResult.Error(ExitCode.Failure, "not-started", failure.Lines),
+            AuditFailedException failure => VerbResult.Error(ExitCode.Failure, "audit-failed", failure.Message),
+            NotSupportedException { Message: LedgerClient.NoLedger } => VerbResult.Error(
+                ExitCode.Failure,
+                "no-ledger",
+                LedgerClient.NoLedger
+            ),
             UsageException usage => VerbResult.Error(ExitCode.Usage, "usage", usage.Message),
             ArgumentException refused => VerbResult.Error(ExitCode.Usage, "usage", WithoutParameter(refused)),
             FileNotFoundException missing => VerbResult.Error(ExitCode.Failure, "file", missing.Message),

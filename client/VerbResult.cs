@@ -108,6 +108,9 @@ internal sealed record VerbResult
     public static VerbResult Usage(params IEnumerable<string> lines) =>
         Error(ClientConsole.ExitCode.Usage, "usage", lines);
 
+    /// <summary>The same with one more line for people.</summary>
+    public VerbResult WithLine(string line) => this with { Text = $"{Text}\n{TerminalWriter.EscapeLine(line)}" };
+
     /// <summary>
     /// Writes the result. Answers and all JSON go to standard output, and failures to standard error.
     /// </summary>

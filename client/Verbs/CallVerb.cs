@@ -36,7 +36,15 @@ internal static class CallVerb
                 .SelectMany(static one => one.Methods)
                 .Select(static one => one.Name)
         );
-        var verb = new Command("call", "Call a replicated grain.") { grain, key, method, arguments, id };
+        var verb = new Command("call", "Call a replicated grain.")
+        {
+            grain,
+            key,
+            method,
+            arguments,
+            id,
+            context.Receipt.Option,
+        };
         context.SetAction(verb, async (parse, cancelled) =>
         {
             if (
@@ -64,7 +72,7 @@ internal static class CallVerb
                     $"{name} has {called}, which takes {called.Parameters.Length} arguments, not {words.Length}."
                 );
             var args = words.Zip(called.Parameters, static (word, parameter) => Read(word, parameter.Type)).ToArray();
-            var answer = await grains.AskAsync(
+            var answer = await new GrainClient(context.Receipt.Track(grains.Client, parse)).AskAsync(
                 new(name, parse.GetRequiredValue(key)!, called.Name, args, parse.GetValue(id)),
                 called.IsReadOnly,
                 cancelled

@@ -157,11 +157,26 @@ internal static class RecoverVerb
                 "The journals have calls that only the cluster's own program can execute. Add -- and the command that starts it."
             );
         var clients = configuration.Access == AccessMode.Listed ? RegisterOf(configuration.Clients) : null;
-        return
+        IStateMachine[] own =
         [
             .. configuration
                 .Service.Split(',')
                 .Select(static name => name == nameof(Counter) ? (IStateMachine)new Counter() : new KeyValueStore()),
+        ];
+        return
+        [
+            .. own,
+            .. configuration.Options.LedgerMiB == 0
+                ? []
+                : new[]
+                {
+                    new LedgerService(
+                        configuration.Options,
+                        configuration.AllServices.Split(','),
+                        own,
+                        configuration.RoleAuthority
+                    ),
+                },
             .. clients is null ? [] : new[] { clients },
             new ConfigurationService(configuration, clients),
         ];
@@ -178,7 +193,7 @@ internal static class RecoverVerb
         return reset is null ? state.Header.Timestamp : new(time.ToUnixTimeMilliseconds() * 1000);
     }
 
-    /// <summary>Makes the founding document, and the state that it names: without sessions, and with the new members' clients.</summary>
+    /// <summary>Makes the founding document, and the state that it names: without sessions and ledger, and with the new members' clients.</summary>
     private static (ClusterFile File, StateSnapshot Start) Found(
         ClusterFile old,
         StateSnapshot state,
@@ -203,6 +218,13 @@ internal static class RecoverVerb
         ];
         var (pages, sequence) = (new PageStore(state.Storage), state.Sequence.RoundUp(last.Options.CheckpointInterval));
         StateTree[] trees = [new SessionTable(last.Options).State, .. state.OpenTrees(pages)[1..^1], new()];
+        // The old ledger may have gone further than this state, and receipts of that may exist.
+        if (
+            state.Header.Trees.Select(static tree => tree.Name).ToList().IndexOf(ILedger.TreeName)
+            is >= 0
+                and var ledger
+        )
+            trees[ledger] = new();
         if (last.Access == AccessMode.Listed)
         {
             var register = RegisterOf([]);

@@ -77,6 +77,11 @@ internal static class StatusView
             yield return FormattableString.Invariant(
                 $"The state takes {usual.SizeBytes / 1048576.0:N1} of {usual.QuotaBytes >> 20:N0} MiB."
             );
+        var ledgers = known.Select(static one => one.Health!.Storage!.Ledger).OfType<LedgerDocument>().ToArray();
+        if (ledgers.OrderBy(static one => one.Count).ElementAtOrDefault(ledgers.Length / 2) is { } ledger)
+            yield return FormattableString.Invariant(
+                $"The ledger retains {ledger.Count - ledger.First:N0} of its {ledger.Count:N0} entries, in {ledger.SizeBytes / 1048576.0:N1} of {ledger.RetentionBytes >> 20:N0} MiB."
+            );
         foreach (var replica in known)
         {
             if (replica.Health!.Storage is { TransferredBytes: { } present, TransferBytes: { } total and > 0 })

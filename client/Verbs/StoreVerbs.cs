@@ -12,8 +12,20 @@ internal static class StoreVerbs
 {
     private const string FromInput = "-";
 
-    public static IEnumerable<Command> Create(VerbContext context) =>
-        [Put(context), Get(context), Delete(context), CompareAndSet(context), Increment(context), List(context)];
+    public static IEnumerable<Command> Create(VerbContext context)
+    {
+        Command[] verbs =
+        [
+            Put(context),
+            Get(context),
+            Delete(context),
+            CompareAndSet(context),
+            Increment(context),
+            List(context),
+        ];
+        Array.ForEach(verbs, verb => verb.Add(context.Receipt.Option));
+        return verbs;
+    }
 
     private static Command Put(VerbContext context)
     {

@@ -22,15 +22,21 @@ internal static class SubmitVerb
             HelpName = "name",
         };
         var raw = new Option<bool>("--raw") { Description = "Write the result's bytes and nothing else." };
-        var verb = new Command("submit", "Execute one operation of any service.") { operation, service, file, raw };
+        var verb = new Command("submit", "Execute one operation of any service.")
+        {
+            operation,
+            service,
+            file,
+            raw,
+            context.Receipt.Option,
+        };
         context.SetAction(verb, async (parse, cancelled) =>
         {
             var bytes = await ReadAsync(parse.GetValue(operation), parse.GetValue(file), cancelled);
             var client = await context.ConnectAsync(parse, cancelled);
-            var outcome = await (parse.GetValue(service) is { } name ? Find(client, name) : client).SubmitAsync(
-                [bytes],
-                cancelled
-            );
+            var outcome = await context
+                .Receipt.Track(parse.GetValue(service) is { } name ? Find(client, name) : client, parse)
+                .SubmitAsync([bytes], cancelled);
             var data = PbftOperationException.ThrowUnlessDone(outcome.Results[0]);
             var isJson = parse.GetValue(operation) is { } text && IsJson(text);
             var shown = isJson ? Encoding.UTF8.GetString(data.Span) : Convert.ToBase64String(data.Span);

@@ -14,6 +14,8 @@ internal sealed class VerbContext(ConsoleSession session, ConsoleIo io)
 
     public GlobalOptions Options { get; } = new();
 
+    public ReceiptOption Receipt { get; } = new();
+
     public ConsoleIo Io => io;
 
     /// <summary>Keys and replicas that were seen so far.</summary>
@@ -65,7 +67,7 @@ internal sealed class VerbContext(ConsoleSession session, ConsoleIo io)
 
     /// <summary>Gets a client for the key-value store of that cluster.</summary>
     public async Task<KeyValueClient> ConnectToStoreAsync(ParseResult parse, CancellationToken cancellationToken) =>
-        new(await ConnectAsync(parse, cancellationToken));
+        new(Receipt.Track(await ConnectAsync(parse, cancellationToken), parse));
 
     /// <summary>Gets a client for the replicated grains of that cluster.</summary>
     /// <exception cref="UsageException">It has none.</exception>
@@ -102,6 +104,7 @@ internal sealed class VerbContext(ConsoleSession session, ConsoleIo io)
             async (parse, cancellationToken) =>
             {
                 var result = await ResultOf(run, parse, cancellationToken);
+                result = await Receipt.CompleteAsync(result, parse, cancellationToken);
                 await result.WriteAsync(io, Options.IsJson(parse));
                 return result.ExitCode;
             }

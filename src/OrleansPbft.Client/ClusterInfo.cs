@@ -55,6 +55,12 @@ public sealed class ClusterInfo
     /// <summary>The epoch's configuration; null for a local cluster, which has only one epoch.</summary>
     internal ClusterConfiguration? Configuration { get; }
 
+    /// <summary>The earlier epochs, if this was loaded from a cluster file.</summary>
+    internal ClusterFile? History { get; init; }
+
+    /// <summary>True if the cluster keeps a ledger, and so gives receipts.</summary>
+    public bool HasLedger => _services.Contains(ILedger.ServiceName);
+
     /// <summary>The cluster's id. It stays the same in all epochs.</summary>
     public ClusterId Id => Membership.ClusterId;
 
@@ -89,6 +95,30 @@ public sealed class ClusterInfo
                 $"This cluster has no service '{service}', but {string.Join(" and ", _services)}.",
                 nameof(service)
             );
+
+    /// <summary>Describes the epoch that follows the certificates of all epochs before it.</summary>
+    /// <exception cref="InvalidDataException">One of them is false, or the epoch is older than what this knows.</exception>
+    internal ClusterInfo GetEpoch(EpochCertificate[] certificates)
+    {
+        if (certificates.Length == Epoch)
+            return this;
+        if (certificates.Length < Epoch)
+        {
+            return History is not null
+                ? new(History.Configurations[certificates.Length])
+                : throw new InvalidDataException(
+                    $"It was signed in epoch {certificates.Length}, and only the keys from epoch {Epoch} on are trusted here. "
+                        + $"Verify it with the cluster's {ConfigFolder.Cluster}, or get the receipt again."
+                );
+        }
+
+        var first = Configuration ?? throw new InvalidDataException("It names epochs, and a local cluster has none.");
+        return new(certificates[(int)Epoch..].Aggregate(first, static (current, one) => one.Verify(current)));
+    }
+
+    /// <summary>The names of replicas, for people: those of their members, if they have any.</summary>
+    internal string[] NamesOf(ReplicaSet replicas) =>
+        Array.ConvertAll(replicas.ToIndexes(), i => Configuration?.Members[i].Name ?? $"replica {i}");
 
     /// <summary>Makes the JSON document of <c>GET /v1/cluster</c>.</summary>
     internal ClusterDocument ToDocument() =>
@@ -226,7 +256,7 @@ public sealed class ClusterInfo
     }
 
     /// <summary>
-    /// Reads a file with the saved JSON of <c>GET /v1/cluster</c>. Its keys are then pinned: a client accepts others
+    /// Reads a cluster file, or the saved JSON of <c>GET /v1/cluster</c>. Its keys are then pinned: others are accepted
     /// only with the certificate of a later epoch.
     /// </summary>
     /// <exception cref="InvalidDataException">The file has other content, or contradicts itself.</exception>
@@ -234,6 +264,12 @@ public sealed class ClusterInfo
     public static async Task<ClusterInfo> LoadAsync(string path, CancellationToken cancellationToken = default)
     {
         var json = await File.ReadAllBytesAsync(path, cancellationToken);
+        if (json.AsSpan().IndexOf("\"clusterId\""u8) < 0)
+        {
+            var file = ClusterFile.Load(path);
+            return new(file.Current) { History = file };
+        }
+
         return TryParse(json, out var cluster, out var problem)
             ? cluster
             : throw new InvalidDataException($"The file {path} does not describe a cluster: {problem}");

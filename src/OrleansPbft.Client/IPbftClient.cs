@@ -6,6 +6,9 @@ namespace OrleansPbft.Client;
 /// </summary>
 public interface IPbftClient
 {
+    /// <summary>True if its key may change between two calls.</summary>
+    internal bool HasTransientKey => false;
+
     /// <summary>
     /// Gets a client of another service of the cluster, in the same session. Without it, operations are for the
     /// cluster's first service.
@@ -26,4 +29,8 @@ public interface IPbftClient
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken = default
     );
+
+    /// <inheritdoc cref="PbftClient.GetReceiptAsync"/>
+    Task<Receipt> GetReceiptAsync(long ledgerIndex, CancellationToken cancellationToken = default) =>
+        throw new NotSupportedException("Only a cluster gives receipts.");
 }

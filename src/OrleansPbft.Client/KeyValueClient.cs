@@ -96,6 +96,9 @@ public readonly record struct KeyValueAnswer(
     /// <summary>How the cluster found the answer.</summary>
     public AnswerPath Path { get; init; }
 
+    /// <inheritdoc cref="OperationResult.LedgerIndex"/>
+    public long? LedgerIndex { get; init; }
+
     /// <summary>The result as text.</summary>
     public override string ToString() => Result.ToString();
 
@@ -112,7 +115,11 @@ public readonly record struct KeyValueAnswer(
         ArgumentNullException.ThrowIfNull(outcome);
         var data = PbftOperationException.ThrowUnlessDone(outcome.Results[index]);
         return KeyValueResult.TryRead(data, out var result)
-            ? new(result, outcome.View, outcome.Sequence, outcome.Replicas) { Path = outcome.Path }
+            ? new(result, outcome.View, outcome.Sequence, outcome.Replicas)
+            {
+                Path = outcome.Path,
+                LedgerIndex = outcome.Results[index].LedgerIndex,
+            }
             : throw new PbftFaultyClusterException(
                 "The cluster's answer is not that of a key-value store. Which service does it replicate?"
             );

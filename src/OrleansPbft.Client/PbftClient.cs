@@ -21,6 +21,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     private readonly KeyPair _keyPair;
     private readonly RequestDispatcher _requests;
     private readonly ReadDispatcher _reads;
+    private readonly ReceiptCollector _receipts;
 
     // Both are replaced with each epoch, under the follower's lock.
     private volatile ClientContext _context;
@@ -64,6 +65,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         _context = new(_route, keyPair, options, new(time ?? TimeProvider.System));
         _requests = new(_context);
         _reads = new(_context);
+        _receipts = new(this, () => _context);
         follower.Add(Enter);
     }
 
@@ -245,6 +247,21 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         CancellationToken cancellationToken = default
     ) => QueryAsync(service: 0, operations, timeout, cancellationToken);
 
+    /// <summary>Has a quorum of replicas sign the receipt of an ordered operation (docs/guides/receipts.md).</summary>
+    /// <param name="ledgerIndex">Its <see cref="OperationResult.LedgerIndex"/>, or an index from a history.</param>
+    /// <param name="cancellationToken">Stops waiting.</param>
+    /// <returns>
+    /// A verified receipt. It has the call and its result if this client's key made the call or may read it, unless they
+    /// were erased.
+    /// </returns>
+    /// <exception cref="NotSupportedException">The cluster keeps no ledger.</exception>
+    /// <exception cref="PbftOperationException">There is no such entry, or the replicas no longer retain it.</exception>
+    /// <exception cref="PbftTimeoutException">
+    /// No quorum signed within <see cref="PbftClientOptions.RequestTimeout"/>. It is safe to ask again.
+    /// </exception>
+    public Task<Receipt> GetReceiptAsync(long ledgerIndex, CancellationToken cancellationToken = default) =>
+        _receipts.CollectAsync(ledgerIndex, cancellationToken);
+
     /// <summary>
     /// Gives up all requests and stops. A key and a transport that were given to the client stay open for their owners.
     /// </summary>
@@ -253,6 +270,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         if (Interlocked.Exchange(ref _isDisposed, 1) == 1)
             return;
         _follower.Remove(Enter);
+        await _receipts.DisposeAsync();
         await _requests.DisposeAsync();
         await _reads.DisposeAsync();
         _route.Mailboxes.Return(_keyPair);
@@ -370,5 +388,8 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
             IReadOnlyList<ReadOnlyMemory<byte>> operations,
             CancellationToken cancellationToken
         ) => client.QueryAsync(service, operations, client._context.Options.RequestTimeout, cancellationToken);
+
+        public Task<Receipt> GetReceiptAsync(long ledgerIndex, CancellationToken cancellationToken) =>
+            client.GetReceiptAsync(ledgerIndex, cancellationToken);
     }
 }

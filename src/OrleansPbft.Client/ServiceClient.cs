@@ -32,6 +32,7 @@ public sealed class ServiceClient<TCommand, TResult>
         return new(StateMachine<TCommand, TResult>.Decode(data.Span)!, outcome.View, outcome.Sequence, outcome.Replicas)
         {
             Path = outcome.Path,
+            LedgerIndex = outcome.Results[0].LedgerIndex,
         };
     }
 }
@@ -49,6 +50,9 @@ public readonly record struct Answer<T>(T Value, View View, SequenceNumber Seque
 {
     /// <summary>How the cluster found the answer.</summary>
     public AnswerPath Path { get; init; }
+
+    /// <inheritdoc cref="OperationResult.LedgerIndex"/>
+    public long? LedgerIndex { get; init; }
 
     /// <summary>The result as text.</summary>
     public override string ToString() => Value?.ToString() ?? "";

@@ -84,6 +84,13 @@ public sealed record ProtocolOptions
     /// <value>8,192 by default; 1 or more.</value>
     public int MaxStateMiB { get; init; } = 8192;
 
+    /// <summary>
+    /// How many MiB of the ledger each replica retains (docs/guides/receipts.md). The oldest entries beyond that are
+    /// dropped. A cluster that was founded without a ledger cannot get one, and the other way round.
+    /// </summary>
+    /// <value>0 by default, for no ledger; or 1 or more.</value>
+    public int LedgerMiB { get; init; }
+
     /// <summary>How many requests may wait at one replica before it answers Busy.</summary>
     /// <value>4096 by default.</value>
     public int MaxPendingRequests { get; init; } = 4096;
@@ -152,6 +159,8 @@ public sealed record ProtocolOptions
 
     internal long MaxStateBytes => (long)MaxStateMiB << 20;
 
+    internal long LedgerBytes => (long)LedgerMiB << 20;
+
     /// <summary>No setting: the checkpoint at which this epoch starts. The empty state in a new cluster.</summary>
     internal CheckpointId Start { get; init; }
 
@@ -191,6 +200,7 @@ public sealed record ProtocolOptions
         Require(Pipeline >= 1 && Pipeline <= LogWindow, $"Pipeline ({Pipeline}) must be 1 to LogWindow ({LogWindow}).");
         Require(MaxSessions is >= 1 and <= 1_000_000, $"MaxSessions ({MaxSessions}) must be 1 to 1000000.");
         Require(MaxStateMiB >= 1, $"MaxStateMiB ({MaxStateMiB}) must be 1 or more.");
+        Require(LedgerMiB >= 0, $"LedgerMiB ({LedgerMiB}) must be 0, for no ledger, or more.");
         Require(SessionWindow is >= 1 and <= 1024, $"SessionWindow ({SessionWindow}) must be 1 to 1024.");
         Require(
             MaxOperationsPerRequest is >= 1 and <= 65_535,
@@ -208,7 +218,9 @@ public sealed record ProtocolOptions
             MaxBatchBytes >= MaxRequestBytes && MaxBatchBytes <= (128 << 20),
             $"MaxBatchBytes ({MaxBatchBytes}) must be at least MaxRequestBytes ({MaxRequestBytes}), and at most 134217728."
         );
-        var minResultBytes = OperationResults.MinBytes(Math.Clamp(MaxOperationsPerRequest, 1, 65_535));
+        var minResultBytes =
+            OperationResults.MinBytes(Math.Clamp(MaxOperationsPerRequest, 1, 65_535))
+            + (LedgerMiB > 0 ? OperationResults.LedgerIndexBytes : 0);
         Require(
             MaxResultBytes >= minResultBytes,
             $"MaxResultBytes ({MaxResultBytes}) must be at least {minResultBytes} for MaxOperationsPerRequest ({MaxOperationsPerRequest})."

@@ -27,6 +27,7 @@ internal static class ClusterParameters
         nameof(ProtocolOptions.MaxRequestBytes),
         nameof(ProtocolOptions.MaxResultBytes),
         nameof(ProtocolOptions.MaxStateMiB),
+        nameof(ProtocolOptions.LedgerMiB),
     ];
 
     private static ReadOnlySpan<byte> Domain => "OrleansPbft/1 parameters\0"u8;
@@ -48,6 +49,7 @@ internal static class ClusterParameters
             options.MaxRequestBytes,
             options.MaxResultBytes,
             options.MaxStateMiB,
+            options.LedgerMiB,
         ];
     }
 
@@ -83,7 +85,7 @@ internal static class ClusterParameters
         var name = Encoding.UTF8.GetBytes(
             roleAuthority.IsEmpty ? service : $"{service}\nrole-authority {RoleAuthorityList.Format(roleAuthority)}"
         );
-        var values = ValuesOf(options)[..^1]; // without the quota, which a restart may change
+        var values = ValuesOf(options)[..^2]; // without the quota and the retention, which a restart may change
         var hasMode = options.Authentication != AuthenticationMode.Signatures;
         var bytes = new byte[
             Domain.Length + sizeof(uint) + name.Length + ((values.Length + (hasMode ? 1 : 0)) * sizeof(long))
@@ -120,5 +122,6 @@ internal static class ClusterParameters
             MaxRequestBytes = values[8],
             MaxResultBytes = values[9],
             MaxStateMiB = values[10],
+            LedgerMiB = values[11],
         };
 }

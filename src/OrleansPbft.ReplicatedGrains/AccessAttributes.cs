@@ -27,10 +27,15 @@ public enum GrainData
 
     /// <summary>The events that the grains publish.</summary>
     Events = 4,
+
+    /// <summary>
+    /// The ledger's entries that changed each grain, and the arguments and results of the calls that others made to it.
+    /// </summary>
+    History = 8,
 }
 
 /// <summary>
-/// Lets clients read the keys, states or events of all grains of a class. Without it, no client can. The operator of a
+/// Lets clients read the keys, states, events or history of all grains of a class. Without it, no client can. The operator of a
 /// replica can always read everything.
 /// </summary>
 /// <param name="data">What they may read.</param>

@@ -77,6 +77,38 @@ public static class KeyValueOperation
         return operation;
     }
 
+    /// <summary>Says what an operation asks for, such as <c>put "greeting" = "hello"</c>. Null if it is malformed.</summary>
+    /// <param name="operation">The operation.</param>
+    /// <param name="show">Writes a key or value so that it cannot be mistaken for the words around it.</param>
+    internal static string? Describe(ReadOnlySpan<byte> operation, Func<ReadOnlySpan<byte>, string> show)
+    {
+        var reader = new OperationReader(operation);
+        if (!reader.TryReadByte(out var code) || !reader.TryReadShort(out var key))
+            return null;
+        var text = code switch
+        {
+            GetCode => $"get {show(key)}",
+            PutCode when DescribeCondition(ref reader) is { } condition && reader.TryReadLong(out var value) =>
+                $"put {show(key)} = {show(value)}{condition}",
+            DeleteCode when DescribeCondition(ref reader) is { } condition => $"delete {show(key)}{condition}",
+            IncrementCode when reader.TryReadInt64(out var by) => FormattableString.Invariant(
+                $"increment {show(key)} by {by}"
+            ),
+            RangeCode
+                when reader.TryReadByte(out var hasAfter)
+                    && reader.TryReadShort(out var after)
+                    && reader.TryReadUInt32(out var limit) =>
+                $"list up to {limit} keys with the prefix {show(key)}{(hasAfter == 0 ? "" : $" after {show(after)}")}",
+            _ => null,
+        };
+        return reader.IsAtEnd ? text : null;
+
+        static string? DescribeCondition(ref OperationReader reader) =>
+            !reader.TryReadByte(out var isPresent) || !reader.TryReadInt64(out var version) ? null
+            : isPresent == 0 ? ""
+            : FormattableString.Invariant($" if its version is {version}");
+    }
+
     private const int ConditionBytes = sizeof(byte) + sizeof(long);
 
     private static byte[] Start(byte code, string key, int more, out Span<byte> rest)

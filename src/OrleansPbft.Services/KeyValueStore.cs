@@ -11,7 +11,7 @@ namespace OrleansPbft.Services;
 /// key. So an entry that is deleted and written again never gets a version that it had before, and a condition on a
 /// version matches only one value.
 /// </remarks>
-public sealed class KeyValueStore : IStateMachine, ICountedService
+public sealed class KeyValueStore : IStateMachine, ICountedService, IHistorySource
 {
     /// <summary>The longest key, in bytes of UTF-8.</summary>
     public const int MaxKeyBytes = 1024;
@@ -46,6 +46,8 @@ public sealed class KeyValueStore : IStateMachine, ICountedService
 
     int ICountedService.Steps => (int)Math.Min(int.MaxValue, _store.BytesVisited / Work.LeafBytesPerUnit);
 
+    IEnumerable<ReadOnlyMemory<byte>> IHistorySource.LastChanged => _store.ChangedKeys;
+
     /// <inheritdoc/>
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
@@ -75,6 +77,11 @@ public sealed class KeyValueStore : IStateMachine, ICountedService
     public bool Restore(StateTree state) => _store.Restore(state);
 
     void ICountedService.BeginRequest() => _store.BytesVisited = 0;
+
+    // Every client that the cluster serves may read every key.
+    string IHistorySource.ResolveForHistory(string name, ClientId? reader) => name;
+
+    bool IHistorySource.MayRead(ClientId reader, ReadOnlySpan<byte> operation) => true;
 
     private void Run(ReadOnlySpan<byte> operation, IBufferWriter<byte> result, bool mayWrite)
     {

@@ -62,6 +62,12 @@ public sealed class ServiceState
     /// <inheritdoc cref="StateTree.Size"/>
     internal long Size => _store.Size;
 
+    /// <inheritdoc cref="OrderedStore.ChangedKeys"/>
+    internal IEnumerable<string> ChangedKeys =>
+        _store.ChangedKeys.Select(static key =>
+            Encoding.UTF8.GetString(key.Span is [FurtherPart, .. var whole, _] ? whole : key.Span)
+        );
+
     /// <inheritdoc cref="OrderedStore.Save"/>
     internal Savepoint Save() => _store.Save();
 

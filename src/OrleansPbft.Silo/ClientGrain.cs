@@ -34,5 +34,8 @@ internal sealed class ClientGrain(SiloClient client) : Grain, IClientGrain
         return Of(service).QueryAsync(operations, CancellationToken.None);
     }
 
+    public async Task<string> GetReceipt(long ledgerIndex) =>
+        (await client.GetReceiptAsync(ledgerIndex, CancellationToken.None)).ToString();
+
     private IPbftClient Of(string? service) => service is null ? client : client.For(service);
 }

@@ -41,4 +41,10 @@ internal interface IClientGrain : IGrainWithStringKey
     /// <exception cref="ArgumentException">There are no operations, too many, or they are too long.</exception>
     [Alias("Query")]
     Task<BundleOutcome> Query(string? service, ImmutableArray<ReadOnlyMemory<byte>> operations, string? traceParent);
+
+    /// <summary>Gets the text of a receipt.</summary>
+    /// <exception cref="PbftException">There is none; the type says why.</exception>
+    /// <exception cref="NotSupportedException">The cluster keeps no ledger.</exception>
+    [Alias("GetReceipt")]
+    Task<string> GetReceipt(long ledgerIndex);
 }

@@ -108,6 +108,7 @@ internal sealed class PbftCluster
         ImmutableArray<KeyPair>? keys = null
     )
     {
+        service = ILedger.AddTo(service, options);
         var all = keys ?? [.. options.Cluster.All.ToIndexes().Select(static _ => KeyPair.Create())];
         var membership = new Membership(
             [.. all.Select(static key => key.PublicKey)],

@@ -30,6 +30,8 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
         GrainCall.Service
     );
 
+    public IPbftClient Client => client;
+
     /// <summary>How calls, arguments and results are written: strictly, as for every service.</summary>
     public static JsonSerializerOptions Json => StateMachine<GrainCall, JsonElement>.Json;
 

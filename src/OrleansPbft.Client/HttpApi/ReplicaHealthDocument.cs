@@ -56,6 +56,9 @@ public sealed record StateStorageDocument
     /// <summary>The agreed <c>MaxStateMiB</c>, in bytes. From this size on, calls that would make the state larger are refused.</summary>
     public required long QuotaBytes { get; init; }
 
+    /// <summary>The ledger, which does not count against the quota. Null if the cluster keeps none.</summary>
+    public LedgerDocument? Ledger { get; init; }
+
     /// <summary>True from when it finds a damaged page, until it has verified all and fetched those that it lacks.</summary>
     public bool IsDamaged { get; init; }
 
@@ -67,6 +70,23 @@ public sealed record StateStorageDocument
 
     /// <summary>The size of the state that it fetches or verifies; 0 until it knows. Null if it does neither.</summary>
     public long? TransferBytes { get; init; }
+}
+
+/// <summary>The ledger of one replica (docs/guides/receipts.md).</summary>
+[Experimental("PBFT902")]
+public sealed record LedgerDocument
+{
+    /// <summary>How many entries it has ever had.</summary>
+    public required long Count { get; init; }
+
+    /// <summary>The index of the oldest entry that it retains.</summary>
+    public required long First { get; init; }
+
+    /// <summary>How many bytes the retained entries take.</summary>
+    public required long SizeBytes { get; init; }
+
+    /// <summary>The agreed <c>LedgerMiB</c>, in bytes. Beyond this size, the oldest entries are dropped.</summary>
+    public required long RetentionBytes { get; init; }
 }
 
 /// <summary>What a replica knows of one peer.</summary>

@@ -115,8 +115,7 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
         _maxShared = (int)Math.Clamp(most, 1, limits.MaxOperationsPerRequest);
     }
 
-    private void ResumeAfter(int yields) =>
-        ThreadPool.UnsafeQueueUserWorkItem(Resume, yields, preferLocal: false);
+    private void ResumeAfter(int yields) => ThreadPool.UnsafeQueueUserWorkItem(Resume, yields, preferLocal: false);
 
     private void Resume(int yields)
     {

@@ -81,6 +81,10 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
         return query.Task;
     }
 
+    /// <summary>Draws a READ's number, because nobody could count across restarts, or among several users of one key.</summary>
+    public static long NewNumber() =>
+        Math.Max(1, BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & long.MaxValue);
+
     /// <summary>Continues in a later epoch. The queries under way are ordered there.</summary>
     public void Enter(ClientContext context)
     {
@@ -176,11 +180,7 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
             var mayWait = _queue.IsFirstShared && !_queue.IsNearlyFull;
             if (_queue.Count == 0 || (mayWait && (_queue.IsPaused || _reads.Count >= SmallReadWindow)))
                 return null;
-            // The number is random, because nobody could count across restarts, or among several users of one key.
-            var number = Math.Max(
-                1,
-                BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & long.MaxValue
-            );
+            var number = NewNumber();
             var (queries, now, timeout) = (_queue.Take(out _), context.Now, context.Options.RetransmitAfter);
             var read = new OpenRead(number, queries, new(context.Cluster, context.Signer.Client, number, now, timeout));
             foreach (var query in queries)

@@ -31,6 +31,12 @@ public enum OperationStatus : byte
 public readonly record struct OperationResult(OperationStatus Status, ReadOnlyMemory<byte> Data)
 {
     /// <summary>
+    /// The operation's place in the ledger, from 0, with which its receipt can be had. Null if it was not ordered, or the
+    /// cluster keeps no ledger.
+    /// </summary>
+    public long? LedgerIndex { get; init; }
+
+    /// <summary>
     /// The data as text, or in hexadecimal digits if they are not UTF-8. The status comes first unless the operation
     /// was done.
     /// </summary>

@@ -6,12 +6,13 @@ namespace OrleansPbft.Core;
 
 /// <summary>
 /// The canonical encoding of a bundle's results: count (u32) ‖ count × (status (u8) ‖ length (u32) ‖ bytes),
-/// little-endian.
+/// little-endian. If the ledger has recorded the operations, the index of the first one (i64) follows.
 /// </summary>
 internal static class OperationResults
 {
     internal const int HeaderBytes = sizeof(uint);
     internal const int ResultHeaderBytes = sizeof(byte) + sizeof(uint);
+    internal const int LedgerIndexBytes = sizeof(long);
 
     /// <summary>
     /// The fewest bytes for the results of <paramref name="operations"/> operations: none of them has any data.
@@ -45,8 +46,17 @@ internal static class OperationResults
             at += (int)length;
         }
 
-        if (at != span.Length)
+        var rest = new WireReader(encoding[at..]);
+        if (rest.Remaining == LedgerIndexBytes && rest.TryReadNumber(0, out var first))
+        {
+            for (var i = 0; i < count; i++)
+                read[i] = read[i] with { LedgerIndex = first + i };
+        }
+        else if (at != span.Length)
+        {
             return false;
+        }
+
         results = read.MoveToImmutable();
         return true;
     }
@@ -115,6 +125,16 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
 
     /// <summary>How many operations were rejected or failed.</summary>
     public int Failures { get; private set; }
+
+    /// <summary>How many more bytes the current result may have.</summary>
+    public int Remaining => _limit - _length;
+
+    /// <summary>The result that has just ended. It is valid until the next one starts.</summary>
+    public OperationResult Last =>
+        new(
+            (OperationStatus)_buffer[_resultStart],
+            _buffer.AsMemory((_resultStart + OperationResults.ResultHeaderBytes).._length)
+        );
 
     /// <summary>True when so many results did not fit that no further operation is run.</summary>
     /// <remarks>
@@ -186,9 +206,10 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
     /// <exception cref="ResultTooLargeException">The result does not fit.</exception>
     public void RequireRoom(int bytes)
     {
-        var room = _limit - _length;
-        if (bytes > room)
-            throw new ResultTooLargeException(_isShared ? "" : $"The result has {bytes} bytes, and may have {room}.");
+        if (bytes > Remaining)
+            throw new ResultTooLargeException(
+                _isShared ? "" : $"The result has {bytes} bytes, and may have {Remaining}."
+            );
     }
 
     /// <summary>Ends a result that was too large.</summary>
@@ -196,6 +217,14 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
     {
         Misfits++;
         EndResult(OperationStatus.ResultTooLarge, System.Text.Encoding.UTF8.GetBytes(sizes));
+    }
+
+    /// <summary>Adds the ledger's index of the first operation, after the last result.</summary>
+    public void WriteLedgerIndex(long first)
+    {
+        Reserve(OperationResults.LedgerIndexBytes);
+        BinaryPrimitives.WriteInt64LittleEndian(_buffer.AsSpan(_length), first);
+        _length += OperationResults.LedgerIndexBytes;
     }
 
     /// <summary>Copies the results into a new array.</summary>

@@ -23,6 +23,7 @@ internal sealed class ReplicatedState
     private readonly ICountedService[] _counted; // some of the services
     private readonly IClientList? _clients; // one of the services; null if all clients are served
     private readonly IConfigurationService? _configuration; // the last service; null in a local cluster
+    private readonly ILedger? _ledger; // one of the services; null if the cluster keeps none
     private readonly TreeUpdater _updater;
     private SessionTable _sessions;
     private StateTree[] _trees; // as the last batch has left them, in the order of the header
@@ -63,6 +64,7 @@ internal sealed class ReplicatedState
         _counted = [.. services.OfType<ICountedService>()];
         _clients = services.OfType<IClientList>().SingleOrDefault();
         _configuration = services[^1] as IConfigurationService;
+        _ledger = services.OfType<ILedger>().SingleOrDefault();
         _sessions = new(options);
         // That service has the configuration in the state itself, whose digest must be the same in the next epoch.
         Configuration = _configuration is null ? DigestOf(options, cluster) : Digest.Zero;
@@ -86,8 +88,8 @@ internal sealed class ReplicatedState
     /// </summary>
     public bool IsLost => Pages.FailedLoads != _failedLoads;
 
-    /// <summary>How many bytes count against the quota: the <see cref="StateTree.Size"/> of all services.</summary>
-    public long Size => _trees.Skip(1).Sum(static tree => tree.Size);
+    /// <summary>How many bytes count against the quota: the <see cref="StateTree.Size"/> of all services but the ledger.</summary>
+    public long Size => _trees.Skip(1).Where((_, i) => _services[i] is not ILedger).Sum(static tree => tree.Size);
 
     /// <summary>The last sequence number executed.</summary>
     public SequenceNumber LastExecuted { get; private set; }
@@ -216,6 +218,7 @@ internal sealed class ReplicatedState
         try
         {
             ExecuteRequests(batch, view, self, outbox);
+            _ledger?.Prune();
             Commit();
         }
         catch (Exception) when (IsLost) // a service may have wrapped the exception, or thrown another for it
@@ -318,7 +321,7 @@ internal sealed class ReplicatedState
 
     private void Begin(OperationResultsBuilder results, int operations)
     {
-        results.Start(operations, _options.MaxResultBytes);
+        results.Start(operations, _options.MaxResultBytes - (_ledger is null ? 0 : OperationResults.LedgerIndexBytes));
         foreach (var service in _counted)
             service.BeginRequest();
     }
@@ -372,23 +375,25 @@ internal sealed class ReplicatedState
             return Reply.Refuse(request, view, ReplyStatus.Busy, RetryHint.Encode(_options.RequestTimeout / 2), self);
 
         Begin(_results, request.Operations.Length);
-        var position = context.Position;
+        var firstIndex = _ledger?.Begin(request);
         foreach (var operation in request.Operations)
         {
             Run(
                 operation.Span,
                 context with
                 {
-                    Position = position,
-                    Seed = SeedOf(batch.Digest, position),
+                    Seed = SeedOf(batch.Digest, context.Position),
                 },
                 _results,
                 isRead: false
             );
             RequireState();
-            position++;
+            _ledger?.Append(context, operation.Span, _results.Last);
+            context = context with { Position = context.Position + 1 };
         }
 
+        if (firstIndex is { } index)
+            _results.WriteLedgerIndex(index);
         var results = End(_results, out var work);
         _workInBatch[request.Id.Client] = before + work;
         var reply = new CachedReply(request.Id.Number, context.Sequence, request.ComputeDigest(), results);

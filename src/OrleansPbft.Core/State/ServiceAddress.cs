@@ -26,15 +26,18 @@ internal static class ServiceAddress
     public static bool IsFor(ReadOnlySpan<byte> operation, int service) =>
         !operation.IsEmpty && operation[0] == First + service;
 
+    /// <summary>The place of an operation's service, in a cluster that has several; null if there is no such service.</summary>
+    public static int? Find(ReadOnlySpan<byte> operation, int services) =>
+        operation is [>= First and var address, ..] && address - First < services ? address - First : null;
+
     /// <summary>Takes the address off an operation. Returns the place of the service.</summary>
     /// <exception cref="OperationRejectedException">There is no such service.</exception>
     internal static int Take(ref ReadOnlySpan<byte> operation, int services)
     {
         if (services == 1)
             return 0;
-        var service = operation.IsEmpty ? -1 : operation[0] - First;
-        if (service < 0 || service >= services)
-            throw new OperationRejectedException(
+        var service = Find(operation, services)
+            ?? throw new OperationRejectedException(
                 $"The operation does not begin with the number of one of the cluster's {services} services."
             );
         operation = operation[1..];

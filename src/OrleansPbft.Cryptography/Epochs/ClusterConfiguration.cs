@@ -82,9 +82,9 @@ internal sealed class ClusterConfiguration
     /// <summary>The names of the application's services, with commas.</summary>
     public string Service { get; }
 
-    /// <summary>The names of all services: then the list of clients if there is one, and the configuration itself.</summary>
+    /// <summary>The names of all services: then the ledger and the list of clients if it has them, and the configuration itself.</summary>
     public string AllServices =>
-        $"{IClientList.AddTo(Service, isListed: !Clients.IsEmpty)},{IConfigurationService.ServiceName}";
+        $"{IClientList.AddTo(ILedger.AddTo(Service, Options), isListed: !Clients.IsEmpty)},{IConfigurationService.ServiceName}";
 
     /// <summary>n and the <see cref="ClusterParameters"/>. All other options have their defaults, which mean nothing here.</summary>
     public ProtocolOptions Options { get; }

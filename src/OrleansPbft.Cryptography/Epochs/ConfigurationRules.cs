@@ -67,6 +67,8 @@ internal static class ConfigurationRules
             { } lowered
         )
             return $"{lowered} can only be raised, because sessions and requests may need what it allows now.";
+        if (next.Options.LedgerMiB > 0 != current.Options.LedgerMiB > 0)
+            return "Whether a cluster keeps a ledger is decided when it is founded. LedgerMiB cannot change from or to 0.";
         if (next.Access != current.Access)
             return current.Access == AccessMode.Open
                 ? "This cluster serves all clients, so it has no list."

@@ -209,6 +209,18 @@ internal sealed class ReplicaMetrics : IDisposable
         Gauge("pbft.state.quota", "By", "The size from which the state may not grow.", static one =>
             one.Storage?.QuotaBytes
         );
+        Gauge("pbft.ledger.size", "By", "The size of the ledger's retained entries.", static one =>
+            one.Storage?.Ledger?.SizeBytes
+        );
+        Gauge("pbft.ledger.retention", "By", "The size beyond which the oldest entries are dropped.", static one =>
+            one.Storage?.Ledger?.RetentionBytes
+        );
+        Gauge("pbft.ledger.appended", "{entry}", "How many entries the ledger has ever had.", static one =>
+            one.Storage?.Ledger?.Count
+        );
+        Gauge("pbft.ledger.dropped", "{entry}", "How many of them are no longer retained.", static one =>
+            one.Storage?.Ledger?.First
+        );
         Gauge(
             "pbft.state.repairs",
             "{repair}",

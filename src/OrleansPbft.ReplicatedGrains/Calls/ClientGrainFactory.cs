@@ -10,7 +10,7 @@ internal sealed class ClientGrainFactory(IPbftClient client) : GrainFactoryBase
     private readonly GrainClient _client = new(client);
 
     /// <summary>True if the client's key may change between two calls.</summary>
-    public bool HasTransientKey => client is ITransientKeyClient;
+    public bool HasTransientKey => client.HasTransientKey;
 
     /// <summary>Sends a call, and turns the answer into the grain's result or exception.</summary>
     public static async Task<object?> SendAsync(

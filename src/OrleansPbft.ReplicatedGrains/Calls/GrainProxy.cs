@@ -28,7 +28,10 @@ internal class GrainProxy : DispatchProxy, IGrainBase
     public GrainProxy With(string callId)
     {
         if (_factory is ClientGrainFactory { HasTransientKey: true })
-            throw new NotSupportedException(ITransientKeyClient.NoCallIds);
+            throw new NotSupportedException(
+                "A call id belongs to the key that signs the call, and a client from GetPbftClient gets a new key whenever Orleans activates it. "
+                    + "Use grains.GetGrain<T>(key).WithCallId(id), or a key of your own: orleans.CreatePbftClientAsync(key)."
+            );
         var copy = (GrainProxy)MemberwiseClone();
         copy._callId = callId;
         return copy;

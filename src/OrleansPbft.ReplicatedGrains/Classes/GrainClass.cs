@@ -143,6 +143,10 @@ internal sealed class GrainClass
             one.Data.HasFlag(data) && (one.Roles is null || AccessRule.Split(one.Roles).Intersect(roles).Any())
         );
 
+    /// <summary>Tells a client what it would need to read this.</summary>
+    public string DescribeRefusal(GrainData data, ClientId client) =>
+        $"The client {client} may not read the {data} of {Name}. That needs [AllowRead(GrainData.{data})] on its class, and one of the roles that it names.";
+
     private static bool IsOurs(Type type) =>
         type == typeof(object) || type.Assembly == typeof(ReplicatedGrain).Assembly;
 

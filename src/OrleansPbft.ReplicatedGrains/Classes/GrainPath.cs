@@ -1,3 +1,5 @@
+using System.Globalization;
+
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Which grain, such as <c>Account/alice</c>.</summary>
@@ -24,6 +26,13 @@ internal readonly record struct GrainPath(string Name, string Key)
 
     /// <summary>Reads what <see cref="ToString"/> wrote; null if it is something else.</summary>
     public static GrainPath? Parse(string text) => text.Split('/', 2) is [var name, var key] ? new(name, key) : null;
+
+    /// <summary>Reads the <see cref="Prefix"/> with which a text begins.</summary>
+    public static GrainPath OfPrefix(string text)
+    {
+        var parts = text.Split('/', 3);
+        return new(parts[0], parts[2][..int.Parse(parts[1], CultureInfo.InvariantCulture)]);
+    }
 
     public override string ToString() => $"{Name}/{Key}";
 }

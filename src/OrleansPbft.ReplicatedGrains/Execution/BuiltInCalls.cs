@@ -70,11 +70,9 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
     private GrainClass Readable(GrainCall call, GrainData data)
     {
         var grain = transaction.Classes.Get(Required<string>(call, 0));
-        return transaction.Caller is null || grain.AllowsRead(data, transaction.CallerInfo?.Roles ?? [])
+        return transaction.Caller is not { } caller || grain.AllowsRead(data, transaction.CallerInfo?.Roles ?? [])
             ? grain
-            : throw new UnauthorizedAccessException(
-                $"The client {transaction.Caller} may not read the {data} of {grain.Name}. That needs [AllowRead(GrainData.{data})] on its class, and one of the roles that it names."
-            );
+            : throw new UnauthorizedAccessException(grain.DescribeRefusal(data, caller));
     }
 
     private ClientDirectory Administered() =>

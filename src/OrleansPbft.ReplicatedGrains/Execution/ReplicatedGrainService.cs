@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Text;
 using System.Text.Json;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
@@ -25,7 +26,8 @@ internal interface IGrainServiceObserver
 internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock? clock = null)
     : StateMachine<GrainCall, JsonElement>,
         IStateMachine,
-        ICountedService
+        ICountedService,
+        IHistorySource
 {
     private const int MaxScheduledInOperation = 100;
 
@@ -48,6 +50,14 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     /// <summary>It applies the quota to each call and each reminder. One-way calls were accepted before, and always run.</summary>
     bool IStateMachine.ChecksQuota => true;
 
+    /// <remarks>A grain changes with its record or its collections. The keys of everything else begin with a tilde.</remarks>
+    IEnumerable<ReadOnlyMemory<byte>> IHistorySource.LastChanged =>
+        Values
+            .ChangedKeys.Select(static key => key.StartsWith('~') ? EntryTable.OwnerOf(key)?.ToString() : key)
+            .OfType<string>()
+            .Distinct(StringComparer.Ordinal)
+            .Select(static path => new ReadOnlyMemory<byte>(Encoding.UTF8.GetBytes(path)));
+
     public override bool Restore(StateTree state)
     {
         if (!base.Restore(state))
@@ -67,6 +77,31 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         return Run(operation: null, caller: null, transaction =>
             new BuiltInCalls(transaction, RoleAuthority).Run(call, isOrdered: false)
         );
+    }
+
+    string IHistorySource.ResolveForHistory(string name, ClientId? reader)
+    {
+        var (grain, path) = classes.Resolve(
+            GrainPath.Parse(name) ?? throw new OperationRejectedException("Name a grain such as Account/alice.")
+        );
+        return reader is not { } client || AllowsHistory(grain, client)
+            ? path.ToString()
+            : throw new OperationRejectedException(grain.DescribeRefusal(GrainData.History, client));
+    }
+
+    /// <remarks>The class that was called decides, because a grain that it has changed may be less private.</remarks>
+    bool IHistorySource.MayRead(ClientId reader, ReadOnlySpan<byte> operation)
+    {
+        try
+        {
+            var call = Read(operation);
+            return call is { Grain: "", Call: nameof(GrainCall.Remind) }
+                || (classes.Find(call.Grain) is { } grain && AllowsHistory(grain, reader));
+        }
+        catch (OperationRejectedException)
+        {
+            return false; // it is no call, so no class allows it
+        }
     }
 
     internal override void OnEnded(Exception? failure)
@@ -136,6 +171,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
             ? Execute(command, operation: null, client)
             : throw new OperationRejectedException("The call is not read-only.");
     }
+
+    private bool AllowsHistory(GrainClass grain, ClientId reader) =>
+        grain.AllowsRead(GrainData.History, new ClientDirectory(Values).Find(reader)?.Roles ?? []);
 
     private bool IsReadOnly(GrainCall call) =>
         call.Grain.Length == 0 || classes.Find(call.Grain)?.Find(call.Call)?.Method.IsReadOnly == true;

@@ -12,6 +12,7 @@ namespace OrleansPbft.ReplicatedGrains;
 internal abstract class EntryTable(GrainActivation activation, GrainFacet facet) : IGrainStorage
 {
     private const int MaxKeyChars = 1024;
+    private const string Entries = "~entry/";
 
     private readonly string _prefix = PrefixOf(activation.Path, facet.Name);
     private readonly SortedDictionary<string, TrackedValue> _loaded = new(StringComparer.Ordinal);
@@ -39,7 +40,11 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
     private ServiceState State => activation.RequireLoaded().Transaction.State;
 
     /// <summary>Begins the keys of a collection's entries in the replicated state.</summary>
-    public static string PrefixOf(GrainPath grain, string collection) => $"~entry/{grain.Prefix}{collection}/";
+    public static string PrefixOf(GrainPath grain, string collection) => $"{Entries}{grain.Prefix}{collection}/";
+
+    /// <summary>The grain whose collection has this key of the replicated state; null if it is no such key.</summary>
+    public static GrainPath? OwnerOf(string key) =>
+        key.StartsWith(Entries, StringComparison.Ordinal) ? GrainPath.OfPrefix(key[Entries.Length..]) : null;
 
     public void Clear()
     {

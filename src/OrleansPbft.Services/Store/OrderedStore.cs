@@ -43,6 +43,9 @@ internal sealed class OrderedStore
         }
     }
 
+    /// <summary>The keys that the last transaction has written, some perhaps several times.</summary>
+    public IEnumerable<ReadOnlyMemory<byte>> ChangedKeys => _undo.Select(static change => change.Entry.Key);
+
     /// <summary>The entry at <paramref name="key"/>, or null.</summary>
     public PageEntry? Find(ReadOnlySpan<byte> key) => _tree.Get(key);
 
@@ -71,11 +74,7 @@ internal sealed class OrderedStore
     }
 
     /// <summary>Ends the transaction and keeps its changes.</summary>
-    public void Commit()
-    {
-        _undo.Clear();
-        _inTransaction = false;
-    }
+    public void Commit() => _inTransaction = false;
 
     /// <summary>Ends the transaction and takes back its changes.</summary>
     public void Rollback()
@@ -102,7 +101,8 @@ internal sealed class OrderedStore
         ArgumentNullException.ThrowIfNull(state);
         if (state.Header.Length != sizeof(long))
             return false;
-        Commit();
+        _undo.Clear();
+        _inTransaction = false;
         state.BytesVisited = BytesVisited; // an operation that is taken back has still cost its work
         (_tree, Revision) = (state, BinaryPrimitives.ReadInt64LittleEndian(state.Header));
         return true;

@@ -23,6 +23,15 @@ internal abstract record Agreed
 
     /// <summary>How a read was answered: quorum, if q replicas were asked; or ordered, like a write.</summary>
     public string? Read { get; set; }
+
+    /// <summary>The operation's place in the ledger, if it was ordered and the cluster keeps one.</summary>
+    public long? LedgerIndex { get; set; }
+
+    /// <summary>The text of its receipt, if that was asked for.</summary>
+    public string? Receipt { get; set; }
+
+    /// <summary>Why the receipt that was asked for is missing.</summary>
+    public string? ReceiptProblem { get; set; }
 }
 
 /// <summary>The body of <c>PUT /v1/kv/{key}</c>: either value or valueBase64.</summary>
@@ -197,5 +206,6 @@ internal static class AgreedExtensions
 [JsonSerializable(typeof(GrainContract[]))]
 [JsonSerializable(typeof(GrainOperationTrace[]))]
 [JsonSerializable(typeof(KeyPage))]
+[JsonSerializable(typeof(HistoryList))]
 [JsonSerializable(typeof(Links.LinkStatus[]))]
 internal sealed partial class ApiJson : JsonSerializerContext;

@@ -18,8 +18,8 @@ internal static class GrainsApi
             .MapGroup("/v1/grains")
             .WithTags("Replicated grains")
             .RequireRateLimiting(HttpApi.OperationsPolicy);
-        grains
-            .MapPost("", CallAsync)
+        ReceiptFilter
+            .AddTo(grains.MapPost("", CallAsync))
             .Produces<OperationAnswer>()
             .ProducesOrderingProblems()
             .WithSummary(
@@ -158,8 +158,12 @@ internal static class GrainsApi
         if (OperationsApi.FindTooLarge(ReplicatedGrainService.Encode(call).Length, cluster) is { } tooLarge)
             return tooLarge;
         // Only now, because it needs a cluster with grains.
-        var client = http.RequestServices.GetRequiredService<GrainClient>();
-        var answer = await client.AskAsync(call, method.IsReadOnly, cancelled);
+        var signer = http.RequestServices.GetRequiredService<GrainClient>().Client;
+        var answer = await new GrainClient(ReceiptFilter.Track(http, signer)).AskAsync(
+            call,
+            method.IsReadOnly,
+            cancelled
+        );
         return TypedResults.Ok(
             new OperationAnswer
             {

@@ -91,6 +91,7 @@ internal static class HttpApi
         api.MapOperationsApi();
         api.MapKeyValueApi();
         api.MapGrainsApi();
+        api.MapLedgerApi();
     }
 
     /// <summary>Limits what the connections of strangers can cost a server.</summary>

@@ -21,6 +21,7 @@ internal static class KeyValueApi
             .WithTags("Key-value store")
             .RequireRateLimiting(HttpApi.OperationsPolicy)
             .AddEndpointFilter(RequireStoreAsync);
+        ReceiptFilter.AddTo(store);
         store
             .MapPut("/{key}", PutAsync)
             .Produces<EntryWritten>()
@@ -85,7 +86,7 @@ internal static class KeyValueApi
         var operation = KeyValueOperation.Put(key, value, request.IfVersion);
         if (OperationsApi.FindTooLarge(operation.Length, cluster) is { } tooLarge)
             return tooLarge;
-        var answer = await AskAsync(clients, operation, cancelled);
+        var answer = await AskAsync(context, clients, operation, cancelled);
         return answer.Result.Outcome == KeyValueOutcome.Written
             ? TypedResults.Ok(new EntryWritten { Key = key, Version = answer.Result.Version }.With(answer))
             : Refuse(key, answer);
@@ -100,7 +101,7 @@ internal static class KeyValueApi
     )
     {
         key = KeyInPath.Read(context, key);
-        var answer = await ReadAsync(clients, KeyValueOperation.Get(key), ordered, cancelled);
+        var answer = await ReadAsync(context, clients, KeyValueOperation.Get(key), ordered, cancelled);
         if (answer.Result.Outcome != KeyValueOutcome.Found)
             return Refuse(key, answer);
         var (text, base64) = Show(answer.Result.Value);
@@ -125,7 +126,7 @@ internal static class KeyValueApi
     {
         key = KeyInPath.Read(context, key);
         RequireVersion(ifVersion);
-        var answer = await AskAsync(clients, KeyValueOperation.Delete(key, ifVersion), cancelled);
+        var answer = await AskAsync(context, clients, KeyValueOperation.Delete(key, ifVersion), cancelled);
         return answer.Result.Outcome == KeyValueOutcome.Deleted
             ? TypedResults.Ok(new EntryDeleted { Key = key, Version = answer.Result.Version }.With(answer))
             : Refuse(key, answer);
@@ -140,7 +141,7 @@ internal static class KeyValueApi
     )
     {
         key = KeyInPath.Read(context, key);
-        var answer = await AskAsync(clients, KeyValueOperation.Increment(key, request?.By ?? 1), cancelled);
+        var answer = await AskAsync(context, clients, KeyValueOperation.Increment(key, request?.By ?? 1), cancelled);
         if (answer.Result.Outcome != KeyValueOutcome.Written)
             return Refuse(key, answer);
         return long.TryParse(answer.Result.Value.Span, out var number)
@@ -158,6 +159,7 @@ internal static class KeyValueApi
     }
 
     private static async Task<IResult> ListAsync(
+        HttpContext context,
         OrderingClients clients,
         CancellationToken cancelled,
         [Description("Only keys that start with this.")] string prefix = "",
@@ -170,7 +172,13 @@ internal static class KeyValueApi
             throw new BadHttpRequestException($"The limit is {limit}; 1 to {KeyValueStore.MaxRangeItems} is allowed.");
         RequireEncodable(prefix);
         RequireEncodable(after ?? "");
-        var answer = await ReadAsync(clients, KeyValueOperation.Range(prefix, after, limit), ordered, cancelled);
+        var answer = await ReadAsync(
+            context,
+            clients,
+            KeyValueOperation.Range(prefix, after, limit),
+            ordered,
+            cancelled
+        );
         var items = answer.Result.Items.Select(static item =>
         {
             var (text, base64) = Show(item.Value);
@@ -186,20 +194,22 @@ internal static class KeyValueApi
     }
 
     private static async Task<KeyValueAnswer> ReadAsync(
+        HttpContext context,
         OrderingClients clients,
         byte[] operation,
         bool ordered,
         CancellationToken cancelled
     ) =>
         ordered
-            ? await AskAsync(clients, operation, cancelled)
-            : KeyValueAnswer.Of(await clients.Next(nameof(KeyValueStore)).QueryAsync([operation], cancelled));
+            ? await AskAsync(context, clients, operation, cancelled)
+            : KeyValueAnswer.Of(await clients.Next(context, nameof(KeyValueStore)).QueryAsync([operation], cancelled));
 
     private static async Task<KeyValueAnswer> AskAsync(
+        HttpContext context,
         OrderingClients clients,
         byte[] operation,
         CancellationToken cancelled
-    ) => KeyValueAnswer.Of(await clients.Next(nameof(KeyValueStore)).SubmitAsync([operation], cancelled));
+    ) => KeyValueAnswer.Of(await clients.Next(context, nameof(KeyValueStore)).SubmitAsync([operation], cancelled));
 
     /// <summary>Makes the answer for an operation that the store did not carry out.</summary>
     private static IResult Refuse(string key, KeyValueAnswer answer)

@@ -11,8 +11,8 @@ namespace OrleansPbft.Silo.Api;
 internal static class OperationsApi
 {
     public static void MapOperationsApi(this IEndpointRouteBuilder endpoints) =>
-        endpoints
-            .MapPost("/v1/operations", SubmitAsync)
+        ReceiptFilter
+            .AddTo(endpoints.MapPost("/v1/operations", SubmitAsync))
             .RequireRateLimiting(HttpApi.OperationsPolicy)
             .WithTags("Operations")
             .Produces<OperationAnswer>()
@@ -43,6 +43,7 @@ internal static class OperationsApi
 
     private static async Task<IResult> SubmitAsync(
         OperationRequest request,
+        HttpContext http,
         PbftCluster cluster,
         OrderingClients clients,
         CancellationToken cancelled
@@ -60,7 +61,7 @@ internal static class OperationsApi
         if (FindTooLarge(operation.Length, cluster) is { } tooLarge)
             return tooLarge;
 
-        var client = clients.Next(service);
+        var client = clients.Next(http, service);
         var outcome = await (
             request.ReadOnly ? client.QueryAsync([operation], cancelled) : client.SubmitAsync([operation], cancelled)
         );

@@ -15,7 +15,10 @@ internal sealed class OrderingClients(IServiceProvider services, int sessions)
     private uint _turn;
 
     /// <summary>Gets the client whose turn it is.</summary>
+    public IPbftClient Next() => _clients[Interlocked.Increment(ref _turn) % (uint)_clients.Length];
+
+    /// <summary>Gets that client for the operation of a request.</summary>
+    /// <param name="http">The request.</param>
     /// <param name="service">The name of one of the cluster's services.</param>
-    public IPbftClient Next(string service) =>
-        _clients[Interlocked.Increment(ref _turn) % (uint)_clients.Length].For(service);
+    public IPbftClient Next(HttpContext http, string service) => ReceiptFilter.Track(http, Next().For(service));
 }

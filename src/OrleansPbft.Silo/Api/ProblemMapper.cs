@@ -104,7 +104,7 @@ internal sealed class ProblemMapper : IExceptionHandler
         return problem;
     }
 
-    /// <summary>Gives a code and a sentence to problems that the framework found by itself.</summary>
+    /// <summary>Gives a code and a sentence to problems that the framework found by itself, and adds the receipt.</summary>
     public static void Complete(ProblemDetailsContext context)
     {
         var problem = context.ProblemDetails;
@@ -131,6 +131,11 @@ internal sealed class ProblemMapper : IExceptionHandler
         };
         problem.Detail ??= detail;
         problem.Extensions.TryAdd("code", code);
+        if (context.HttpContext.Features.Get<ReceiptFilter>() is not { LedgerIndex: { } index } ordered)
+            return;
+        problem.Extensions["ledgerIndex"] = index;
+        if ((ordered.Receipt ?? ordered.ReceiptProblem) is { } text)
+            problem.Extensions[ordered.Receipt is null ? "receiptProblem" : "receipt"] = text;
     }
 
     /// <summary>The error for a body that is too large.</summary>

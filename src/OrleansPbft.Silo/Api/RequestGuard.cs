@@ -53,7 +53,11 @@ internal static class RequestGuard
             || HttpMethods.IsOptions(request.Method)
         )
         || request.Headers.Upgrade.Count > 0
-        || (bool.TryParse(request.Query["ordered"], out var isOrdered) && isOrdered);
+        || IsSet(request, "ordered")
+        || IsSet(request, ReceiptFilter.Parameter);
+
+    private static bool IsSet(HttpRequest request, string name) =>
+        bool.TryParse(request.Query[name], out var isSet) && isSet;
 
     private static Task RefuseAsync(HttpContext context, bool hasWrongToken)
     {

@@ -1,5 +1,4 @@
 using OrleansPbft.Client;
-using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Silo;
 
@@ -15,8 +14,10 @@ public static class PbftClientGrainExtensions
         return new ClientOfGrain(grains.GetGrain<IClientGrain>(session), service: null);
     }
 
-    private sealed class ClientOfGrain(IClientGrain grain, string? service) : ITransientKeyClient
+    private sealed class ClientOfGrain(IClientGrain grain, string? service) : IPbftClient
     {
+        bool IPbftClient.HasTransientKey => true;
+
         public IPbftClient For(string service) => new ClientOfGrain(grain, service);
 
         public Task<BundleOutcome> SubmitAsync(
@@ -36,5 +37,8 @@ public static class PbftClientGrainExtensions
             ArgumentNullException.ThrowIfNull(operations);
             return grain.Query(service, [.. operations], Spans.CallersTraceParent()).WaitAsync(cancellationToken);
         }
+
+        public async Task<Receipt> GetReceiptAsync(long ledgerIndex, CancellationToken cancellationToken) =>
+            Receipt.Parse(await grain.GetReceipt(ledgerIndex).WaitAsync(cancellationToken));
     }
 }

@@ -76,6 +76,9 @@ internal struct OutcomeSurrogate
 
     [Id(5)]
     public AnswerPath Path;
+
+    [Id(6)]
+    public long? FirstLedgerIndex;
 }
 
 [RegisterConverter]
@@ -90,12 +93,14 @@ internal sealed class OutcomeConverter : IConverter<BundleOutcome, OutcomeSurrog
             Sequence = value.Sequence.Value,
             Replicas = value.Replicas.Bits,
             Path = value.Path,
+            FirstLedgerIndex = value.Results.FirstOrDefault().LedgerIndex,
         };
 
     public BundleOutcome ConvertFromSurrogate(in OutcomeSurrogate surrogate)
     {
-        var results = surrogate.Statuses.Zip(surrogate.Results, static (status, data) =>
-            new OperationResult(status, data)
+        var (data, first) = (surrogate.Results, surrogate.FirstLedgerIndex);
+        var results = surrogate.Statuses.Select(
+            (status, i) => new OperationResult(status, data[i]) { LedgerIndex = first + i }
         );
         return new([.. results], new(surrogate.View), new(surrogate.Sequence), new(surrogate.Replicas))
         {

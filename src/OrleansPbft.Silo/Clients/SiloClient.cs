@@ -77,6 +77,10 @@ internal sealed class SiloClient : IPbftClient, IAsyncDisposable
     ) => _client.QueryAsync(operations, cancellationToken);
 
     /// <inheritdoc/>
+    public Task<Receipt> GetReceiptAsync(long ledgerIndex, CancellationToken cancellationToken) =>
+        _client.GetReceiptAsync(ledgerIndex, cancellationToken);
+
+    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         _unsubscribe?.Invoke();

@@ -177,6 +177,8 @@ internal sealed class MachineHosts : IDisposable
         var sessions = cluster.CreateSessions(id, new() { Lifetime = _options.SessionKeyLifetime }, _time);
         var keys = new ReplicaKeys(cluster.SignerOf(id), sessions, cluster.FaultSignerOf(id));
         var faults = _options.FaultInjection.Enabled ? new FaultSwitch(id, new PeerSink(id, peers), _time) : null;
+        var ledger = services.OfType<LedgerService>().SingleOrDefault();
+        ledger?.Signer = (cluster.Id, cluster.KeyOf(id));
         var state = new ReplicatedState(cluster.Options, cluster.Id, _journals.CreatePages(id), services);
         var machine = new Replica(id, cluster.Options, state);
         var journal = _journals.Recover(id, machine);
@@ -224,6 +226,7 @@ internal sealed class MachineHosts : IDisposable
         )
         {
             OnEnded = onEnded,
+            Ledger = ledger,
             LacksProgram = cluster.Configuration is { Program.IsEmpty: true },
             Disk = _options.Durability == Durability.None ? null : new(_options.JournalDirectory),
         };

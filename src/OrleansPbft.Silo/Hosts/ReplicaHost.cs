@@ -44,6 +44,7 @@ internal sealed class ReplicaHost : MachineHost
     private long _stateSize;
     private volatile bool _isStateDamaged;
     private volatile Tuple<long, long>? _transfer;
+    private volatile LedgerDocument? _ledgerDocument;
     private volatile bool _hasStarted;
 
     public ReplicaHost(
@@ -98,6 +99,9 @@ internal sealed class ReplicaHost : MachineHost
 
     /// <summary>The disk of its journal; null if it keeps none.</summary>
     public DiskMonitor? Disk { get; init; }
+
+    /// <summary>Its ledger; null if the cluster keeps none.</summary>
+    public LedgerService? Ledger { get; init; }
 
     /// <summary>True in the first epoch of a cluster whose members have yet to agree on their program.</summary>
     public bool LacksProgram { get; init; }
@@ -280,6 +284,17 @@ internal sealed class ReplicaHost : MachineHost
         _condition = _machine.Condition;
         Volatile.Write(ref _stateSize, _machine.StateSize);
         (_isStateDamaged, _transfer) = (_machine.IsStateDamaged, _machine.TransferProgress?.ToTuple());
+        if (Ledger is { Range: var range } && range.Count != _ledgerDocument?.Count)
+        {
+            _ledgerDocument = new()
+            {
+                Count = range.Count,
+                First = range.First,
+                SizeBytes = Ledger.Size,
+                RetentionBytes = _options.LedgerBytes,
+            };
+        }
+
         // It leaves with the votes, so whatever holds those up also silences this.
         var progress = new ReplicaProgress(
             _condition,
@@ -309,6 +324,7 @@ internal sealed class ReplicaHost : MachineHost
         {
             SizeBytes = Volatile.Read(ref _stateSize),
             QuotaBytes = _options.MaxStateBytes,
+            Ledger = _ledgerDocument,
             IsDamaged = _isStateDamaged,
             Repairs = Volatile.Read(ref _repairs),
             TransferredBytes = transfer?.Item1,

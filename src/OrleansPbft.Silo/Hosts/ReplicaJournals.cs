@@ -54,7 +54,7 @@ internal sealed class ReplicaJournals(
 
         var (present, identity) = (
             cluster.Hosted.Where(Exists).ToArray(),
-            program.Identify().WithQuota(cluster.Options.MaxStateMiB)
+            program.Identify().WithLimits(cluster.Options)
         );
         foreach (var replica in present)
             Acquire(cluster.Id, replica);
@@ -219,7 +219,7 @@ internal sealed class ReplicaJournals(
         {
             throw new JournalMismatchException(
                 $"{refusal} That code did not stop cleanly, so this build would execute its last calls again, perhaps with other results. "
-                    + "Start the previous build, stop it with Ctrl-C or SIGTERM, and then start this one. The same goes for another MaxStateMiB."
+                    + "Start the previous build, stop it with Ctrl-C or SIGTERM, and then start this one. The same goes for another MaxStateMiB or LedgerMiB."
             );
         }
 

@@ -1,4 +1,5 @@
 using System.Globalization;
+using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Silo.Programs;
@@ -21,11 +22,12 @@ internal sealed class ProgramIdentity
     /// <summary>True if the replicas run only services that come with the library.</summary>
     public bool IsEmpty => _digests.Count == 0;
 
-    /// <summary>The same with the quota. That decides what calls do too, and a local cluster has no epochs to change it.</summary>
-    public ProgramIdentity WithQuota(int mebibytes) =>
+    /// <summary>The same with quota and retention. They shape the state too, and a local cluster has no epochs to change them.</summary>
+    public ProgramIdentity WithLimits(ProtocolOptions options) =>
         new([
             .. _digests.Select(static one => (one.Key, one.Value)),
-            (nameof(Core.ProtocolOptions.MaxStateMiB), $"{mebibytes}"),
+            (nameof(options.MaxStateMiB), $"{options.MaxStateMiB}"),
+            .. options.LedgerMiB == 0 ? [] : new[] { (nameof(options.LedgerMiB), $"{options.LedgerMiB}") },
         ]);
 
     /// <summary>Says which assemblies differ, such as "Bank.Grains has changed, Bank.Fees is new".</summary>

@@ -52,6 +52,15 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
     public IStateMachine[] Create(PbftCluster cluster, IServiceProvider provider)
     {
         var own = CreateApplication(cluster, provider);
+        if (cluster.Info.HasLedger)
+        {
+            var ledger = new LedgerService(cluster.Options, cluster.Info.Services, own, cluster.RoleAuthority)
+            {
+                File = cluster.File,
+            };
+            own = [.. own, ledger];
+        }
+
         if (cluster.Configuration is not { } configuration)
             return own;
         var clients = configuration.Access == AccessMode.Listed ? cluster.CreateRegister() : null;
@@ -67,6 +76,7 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
         [
             .. (cluster.Configuration?.Service ?? cluster.Service)
                 .Split(',')
+                .Where(static name => name != ILedger.ServiceName)
                 .Select(name => _all.Last(one => one.Name == name).Create(provider)),
         ];
         foreach (var grains in own.OfType<ReplicatedGrainService>())

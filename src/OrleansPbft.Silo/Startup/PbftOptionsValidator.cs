@@ -23,6 +23,10 @@ internal sealed class PbftOptionsValidator(AddedServices services) : IValidateOp
             chosen.All(services.Names.Contains) && chosen.Distinct(StringComparer.Ordinal).Count() == chosen.Length,
             $"Service ('{options.Service}') must be one of {string.Join(", ", services.Names)}, or several with commas."
         );
+        Require(
+            !chosen.Contains(ILedger.ServiceName),
+            $"No service may have the ledger's name, {ILedger.ServiceName}."
+        );
         if (!RoleAuthorityList.TryParse(options.RoleAuthority, out _, out var wrongId))
             problems.Add($"RoleAuthority must be client ids, separated by commas. {wrongId}");
         Require(

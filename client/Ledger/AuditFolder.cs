@@ -1,0 +1,243 @@
+using System.Buffers;
+using System.Globalization;
+using System.Text;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+
+namespace OrleansPbft.ClientConsole.Ledger;
+
+/// <summary>An auditor's copy of a ledger, as the files of c2sp.org/tlog-tiles (docs/reference/ledger-format.md).</summary>
+/// <remarks>
+/// What is appended stays in memory until a quorum has signed its root. The checkpoint is written last, so after a crash
+/// the folder is as it was.
+/// </remarks>
+internal sealed class AuditFolder : MerkleLog
+{
+    private const string Entries = "entries";
+    private const string Bodies = "bodies";
+    private const int MaxCachedTiles = 64;
+
+    private readonly string _root;
+    private readonly Dictionary<(string Level, long Number), ArrayBufferWriter<byte>> _unsaved = [];
+    private readonly Dictionary<(string Level, long Number), byte[]> _cached = [];
+
+    private AuditFolder(string root, ClusterInfo cluster, CertifiedCheckpoint? pinned) =>
+        (_root, Cluster, Pinned, Size) = (root, cluster, pinned, pinned?.Note.Size ?? 0);
+
+    /// <summary>The cluster as it was when the audit began. Later epochs are trusted by their certificates.</summary>
+    public ClusterInfo Cluster { get; }
+
+    /// <summary>The newest checkpoint that was verified; null before the first one.</summary>
+    public CertifiedCheckpoint? Pinned { get; private set; }
+
+    /// <summary>How many entries the log has, with those that are not saved yet.</summary>
+    public long Size { get; private set; }
+
+    public string CheckpointPath => Path.Combine(_root, "checkpoint");
+
+    /// <summary>Opens the folder of an audit, and verifies its checkpoint.</summary>
+    /// <param name="root">The folder.</param>
+    /// <param name="cluster">The cluster to trust if the audit is new; null if it must exist.</param>
+    /// <param name="cancelled">Stops reading.</param>
+    /// <exception cref="InvalidDataException">It is damaged, or no such folder.</exception>
+    public static async Task<AuditFolder> OpenAsync(string root, ClusterInfo? cluster, CancellationToken cancelled)
+    {
+        var (trusted, checkpoint) = (Path.Combine(root, "trusted.json"), Path.Combine(root, "checkpoint"));
+        if (!File.Exists(checkpoint))
+        {
+            if (cluster is null)
+                throw new InvalidDataException($"{root} has no checkpoint. 'audit' makes such a folder.");
+            Write(trusted, Encoding.UTF8.GetBytes(cluster.ToJson()));
+            return new(root, cluster, pinned: null);
+        }
+
+        cluster = await ClusterInfo.LoadAsync(trusted, cancelled);
+        try
+        {
+            var folder = new AuditFolder(root, cluster, await ReadCheckpointAsync(checkpoint, cancelled));
+            folder.Pinned!.Verify(cluster);
+            return folder.GetRoot(folder.Size) == folder.Pinned.Note.Root
+                ? folder
+                : throw new InvalidDataException("Its tiles do not lead to its root.");
+        }
+        catch (InvalidDataException damaged)
+        {
+            throw new InvalidDataException(
+                $"{checkpoint} cannot be used. {damaged.Message} Restore the folder from a copy.",
+                damaged
+            );
+        }
+    }
+
+    /// <summary>Reads the checkpoint of such a folder, and the certificates beside it. Nothing is verified.</summary>
+    /// <exception cref="InvalidDataException">It is malformed.</exception>
+    public static async Task<CertifiedCheckpoint> ReadCheckpointAsync(string path, CancellationToken cancelled)
+    {
+        var note = LedgerCheckpoint.Parse(NoteEncoding.SplitLines(await File.ReadAllTextAsync(path, cancelled)));
+        var epochs = EpochsPathOf(Path.GetDirectoryName(path)!, note.Size);
+        return new(
+            note,
+            CertifiedCheckpoint.DecodeEpochs(File.Exists(epochs) ? await File.ReadAllBytesAsync(epochs, cancelled) : [])
+        );
+    }
+
+    /// <summary>Begins a new copy at the first entry of a tile, with the hashes that stand for all before it.</summary>
+    public async Task BeginAtAsync(long first, LedgerClient ledger, CancellationToken cancelled)
+    {
+        _unsaved.Clear();
+        for (var level = 1; level < Levels; level++)
+        {
+            var (number, width) = Math.DivRem(first >> (level * TileHeight), TileWidth);
+            var tile = new ReadTiles(level, number * TileWidth * Digest.Bytes, (int)width * Digest.Bytes);
+            if (width > 0)
+                Edit($"{level}", number).Write((await ledger.ReadTilesAsync(tile, cancelled)).Span);
+        }
+
+        Size = first;
+    }
+
+    /// <summary>Appends leaves, each with its length as in an entry bundle.</summary>
+    public void Append(ReadOnlySpan<byte> bundled)
+    {
+        for (; !bundled.IsEmpty; bundled = bundled[LedgerLeaf.BundledBytes..], Size++)
+        {
+            var leaf = bundled[LedgerLeaf.BundlePrefix.Length..LedgerLeaf.BundledBytes];
+            Edit(Entries, Size / TileWidth).Write([.. LedgerLeaf.BundlePrefix, .. leaf]);
+            AppendLeaf(Size, leaf);
+        }
+    }
+
+    /// <summary>Saves what was appended, and pins the checkpoint that has its root.</summary>
+    public void Save(CertifiedCheckpoint checkpoint)
+    {
+        var before = Pinned?.Note.Size;
+        string[] replaced = before is null
+            ? []
+            :
+            [
+                .. _unsaved.Keys.Select(one => PathOf(one.Level, one.Number, before.Value)),
+                EpochsPathOf(_root, before.Value),
+            ];
+        foreach (var ((level, number), tile) in _unsaved)
+            Write(PathOf(level, number, Size), tile.WrittenMemory);
+        if (checkpoint.Epochs.Length > 0)
+            Write(EpochsPathOf(_root, Size), checkpoint.EncodeEpochs());
+        Write(CheckpointPath, Encoding.UTF8.GetBytes(checkpoint.Note.ToString()));
+        Pinned = checkpoint;
+        _unsaved.Clear();
+        _cached.Clear();
+        foreach (var path in replaced.Where(File.Exists))
+        {
+            File.Delete(path);
+            if (Path.GetDirectoryName(path) is { } partials && !Directory.EnumerateFileSystemEntries(partials).Any())
+                Directory.Delete(partials);
+        }
+    }
+
+    /// <summary>Archives the body of an entry, as a file that only its owner can read and that may be deleted at any time.</summary>
+    public void SaveBody(long index, ReadOnlySpan<byte> body)
+    {
+        var path = BodyPathOf(index);
+        Directory.CreateDirectory(Path.GetDirectoryName(path)!);
+        File.Delete(path); // an interrupted audit may have left it
+        using var file = Backups.BackupFiles.CreatePrivate(path);
+        file.Write(body);
+        file.Flush();
+        FileSync.Flush(file.SafeFileHandle, path);
+    }
+
+    /// <summary>Makes the receipt of an entry under the pinned checkpoint. Its body is there if it was archived.</summary>
+    /// <exception cref="InvalidDataException">The folder does not have the entry.</exception>
+    public Receipt GetReceipt(long index)
+    {
+        if (index < 0 || index >= Size || !File.Exists(PathOf(Entries, index / TileWidth, Size)))
+            throw new InvalidDataException(
+                $"{_root} does not have the entry {index}. It ends with entry {Size - 1}, and begins where its audit began."
+            );
+        var reader = new WireReader(
+            Read(Entries, index / TileWidth)[
+                ((int)(index % TileWidth * LedgerLeaf.BundledBytes) + LedgerLeaf.BundlePrefix.Length)..
+            ]
+        );
+        var body = File.Exists(BodyPathOf(index)) ? File.ReadAllBytes(BodyPathOf(index)) : [];
+        return new(index, LedgerLeaf.Read(ref reader), body, GetInclusionProof(index, Size), Pinned!);
+    }
+
+    /// <summary>Verifies a receipt by the pinned checkpoint if that covers its entry, so that no older key is trusted.</summary>
+    /// <exception cref="InvalidDataException">It proves nothing.</exception>
+    public VerifiedReceipt Verify(Receipt receipt)
+    {
+        if (receipt.Index >= Size || receipt.Checkpoint.Note.Origin != Pinned!.Note.Origin)
+            return receipt.Verify(Cluster);
+        var own = GetReceipt(receipt.Index);
+        return own.Leaf == receipt.Leaf
+            ? own.WithBody(receipt.Body).Verify(Cluster)
+            : throw new InvalidDataException($"The audited ledger has another entry at {receipt.Index}.");
+    }
+
+    protected override Digest ReadHash(int level, long index) =>
+        new(Read($"{level}", index / TileWidth).Span.Slice((int)(index % TileWidth) * Digest.Bytes, Digest.Bytes));
+
+    protected override void AppendHash(int level, in Digest hash)
+    {
+        var tile = Edit($"{level}", (((Size + 1) >> (level * TileHeight)) - 1) / TileWidth);
+        hash.CopyTo(tile.GetSpan(Digest.Bytes));
+        tile.Advance(Digest.Bytes);
+    }
+
+    private static string EpochsPathOf(string root, long size) => Path.Combine(root, "epochs", $"{size}.json");
+
+    private static void Write(string path, ReadOnlyMemory<byte> bytes)
+    {
+        Directory.CreateDirectory(Path.GetDirectoryName(path)!);
+        FileSync.Replace(path, file => file.Write(bytes.Span));
+    }
+
+    /// <summary>Spells a number as groups of three digits, all but the last with an x: x001/x234/067.</summary>
+    private static string Spell(long number)
+    {
+        var path = (number % 1000).ToString("000", CultureInfo.InvariantCulture);
+        for (number /= 1000; number > 0; number /= 1000)
+            path = Path.Combine((number % 1000).ToString("'x'000", CultureInfo.InvariantCulture), path);
+        return path;
+    }
+
+    /// <summary>How many hashes or entries a tile has in a log of some size.</summary>
+    private static int WidthOf(string level, long number, long size)
+    {
+        var count = level == Entries ? size : size >> (int.Parse(level, CultureInfo.InvariantCulture) * TileHeight);
+        return (int)Math.Clamp(count - (number * TileWidth), 0, TileWidth);
+    }
+
+    private string BodyPathOf(long index) => Path.Combine(_root, Bodies, Spell(index));
+
+    private string PathOf(string level, long number, long size) =>
+        Path.Combine(_root, "tile", level, Spell(number))
+        + (WidthOf(level, number, size) is < TileWidth and var width ? $".p{Path.DirectorySeparatorChar}{width}" : "");
+
+    private ArrayBufferWriter<byte> Edit(string level, long number)
+    {
+        if (_unsaved.TryGetValue((level, number), out var tile))
+            return tile;
+        tile = new();
+        tile.Write(Read(level, number).Span);
+        return _unsaved[(level, number)] = tile;
+    }
+
+    private ReadOnlyMemory<byte> Read(string level, long number)
+    {
+        if (_unsaved.TryGetValue((level, number), out var unsaved))
+            return unsaved.WrittenMemory;
+        if (_cached.TryGetValue((level, number), out var bytes))
+            return bytes;
+        var size = Pinned?.Note.Size ?? 0;
+        var (path, width) = (PathOf(level, number, size), WidthOf(level, number, size));
+        bytes = width == 0 ? [] : File.ReadAllBytes(path);
+        if (bytes.Length != width * (level == Entries ? LedgerLeaf.BundledBytes : Digest.Bytes))
+            throw new InvalidDataException($"The tile {path} is damaged.");
+        if (_cached.Count == MaxCachedTiles)
+            _cached.Clear();
+        return _cached[(level, number)] = bytes;
+    }
+}

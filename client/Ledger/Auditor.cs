@@ -1,0 +1,133 @@
+using OrleansPbft.Client;
+using OrleansPbft.Cryptography;
+
+namespace OrleansPbft.ClientConsole.Ledger;
+
+/// <summary>The ledger was rewritten, or has forked. More than f replicas are faulty.</summary>
+internal sealed class AuditFailedException(string message) : Exception(message);
+
+/// <summary>Brings an auditor's folder up to date, and checks that the cluster's ledger has only grown.</summary>
+/// <remarks>It computes each root itself, from the pinned tiles and the new leaves. So it needs no consistency proof.</remarks>
+internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo io, bool archivesBodies)
+{
+    private readonly LedgerClient _ledger = new(client);
+
+    /// <summary>How many entries are verified and saved at a time.</summary>
+    private int Step => archivesBodies ? 1024 : 65_536;
+
+    /// <summary>Says who has signed two checkpoints of one size with different roots; null if they are not such a pair.</summary>
+    /// <exception cref="InvalidDataException">No quorum of the cluster has signed one of them.</exception>
+    public static string? DescribeFork(CertifiedCheckpoint first, CertifiedCheckpoint second, ClusterInfo trusted)
+    {
+        var (ofFirst, ofSecond) = (SignersOf(first), SignersOf(second));
+        if (first.Note.Size != second.Note.Size || first.Note.Root == second.Note.Root)
+            return null;
+        var fork = $"The ledger has forked: it has two different roots at {first.Note.Size} entries.";
+        return ofFirst.Intersect(ofSecond).ToArray() is [_, ..] both
+            ? $"{fork} These members have signed both: {string.Join(", ", both)}."
+            : $"{fork} One is signed by {string.Join(", ", ofFirst)}, and the other by {string.Join(", ", ofSecond)}.";
+
+        string[] SignersOf(CertifiedCheckpoint checkpoint)
+        {
+            var (epoch, signers) = checkpoint.Verify(trusted);
+            return epoch.NamesOf(signers);
+        }
+    }
+
+    /// <exception cref="AuditFailedException">The ledger is not the pinned one with more entries.</exception>
+    /// <exception cref="InvalidDataException">The entries that follow the pinned ones are no longer retained.</exception>
+    public async Task CatchUpAsync(CancellationToken cancelled)
+    {
+        var range = await _ledger.GetRangeAsync(cancelled);
+        if (range.Count < folder.Size)
+            throw new AuditFailedException(
+                $"The ledger has shrunk: it has {range.Count} entries, and a quorum has signed {folder.Size}. The proof is {folder.CheckpointPath}."
+            );
+        try
+        {
+            if (folder.Pinned is null && range.Count > 0)
+                await BeginAsync(range, cancelled);
+            else if (range.Count == folder.Size && folder.Size > range.First)
+                await CompareAsync(cancelled);
+            while (folder.Size < range.Count)
+                await ExtendAsync(range.Count, cancelled);
+        }
+        catch (PbftOperationException refusal) when (folder.Pinned is { Note.Size: var pinned })
+        {
+            throw new InvalidDataException(
+                $"Nothing shows that the ledger continues the {pinned} entries that were audited. {refusal.Message} "
+                    + "Keep this folder, and begin a new one. Audit more often, or have LedgerMiB raised.",
+                refusal
+            );
+        }
+        finally
+        {
+            io.ShowProgress("");
+        }
+    }
+
+    /// <summary>A busy cluster drops its oldest entries while they are read. Then this begins later.</summary>
+    private async Task BeginAsync(LedgerRange range, CancellationToken cancelled)
+    {
+        for (var first = range.First; ; )
+        {
+            try
+            {
+                first = Math.Min(first, range.Count - 1) / MerkleLog.TileWidth * MerkleLog.TileWidth;
+                await folder.BeginAtAsync(first, _ledger, cancelled);
+                await ExtendAsync(range.Count, cancelled);
+                return;
+            }
+            catch (PbftOperationException) when (range.Count - first > 2 * MerkleLog.TileWidth)
+            {
+                first += (range.Count - first) / 2;
+            }
+        }
+    }
+
+    private async Task ExtendAsync(long count, CancellationToken cancelled)
+    {
+        var (from, to) = (folder.Size, Math.Min(count, folder.Size + Step));
+        io.ShowProgress($"entry {from:N0} of {count:N0} ...");
+        var leaves = await _ledger.ReadTilesAsync(
+            new(Level: null, from * LedgerLeaf.BundledBytes, (int)(to - from) * LedgerLeaf.BundledBytes),
+            cancelled
+        );
+        long[] archived = archivesBodies ? [.. Enumerable.Range(0, (int)(to - from)).Select(i => from + i)] : [];
+        var signed = (await client.GetReceiptAsync(to - 1, cancelled)).Checkpoint;
+        signed.Verify(folder.Cluster);
+        foreach (var indexes in archived.Chunk(MerkleLog.TileWidth))
+        {
+            foreach (var (index, (_, body)) in indexes.Zip(await _ledger.ReadEntriesAsync(indexes, cancelled)))
+            {
+                if (!body.IsEmpty)
+                    folder.SaveBody(index, body.Span);
+            }
+        }
+
+        folder.Append(leaves.Span);
+        if (folder.GetRoot(to) == signed.Note.Root)
+        {
+            folder.Save(signed);
+            return;
+        }
+
+        await CompareAsync(cancelled);
+        throw new AuditFailedException(
+            $"The entries {from} to {to - 1} do not lead to the root that the cluster has signed for them."
+        );
+    }
+
+    /// <summary>Has the cluster sign the pinned size again.</summary>
+    private async Task CompareAsync(CancellationToken cancelled)
+    {
+        if (folder.Pinned is not { } pinned)
+            return;
+        var again = await client.GetReceiptAsync(pinned.Note.Size - 1, cancelled);
+        if (DescribeFork(pinned, again.Checkpoint, folder.Cluster) is not { } fork)
+            return;
+        var evidence = $"{folder.CheckpointPath}.fork.tlog-proof";
+        await File.WriteAllTextAsync(evidence, again.WithBody(default).ToString(), cancelled);
+        throw new AuditFailedException($"{fork} The proof is {folder.CheckpointPath} and {evidence}.");
+    }
+}

@@ -1,0 +1,110 @@
+using System.Globalization;
+using System.Text;
+using System.Text.Encodings.Web;
+using System.Text.Json;
+using System.Text.Unicode;
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Client;
+
+/// <summary>One ordered operation, as the ledger has it.</summary>
+/// <param name="Index">Its place in the ledger, from 0.</param>
+/// <param name="Sequence">The sequence number of its batch.</param>
+/// <param name="Time">The agreed time of its batch, in UTC.</param>
+/// <param name="Client">The client that signed it.</param>
+/// <param name="Call">What was called, and its result. Null if that was erased, or is withheld from the reader.</param>
+public sealed record LedgerEntry(
+    long Index,
+    SequenceNumber Sequence,
+    DateTimeOffset Time,
+    ClientId Client,
+    LedgerCall? Call
+)
+{
+    /// <summary>The time with all its digits, for people.</summary>
+    internal string TimeText => Time.ToString("yyyy-MM-dd HH:mm:ss.ffffff 'UTC'", CultureInfo.InvariantCulture);
+
+    /// <exception cref="InvalidDataException">The body is not that of the leaf.</exception>
+    internal static LedgerEntry Of(long index, LedgerLeaf leaf, ReadOnlyMemory<byte> body)
+    {
+        if (!body.IsEmpty && Digest.Of(body.Span) != leaf.Body)
+            throw new InvalidDataException("Its call or result was changed: they do not have the digest in its leaf.");
+        var call =
+            !body.IsEmpty && LedgerBody.Read(body) is var (service, operation, result)
+                ? new LedgerCall(service, operation, result with { LedgerIndex = index })
+                : null;
+        return new(index, leaf.Sequence, leaf.Time.ToDateTimeOffset(), leaf.Client, call);
+    }
+}
+
+/// <summary>An operation and its result.</summary>
+/// <param name="Service">The name of its service in the cluster; empty if it named none.</param>
+/// <param name="Operation">The operation in the service's encoding. A call of a grain is JSON.</param>
+/// <param name="Result">Its result. Unless the status is <see cref="OperationStatus.Done"/>, nothing changed.</param>
+public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, OperationResult Result)
+{
+    private static readonly JsonSerializerOptions Readable = new()
+    {
+        Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
+    };
+
+    /// <summary>The operation for people, such as <c>Account["alice"].Deposit(100)</c>.</summary>
+    public string OperationText =>
+        Service switch
+        {
+            GrainCall.Service => DescribeGrainCall(),
+            nameof(KeyValueStore) => KeyValueOperation.Describe(Operation.Span, Quote),
+            _ => null,
+        } ?? $"{Service} {Quote(Operation.Span)}";
+
+    /// <summary>The result for people.</summary>
+    public string ResultText =>
+        Result.Status switch
+        {
+            OperationStatus.Rejected =>
+                $"rejected: {Quote(Encoding.UTF8.GetBytes(GrainClient.SplitDetails(Encoding.UTF8.GetString(Result.Data.Span)).Message))}",
+            OperationStatus.Failed => "failed",
+            OperationStatus.ResultTooLarge => "not done, because its request had no room left",
+            _ when Service == GrainCall.Service => Encoding.UTF8.GetString(Result.Data.Span),
+            _ when Service == nameof(KeyValueStore) && KeyValueResult.TryRead(Result.Data, out var stored) => Describe(
+                stored
+            ),
+            _ => Result.Data.IsEmpty ? "done" : Quote(Result.Data.Span),
+        };
+
+    /// <summary>Both in one line.</summary>
+    public override string ToString() => $"{OperationText} -> {ResultText}";
+
+    // Whatever a client has chosen is quoted, so that it cannot pass for another call.
+    private static string Quote(ReadOnlySpan<byte> bytes) =>
+        Utf8.IsValid(bytes)
+            ? JsonSerializer.Serialize(Encoding.UTF8.GetString(bytes), Readable)
+            : $"0x{Convert.ToHexStringLower(bytes)}";
+
+    private static string Describe(KeyValueResult result) =>
+        result.Outcome == KeyValueOutcome.Range
+            ? $"[{string.Join(", ", result.Items.Select(static one => $"{Quote(Encoding.UTF8.GetBytes(one.Key))} = {Quote(one.Value.Span)}"))}]"
+            : $"{result.Outcome}{(result.Value.IsEmpty ? "" : " " + Quote(result.Value.Span))}{(result.Version == 0 ? "" : $", version {result.Version}")}";
+
+    private string? DescribeGrainCall()
+    {
+        try
+        {
+            var call = JsonSerializer.Deserialize<GrainCall>(Operation.Span, GrainClient.Json);
+            if (
+                call is null
+                || !(call.Grain + call.Call).All(static one => char.IsLetterOrDigit(one) || one is '_' or '.')
+            )
+                return null;
+            var grain = call.Grain.Length == 0 ? "" : $"{call.Grain}[{JsonSerializer.Serialize(call.Key, Readable)}].";
+            var id = call.Id is null ? "" : $" with the id {JsonSerializer.Serialize(call.Id, Readable)}";
+            return $"{grain}{call.Call}({string.Join(", ", call.Args.Select(static one => JsonSerializer.Serialize(one, Readable)))}){id}";
+        }
+        catch (Exception malformed) when (malformed is JsonException or InvalidOperationException)
+        {
+            return null; // any client can have anything ordered
+        }
+    }
+}

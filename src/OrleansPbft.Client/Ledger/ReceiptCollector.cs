@@ -1,0 +1,203 @@
+using System.Collections.Immutable;
+using System.Text;
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Client;
+
+/// <summary>Asks all replicas to sign the checkpoint that ends with an entry, and makes a receipt of a quorum's answers.</summary>
+/// <remarks>No part of a replica's answer gets into the receipt unverified. Thread-safe.</remarks>
+internal sealed class ReceiptCollector(PbftClient client, Func<ClientContext> current) : IAsyncDisposable
+{
+    /// <summary>Replicas refuse more than their share of reads anyway.</summary>
+    private const int MaxConcurrent = 16;
+
+    // Neither is disposed, because callers may still be leaving. They have no handles.
+    private readonly SemaphoreSlim _slots = new(MaxConcurrent);
+    private readonly CancellationTokenSource _closed = new();
+    private volatile ClusterFile? _history; // as far as it was needed
+
+    /// <inheritdoc cref="PbftClient.GetReceiptAsync"/>
+    public async Task<Receipt> CollectAsync(long ledgerIndex, CancellationToken cancellationToken)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(ledgerIndex);
+        ObjectDisposedException.ThrowIf(_closed.IsCancellationRequested, client);
+        if (ExecutionScope.Current is { } scope)
+            throw scope.Refuse("a PbftClient");
+        var (ledger, options) = (new LedgerClient(client), current().Options);
+        using var timeout = new CancellationTokenSource(options.RequestTimeout, current().Time);
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(
+            cancellationToken,
+            timeout.Token,
+            _closed.Token
+        );
+        try
+        {
+            await _slots.WaitAsync(stop.Token);
+            try
+            {
+                return await CollectAsync(ledger, ledgerIndex, stop.Token);
+            }
+            finally
+            {
+                _slots.Release();
+            }
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            if (_closed.IsCancellationRequested)
+                throw new PbftConnectionException(
+                    "The client was closed before the answer came.",
+                    mayHaveExecuted: false
+                );
+            throw new PbftTimeoutException(
+                FormattableString.Invariant(
+                    $"No quorum of replicas signed the receipt of entry {ledgerIndex} within {options.RequestTimeout.TotalSeconds} s. Ask again later."
+                ),
+                mayHaveExecuted: false
+            );
+        }
+    }
+
+    public ValueTask DisposeAsync() => new(_closed.CancelAsync());
+
+    private async Task<Receipt> CollectAsync(LedgerClient ledger, long index, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            var (context, answers) = (current(), new Answers(index));
+            var receipt = await GetEpochsAsync(context, cancellationToken) is { } epochs
+                ? await PollAsync(
+                    context,
+                    [new ReadEntry(index, 0), new SignCheckpoint(index)],
+                    (replica, results) => answers.Add(context.Info, epochs, replica, results),
+                    cancellationToken
+                )
+                : null;
+            if (receipt is { Body.IsEmpty: false })
+                return receipt;
+            // f + 1 replicas agree on a body that is long or missing, or on the reason for a refusal.
+            var (_, body) = (await ledger.ReadEntriesAsync([index], cancellationToken))[0];
+            if (receipt is not null)
+                return receipt.WithBody(body);
+        }
+    }
+
+    /// <summary>Gets the certificates that lead from the founding document to an epoch; null if that must be tried again.</summary>
+    private async Task<EpochCertificate[]?> GetEpochsAsync(ClientContext context, CancellationToken cancellationToken)
+    {
+        var (cluster, file) = (context.Info, _history);
+        while (cluster.Epoch > (file?.Current.Epoch ?? 0))
+        {
+            var known = file;
+            file = await PollAsync(
+                context,
+                [new ReadEpochs(known?.Current.Epoch)],
+                (_, results) => Extend(known, cluster.Id, results[0].Data.Span),
+                cancellationToken
+            );
+            if (file is null)
+                return null;
+            _history = file;
+        }
+
+        if (cluster.Epoch > 0 && file!.Configurations[(int)cluster.Epoch].Digest != cluster.Configuration!.Digest)
+            throw new PbftFaultyClusterException(
+                $"The cluster has two histories up to epoch {cluster.Epoch}. More than f keys of an earlier epoch have signed both."
+            );
+        return [.. file?.Certificates.Take((int)cluster.Epoch) ?? []];
+    }
+
+    /// <summary>Returns what a replica's answer proves beyond the known file; null if nothing.</summary>
+    private static ClusterFile? Extend(ClusterFile? known, ClusterId cluster, ReadOnlySpan<byte> answer)
+    {
+        try
+        {
+            var file = known?.WithProven(EpochCertificate.DecodePage(answer))
+                ?? ClusterFile.Parse(Encoding.UTF8.GetString(answer), allowsUnsigned: true);
+            return file != known && file.Id == cluster ? file : null;
+        }
+        catch (InvalidDataException)
+        {
+            return null; // a faulty replica's answer is as good as none
+        }
+    }
+
+    /// <summary>Returns null if the replicas refuse, or their epoch has ended.</summary>
+    private async Task<T?> PollAsync<T>(
+        ClientContext context,
+        LedgerCommand[] commands,
+        Func<ReplicaId, ImmutableArray<OperationResult>, T?> take,
+        CancellationToken cancellationToken
+    )
+        where T : class
+    {
+        try
+        {
+            var operations = Array.ConvertAll(commands, static one => new ReadOnlyMemory<byte>(one.Encode()));
+            using var poll = new ReplicaPoll(
+                context,
+                context.Info.Address(operations, context.Info.PlaceOf(ILedger.ServiceName))
+            );
+            while (context == current() && !poll.IsRefused)
+            {
+                if (await poll.AskAsync(take, cancellationToken) is { } answer)
+                    return answer;
+            }
+        }
+        catch (ObjectDisposedException) when (context != current())
+        {
+            // The session keys of the last epoch are gone.
+        }
+
+        return null;
+    }
+
+    /// <summary>The answers to one poll, by the root that each has signed.</summary>
+    private sealed class Answers(long index)
+    {
+        private readonly Dictionary<Digest, (LedgerCheckpoint Note, ReadOnlyMemory<byte> Body)> _byRoot = [];
+
+        /// <summary>Returns the receipt once a quorum has signed one root. Its body is empty unless an answer had all of it.</summary>
+        public Receipt? Add(
+            ClusterInfo cluster,
+            EpochCertificate[] epochs,
+            ReplicaId replica,
+            ImmutableArray<OperationResult> results
+        )
+        {
+            if (TryRead(results[0].Data) is not { } entry)
+                return null;
+            var reader = new WireReader(results[1].Data);
+            if (!reader.TryReadBytes(EnvelopeEncoding.SignatureBytes, out var signature))
+                return null;
+            List<Digest> path = [];
+            while (reader.TryReadDigest(out var hash))
+                path.Add(hash);
+            if (MerkleLog.ComputeRoot(entry.Leaf.Hash, index, index + 1, [.. path]) is not { } root)
+                return null;
+            if (!_byRoot.TryGetValue(root, out var known))
+                known = (new(LedgerCheckpoint.OriginOf(cluster.Id), index + 1, root), default);
+            if (known.Note.TryAdd(cluster.Membership.Replicas[replica.Index], signature.Span) is not { } note)
+                return null;
+            var body = known.Body.IsEmpty && Digest.Of(entry.Part.Span) == entry.Leaf.Body ? entry.Part : known.Body;
+            _byRoot[root] = (note, body);
+            return note.Signatures.Length < cluster.Cluster.Quorum
+                ? null
+                : new(index, entry.Leaf, body, [.. path], new(note, epochs));
+        }
+
+        private static EntryPart? TryRead(ReadOnlyMemory<byte> bytes)
+        {
+            try
+            {
+                return EntryPart.Read(bytes);
+            }
+            catch (InvalidDataException)
+            {
+                return null; // a faulty replica's answer is as good as none
+            }
+        }
+    }
+}

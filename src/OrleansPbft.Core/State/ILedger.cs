@@ -1,0 +1,43 @@
+namespace OrleansPbft.Core;
+
+/// <summary>The service that records every ordered operation in a Merkle log (ADR 0055). It does not count against the quota.</summary>
+internal interface ILedger
+{
+    /// <summary>The name under which a cluster has it, behind the services of the application.</summary>
+    const string ServiceName = "TransparencyLog";
+
+    /// <summary>The name of its tree in the state.</summary>
+    const string TreeName = ServiceName + "/1";
+
+    /// <summary>Adds it to the names of an application's services, if the options ask for it.</summary>
+    static string AddTo(string services, ProtocolOptions options) =>
+        options.LedgerMiB > 0 ? $"{services},{ServiceName}" : services;
+
+    /// <summary>The operations that follow are those of this request. Returns the index of the first one.</summary>
+    long Begin(Request request);
+
+    /// <summary>Records the operation that has just ended.</summary>
+    /// <param name="context">Who asked, and when.</param>
+    /// <param name="operation">The operation, with its <see cref="ServiceAddress"/>.</param>
+    /// <param name="result">Its result.</param>
+    void Append(in OperationContext context, ReadOnlySpan<byte> operation, OperationResult result);
+
+    /// <summary>Drops the oldest entries that exceed the retention. It is called after each batch.</summary>
+    void Prune();
+}
+
+/// <summary>A service that tells the ledger what its operations change, and who may read them.</summary>
+internal interface IHistorySource
+{
+    /// <summary>The keys or grains that the last operation changed, each once, in UTF-8. Valid if it was done.</summary>
+    IEnumerable<ReadOnlyMemory<byte>> LastChanged { get; }
+
+    /// <summary>Returns a key or grain as <see cref="LastChanged"/> spells it.</summary>
+    /// <param name="name">As the reader spelt it.</param>
+    /// <param name="reader">Who wants its history; null for this replica's operator.</param>
+    /// <exception cref="OperationRejectedException">There can be no such thing, or the reader may not see its history.</exception>
+    string ResolveForHistory(string name, ClientId? reader);
+
+    /// <summary>True if a client may read an operation of another one, and its result.</summary>
+    bool MayRead(ClientId reader, ReadOnlySpan<byte> operation);
+}

@@ -1,0 +1,274 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using System.Collections.Immutable;
+using System.Security.Cryptography;
+using System.Text;
+using System.Text.Json;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Cryptography;
+
+/// <summary>Records every ordered operation, and answers questions about them (ADR 0055).</summary>
+/// <remarks>
+/// Everything is the same at all replicas, except the answers to <see cref="SignCheckpoint"/> and <see cref="ReadEpochs"/>.
+/// Those are never ordered, and a client asks each replica for its own.
+/// </remarks>
+/// <param name="options">Have the retention.</param>
+/// <param name="names">The names of all services of the cluster, in their order.</param>
+/// <param name="application">The first of these services.</param>
+/// <param name="authority">The clients that may erase bodies.</param>
+internal sealed class LedgerService(
+    ProtocolOptions options,
+    IReadOnlyList<string> names,
+    IStateMachine[] application,
+    ImmutableArray<ClientId> authority
+) : IStateMachine, ILedger, ICountedService
+{
+    /// <summary>The <see cref="Work"/> after which a request or read gets no more answers. A byte of a block is one unit.</summary>
+    private const int MaxSteps = 1 << 20;
+
+    private const int StepsOfSignature = 16 << 10;
+    private const int StepsOfNode = 256;
+    private const int StepsOfJsonByte = 4;
+
+    private readonly byte[][] _names = [.. names.Select(Encoding.UTF8.GetBytes)];
+    private readonly byte[] _seed = new byte[Digest.Bytes + sizeof(long)];
+    private LedgerStore _store = LedgerStore.Open(new())!;
+    private byte[] _body = [];
+    private long _ownSteps; // of the answers that only this replica gives
+
+    public string Name => ILedger.TreeName;
+
+    public StateTree State => _store.State;
+
+    /// <summary>The cluster whose checkpoints this replica signs, and its key. Null for one that only executes.</summary>
+    public (ClusterId Cluster, KeyPair Key)? Signer { get; set; }
+
+    /// <summary>The cluster's history up to this epoch; null in a local cluster.</summary>
+    public ClusterFile? File { get; init; }
+
+    public LedgerRange Range => new(_store.First, _store.Count);
+
+    /// <inheritdoc cref="LedgerStore.Size"/>
+    public long Size => _store.Size;
+
+    public int Steps => (int)Math.Min(int.MaxValue, _store.BytesVisited + _ownSteps);
+
+    bool IStateMachine.ChecksQuota => true;
+
+    public void BeginRequest()
+    {
+        _store.BeginRequest();
+        _ownSteps = 0;
+    }
+
+    public bool Restore(StateTree state)
+    {
+        var store = LedgerStore.Open(state);
+        _store = store ?? _store;
+        return store is not null;
+    }
+
+    /// <remarks>The envelope has a signature, which nobody can guess. So its digest seeds the salts.</remarks>
+    public long Begin(Request request)
+    {
+        SHA256.HashData(request.Envelope.Span, _seed);
+        return _store.Count;
+    }
+
+    public void Append(in OperationContext context, ReadOnlySpan<byte> operation, OperationResult result)
+    {
+        var place = ServiceAddress.Find(operation, names.Count);
+        var service = place is null ? [] : _names[place.Value];
+        operation = place is null ? operation : operation[1..];
+        // Its own answers would be copies of other bodies, which erasing those would miss.
+        if (place == application.Length && result.Status == Core.OperationStatus.Done)
+            result = result with { Data = default };
+
+        BinaryPrimitives.WriteInt64LittleEndian(_seed.AsSpan(Digest.Bytes), _store.Count);
+        Span<byte> salt = stackalloc byte[Digest.Bytes];
+        SHA256.HashData(_seed, salt);
+        var length = LedgerBody.MinBytes + service.Length + operation.Length + result.Data.Length;
+        if (_body.Length < length)
+            _body = new byte[length];
+        LedgerBody.Write(_body, salt, service, operation, result);
+        _store.Append(context, _body.AsSpan(0, length));
+        if (result.Status != Core.OperationStatus.Done || SourceAt(place) is not { } source)
+            return;
+        foreach (var name in source.LastChanged)
+            _store.AppendChange(place!.Value, name.Span);
+    }
+
+    public void Prune() => _store.Prune(options.LedgerBytes);
+
+    public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
+    {
+        var command = Decode(operation);
+        if (command is not EraseBody erase)
+        {
+            Read(command, context.Client, result);
+            return;
+        }
+
+        Require(
+            authority.Contains(context.Client),
+            authority.IsEmpty
+                ? "This cluster has no role authority, so nobody can erase bodies. They go when the retention ends."
+                : $"Only the role authority ({string.Join(", ", authority)}) may erase bodies, and the client {context.Client} is not it."
+        );
+        _store.Erase(Retained(erase.Index));
+    }
+
+    public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
+        Query(operation, client: default, result);
+
+    public void Query(ReadOnlySpan<byte> operation, ClientId client, IBufferWriter<byte> result)
+    {
+        var command = Decode(operation);
+        if (command is SignCheckpoint sign)
+            Sign(Retained(sign.Index), result);
+        else if (command is ReadEpochs epochs)
+            WriteEpochs(epochs.From, result);
+        else
+            Read(command, client, result);
+    }
+
+    /// <summary>Answers this replica's operator, whom no access rule holds. Call it between requests.</summary>
+    /// <exception cref="OperationRejectedException">There is no answer.</exception>
+    public byte[] Inspect(ReadOnlySpan<byte> operation)
+    {
+        using var culture = CommonCulture.Enter();
+        var result = new ArrayBufferWriter<byte>();
+        BeginRequest();
+        Read(Decode(operation), reader: null, result);
+        return result.WrittenSpan.ToArray();
+    }
+
+    private static void Require(bool holds, string problem)
+    {
+        if (!holds)
+            throw new OperationRejectedException(problem);
+    }
+
+    private int RoomIn(IBufferWriter<byte> result) =>
+        (result as OperationResultsBuilder)?.Remaining ?? options.MaxResultBytes;
+
+    private IHistorySource? SourceAt(int? place) =>
+        place is >= 0 and var at && at < application.Length ? application[at] as IHistorySource : null;
+
+    private int PlaceOf(string service) => names.Take(application.Length).ToList().IndexOf(service);
+
+    private LedgerCommand Decode(ReadOnlySpan<byte> operation) =>
+        Steps < MaxSteps ? LedgerCommand.Decode(operation) : throw new ResultTooLargeException();
+
+    // The messages have nothing that changes under load, or the replicas would not agree on them.
+    private long Retained(long index) =>
+        index < 0 || index >= _store.Count ? throw new OperationRejectedException($"The ledger has no entry {index}.")
+        : index < _store.First
+            ? throw new OperationRejectedException(
+                $"The replicas no longer retain the entry {index}. A folder that 'pbft audit' keeps may have it."
+            )
+        : index;
+
+    private void Read(LedgerCommand command, ClientId? reader, IBufferWriter<byte> result)
+    {
+        switch (command)
+        {
+            case ReadLedgerRange:
+                result.Write(JsonSerializer.SerializeToUtf8Bytes(Range, LedgerJson.Default.LedgerRange));
+                break;
+            case ReadTiles tiles:
+                WriteTiles(tiles, result);
+                break;
+            case ReadEntry entry:
+                WriteEntry(Retained(entry.Index), entry.Offset, reader, result);
+                break;
+            case ReadHistory history:
+                result.Write(
+                    JsonSerializer.SerializeToUtf8Bytes(Find(history, reader), LedgerJson.Default.HistoryPage)
+                );
+                break;
+            default:
+                throw new OperationRejectedException(
+                    command is EraseBody ? "Erasing is not read-only." : "Only a single replica answers this."
+                );
+        }
+    }
+
+    private void WriteTiles(ReadTiles tiles, IBufferWriter<byte> result)
+    {
+        Require(tiles is { Level: null or (>= 0 and < MerkleLog.Levels), Length: > 0 }, "There are no such tiles.");
+        var stream = tiles.Level is { } level ? _store.Hashes(level) : _store.Leaves;
+        Require(tiles.Offset >= stream.Start, "The replicas no longer retain these tiles.");
+        Require(tiles.Length <= stream.Length - tiles.Offset, "The ledger does not have these tiles.");
+        var length = Math.Clamp(RoomIn(result), 1, tiles.Length);
+        stream.Read(tiles.Offset, result.GetSpan(length)[..length]);
+        result.Advance(length);
+    }
+
+    private void WriteEntry(long index, int offset, ClientId? reader, IBufferWriter<byte> result)
+    {
+        Require(offset >= 0, "The offset is negative.");
+        var (leaf, body) = (_store.ReadLeaf(index), _store.ReadBody(index));
+        var isShown = body.Length == 0 || reader is not { } client || MayRead(client, leaf, body);
+        var rest = body.AsSpan(isShown ? Math.Min(offset, body.Length) : body.Length);
+        var length = Math.Min(rest.Length, Math.Max(1, RoomIn(result) - EntryPart.HeadBytes));
+        var writer = new WireWriter(result.GetSpan(EntryPart.HeadBytes + length));
+        writer.WriteBytes(leaf);
+        writer.WriteInt64(isShown ? body.Length : EntryPart.Withheld);
+        writer.WriteBytes(rest[..length]);
+        result.Advance(writer.Position);
+    }
+
+    private bool MayRead(ClientId client, byte[] leaf, byte[] body)
+    {
+        var reader = new WireReader(leaf);
+        if (LedgerLeaf.Read(ref reader).Client == client)
+            return true;
+        var call = LedgerBody.Read(body);
+        return SourceAt(PlaceOf(call.Service))?.MayRead(client, call.Operation.Span) == true;
+    }
+
+    private HistoryPage Find(ReadHistory history, ClientId? reader)
+    {
+        Require(history.Limit is >= 1 and <= ReadHistory.MaxLimit, $"A page has 1 to {ReadHistory.MaxLimit} entries.");
+        var place = PlaceOf(history.Service);
+        var source = SourceAt(place)
+            ?? throw new OperationRejectedException(
+                $"Only grains and key-value stores have a history, and this cluster has none with the name {history.Service}."
+            );
+        var name = Encoding.UTF8.GetBytes(source.ResolveForHistory(history.Name, reader));
+        return _store.FindChanges(place, name, history, MaxSteps);
+    }
+
+    /// <remarks>What is executed has committed, so every correct replica has this root for this size, for ever.</remarks>
+    private void Sign(long index, IBufferWriter<byte> result)
+    {
+        var (cluster, key) = Signer ?? throw new OperationRejectedException("This replica has no key.");
+        var computed = _store.NodesComputed;
+        var path = _store.GetInclusionProof(index, size: index + 1);
+        var root = MerkleLog.ComputeRoot(MerkleLog.HashLeaf(_store.ReadLeaf(index)), index, index + 1, path)!.Value;
+        _ownSteps += StepsOfSignature + (StepsOfNode * (_store.NodesComputed - computed + path.Length));
+        var writer = new WireWriter(result.GetSpan(EnvelopeEncoding.SignatureBytes + (path.Length * Digest.Bytes)));
+        writer.WriteBytes(new LedgerCheckpoint(LedgerCheckpoint.OriginOf(cluster), index + 1, root).Sign(key));
+        foreach (var hash in path)
+            writer.WriteDigest(hash);
+        result.Advance(writer.Position);
+    }
+
+    private void WriteEpochs(long? from, IBufferWriter<byte> result)
+    {
+        var file = File ?? throw new OperationRejectedException("A local cluster has no epochs.");
+        var page = from is { } first ? file.PageFrom(first) : [];
+        byte[] json;
+        do
+        {
+            json = from is null
+                ? JsonSerializer.SerializeToUtf8Bytes(file.UpTo(0).ToContent(), EpochJson.Default.ClusterFileContent)
+                : EpochCertificate.EncodePage(page);
+            _ownSteps += StepsOfJsonByte * json.Length;
+            page = page[..(page.Length / 2)];
+        } while (json.Length > RoomIn(result) && page.Length > 0);
+        result.Write(json);
+    }
+}
