@@ -27,7 +27,9 @@ internal sealed class MeasuredFederation(string tree, int replicas, int port, st
     /// <summary>Settings for the silos, as on their command line.</summary>
     public string[] Settings { get; init; } = [];
 
-    public Callers Callers => _callers ??= new(tree, Path.Combine(Cluster, "client"), keyOrder);
+    public string ClientFolder => Path.Combine(Cluster, "client");
+
+    public Callers Callers => _callers ??= new(tree, ClientFolder, keyOrder);
 
     /// <summary>The most memory that any silo has had resident since it started, in MiB.</summary>
     public double PeakMemory =>
@@ -70,13 +72,7 @@ internal sealed class MeasuredFederation(string tree, int replicas, int port, st
     /// <summary>Runs <c>pbft bench</c>, and returns the operations a second.</summary>
     public async Task<double> BenchAsync(params string[] options)
     {
-        var report = await ClientConsole.RunAsync([
-            "--config",
-            Path.Combine(Cluster, "client"),
-            "bench",
-            "--json",
-            .. options,
-        ]);
+        var report = await ClientConsole.RunAsync(["--config", ClientFolder, "bench", "--json", .. options]);
         return JsonElement.Parse(report).GetProperty("operationsPerSecond").GetDouble();
     }
 

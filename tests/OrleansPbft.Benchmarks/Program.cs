@@ -29,13 +29,15 @@ if (args is ["storage", "compare" or "scale", .. var entries])
     return 0;
 }
 
-if (args is ["speed", "etcd" or "clients" or "distance", .. var replicas])
+if (args is ["speed", "etcd" or "clients" or "distance" or "ledger" or "ledger-scale", .. var replicas])
 {
     await (
         args[1] switch
         {
             "etcd" => SpeedReport.CompareWithEtcdAsync(),
             "clients" => SpeedReport.CompareSeparateClientsAsync(),
+            "ledger" => LedgerReport.CompareAsync(),
+            "ledger-scale" => LedgerReport.ScaleAsync(),
             _ => SpeedReport.MeasureDistanceAsync(replicas is [] ? [4, 7, 13] : [.. replicas.Select(int.Parse)]),
         }
     );
