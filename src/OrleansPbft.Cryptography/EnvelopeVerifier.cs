@@ -26,6 +26,7 @@ internal sealed class EnvelopeVerifier(
 ) : IEnvelopeVerifier
 {
     private const int MaxClients = 4096;
+    private const int MinPackEntryBytes = EnvelopeEncoding.PackEntryHeaderBytes + sizeof(long); // no body is shorter
 
     private readonly ClientAccess _access = access ?? ClientAccess.Open;
     private readonly bool _allowsMacs = options.Authentication == AuthenticationMode.Macs;
@@ -192,6 +193,9 @@ internal sealed class EnvelopeVerifier(
             return RejectReason.Malformed;
         if (count > EnvelopeEncoding.MaxPackMessages)
             return RejectReason.TooLarge;
+        // Checked before allocating.
+        if (count > reader.Remaining / MinPackEntryBytes)
+            return RejectReason.Malformed;
         var verified = new Input[count];
         for (var i = 0; i < verified.Length; i++)
         {

@@ -126,7 +126,8 @@ public sealed class KeyValueResult
         ref KeyValueResult result
     )
     {
-        if (!reader.TryReadUInt32(out var count) || count > KeyValueStore.MaxRangeItems)
+        var most = Math.Min(KeyValueStore.MaxRangeItems, encoding.Length / ItemHeaderBytes);
+        if (!reader.TryReadUInt32(out var count) || count > most)
             return false;
         var items = ImmutableArray.CreateBuilder<KeyValueItem>((int)count);
         for (var i = 0; i < count; i++)

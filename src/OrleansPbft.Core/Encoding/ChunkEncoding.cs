@@ -114,6 +114,9 @@ internal static class ChunkEncoding
         )
             return RejectReason.Malformed;
         sequence = new(number);
-        return count <= FetchChunks.MaxIds ? RejectReason.None : RejectReason.TooLarge;
+        if (count > FetchChunks.MaxIds)
+            return RejectReason.TooLarge;
+        // Checked before allocating.
+        return count <= reader.Remaining / PageId.EncodedBytes ? RejectReason.None : RejectReason.Malformed;
     }
 }
