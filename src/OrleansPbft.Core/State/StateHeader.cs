@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Text;
+using System.Text.Unicode;
 
 namespace OrleansPbft.Core;
 
@@ -18,6 +19,7 @@ internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<St
     public const int MaxTrees = 64,
         MaxNameBytes = 64;
 
+    private const long MaxTreeSize = long.MaxValue / MaxTrees; // so that the sizes of all trees can be added
     private const int MinTreeBytes = sizeof(byte) + PageId.EncodedBytes + (2 * sizeof(long)) + sizeof(ushort);
 
     /// <summary>What the header says of one tree.</summary>
@@ -72,12 +74,14 @@ internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<St
                 !reader.TryReadByte(out var nameBytes)
                 || nameBytes > MaxNameBytes
                 || !reader.TryReadBytes(nameBytes, out var name)
+                || !Utf8.IsValid(name.Span)
             )
                 return false;
             if (
                 !PageId.TryRead(ref reader, out var root)
                 || !reader.TryReadNumber(0, out var entries)
                 || !reader.TryReadNumber(0, out var size)
+                || size > MaxTreeSize
                 || !reader.TryReadUInt16(out var length)
                 || length > StateTree.MaxHeaderBytes
             )
