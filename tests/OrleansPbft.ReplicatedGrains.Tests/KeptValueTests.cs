@@ -47,6 +47,18 @@ public sealed class KeptValueTests
         Keeps(new BigPurse { Extra = 1 }, """{"0":0,"items":[],"doubled":0,"limit":3,"\u002B0":1}""");
     }
 
+    [Fact]
+    public void The_name_of_a_derived_type_that_is_not_Unicode_is_refused_with_a_reason()
+    {
+        var json = JsonElement.Parse("""{"$type":"\ud800"}""");
+
+        var refusal = Assert.Throws<OperationRejectedException>(() =>
+            Reader.ReadAll(Codecs.Of(typeof(Step)), json, "It")
+        );
+
+        Assert.Equal("It cannot be read: $ is not valid Unicode.", refusal.Message);
+    }
+
     [Theory]
     [InlineData("shared object", "Drawer.orders[] is an object that another member holds too")]
     [InlineData("shared list", "Drawer.tags is an object that another member holds too")]

@@ -84,10 +84,12 @@ internal sealed class ObjectCodec : Codec
         Require(json, JsonValueKind.Object);
         var codec = this;
         if (json.TryGetProperty(MemberSet.Discriminator, out var name))
-            codec =
-                name.ValueKind == JsonValueKind.String
-                    ? Array.Find(_derived.Value, one => name.ValueEquals(one.Name)).Codec
-                    : null;
+        {
+            var text =
+                name.ValueKind == JsonValueKind.String ? ValueReader.Text(name, static one => one.GetString()) : null;
+            codec = Array.Find(_derived.Value, one => one.Name == text).Codec;
+        }
+
         if (codec is null or { Type.IsAbstract: true })
             throw new CodecException(
                 $"needs a {MemberSet.Discriminator} that is one of: {string.Join(", ", _derived.Value.Select(static one => one.Name))}."
