@@ -206,7 +206,7 @@ public sealed class EnvelopeProperties : IDisposable
                         );
                         break;
                     default:
-                        PeerMessage(input).WriteBody(ref w);
+                        PeerMessages.Of(input).WriteBody(ref w);
                         break;
                 }
             }
@@ -224,24 +224,6 @@ public sealed class EnvelopeProperties : IDisposable
         return start.SequenceEqual(envelope.AsSpan(0, frame.Signed.Length))
             && frame.Payload.Span.SequenceEqual(payload);
     }
-
-    private static IPeerMessage PeerMessage(Input input) =>
-        input.Kind switch
-        {
-            InputKind.PrePrepare => input.PrePrepare,
-            InputKind.Checkpoint => input.Checkpoint,
-            InputKind.StableCheckpoint => input.StableCheckpoint,
-            InputKind.Status => input.Status,
-            InputKind.Health => input.Health,
-            InputKind.Suspect => input.Suspect,
-            InputKind.ViewChange => input.ViewChange,
-            InputKind.NewView => input.NewView,
-            InputKind.FetchBatch => input.FetchBatch,
-            InputKind.Batch => input.Batch,
-            InputKind.FetchChunks => input.FetchChunks,
-            InputKind.Chunks => input.Chunks,
-            _ => throw new InvalidOperationException($"{input.Kind} is no message of a replica to its peers."),
-        };
 
     private static SequenceNumber Checkpoint(long number) => new(((number >> 7) + 1) << 7);
 

@@ -64,6 +64,25 @@ internal static class PeerMessages
             Envelope = cluster.Signer(one.Sender).Sign(one),
         };
 
+    /// <summary>The message that an input has.</summary>
+    public static IPeerMessage Of(Input input) =>
+        input.Kind switch
+        {
+            InputKind.PrePrepare => input.PrePrepare,
+            InputKind.Checkpoint => input.Checkpoint,
+            InputKind.StableCheckpoint => input.StableCheckpoint,
+            InputKind.Status => input.Status,
+            InputKind.Health => input.Health,
+            InputKind.Suspect => input.Suspect,
+            InputKind.ViewChange => input.ViewChange,
+            InputKind.NewView => input.NewView,
+            InputKind.FetchBatch => input.FetchBatch,
+            InputKind.Batch => input.Batch,
+            InputKind.FetchChunks => input.FetchChunks,
+            InputKind.Chunks => input.Chunks,
+            _ => throw new InvalidOperationException($"{input.Kind} is no message of a replica to its peers."),
+        };
+
     /// <summary>The encoded id of a page, valid or not.</summary>
     public static byte[] IdBytes(long sequence, byte content = 0)
     {

@@ -1,0 +1,320 @@
+using System.Diagnostics.CodeAnalysis;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Cryptography.Tests;
+using OrleansPbft.Services;
+using static OrleansPbft.Cryptography.Tests.TestCluster;
+
+namespace OrleansPbft.Fuzzing;
+
+/// <summary>
+/// What replicas and clients receive. It is refused with a <see cref="RejectReason"/>, and never with an exception.
+/// An accepted message has only one encoding.
+/// </summary>
+/// <remarks>An input is the mode of authentication (u8) ‖ its <see cref="Form"/> (u8) ‖ the bytes.</remarks>
+[SuppressMessage("Design", "CA1001", Justification = "It lives as long as the process.")]
+internal sealed class MessageTarget : ITarget
+{
+    private readonly MacCluster _cluster = new();
+    private readonly SignatureVerifier _signatures = new(new(capacity: 4096), maxKeys: 16);
+
+    private enum Form : byte
+    {
+        Envelope,
+
+        /// <summary>A message of a link: frames with envelopes and notices.</summary>
+        Frames,
+
+        /// <summary>Kind ‖ body ‖ payload. The target adds the envelope, so that the length can change.</summary>
+        Body,
+    }
+
+    public AllocationLimit Limit => new(Fixed: 16 << 10, PerByte: 16);
+
+    private TestCluster Keys => _cluster.Keys;
+
+    private Membership Membership => _cluster.Membership;
+
+    public IEnumerable<byte[]> Seeds()
+    {
+        (AuthenticationMode Mode, byte[] Envelope)[] all =
+        [
+            .. SignedEnvelopes().Select(static one => (AuthenticationMode.Signatures, one)),
+            .. MacEnvelopes().Select(static one => (AuthenticationMode.Macs, one)),
+        ];
+        foreach (var (mode, envelope) in all)
+        {
+            var frame = Forge.Frame(envelope);
+            yield return [(byte)mode, (byte)Form.Envelope, .. envelope];
+            yield return [(byte)mode, (byte)Form.Body, (byte)frame.Kind, .. frame.Body.Span, .. frame.Payload.Span];
+        }
+
+        var frames = Forge.Body(
+            (ref WireWriter writer) =>
+            {
+                ReplicaId notice = new(LinkNotice.Replica);
+                LinkFrame.Write(ref writer, notice, LinkNotice.OfNotListed(Keys.Client.Client));
+                LinkFrame.Write(ref writer, notice, LinkNotice.OfTrace(new('0', 55)));
+                foreach (var envelope in SessionKeyEnvelopes().Concat(SessionKeyEnvelopes()))
+                    LinkFrame.Write(ref writer, R0, envelope);
+            }
+        );
+        yield return [(byte)AuthenticationMode.Macs, (byte)Form.Frames, .. frames];
+    }
+
+    public TestCase Prepare(byte[] input)
+    {
+        Array.Resize(ref input, Math.Max(3, input.Length));
+        var options = input[0] % 2 == 0 ? Options : MacCluster.Options;
+        var form = (Form)(input[1] % 3);
+        var bytes = form == Form.Body ? Wrap((MessageKind)input[2], input.AsMemory(3)) : input.AsMemory(2);
+        var envelopes = form == Form.Frames ? ReadFrames(bytes) : [bytes];
+        envelopes.ForEach(RepairAll);
+        return new(bytes.Length, () => Decode(options, form == Form.Frames ? ReadFrames(bytes) : envelopes));
+    }
+
+    private bool Decode(ProtocolOptions options, List<ReadOnlyMemory<byte>> envelopes)
+    {
+        // An announcement changes the receiver's keys, which the next input must not notice.
+        using var fresh = envelopes.Exists(static one => one.Span is [_, (byte)MessageKind.SessionKey, ..])
+            ? SessionKeys.OfReplica(Membership.Id, Limits.Replicas, R0, Keys.Keys[0], time: _cluster.Time)
+            : null;
+        var sessions = fresh ?? _cluster.Replicas[0].Sessions;
+        var verifier = new EnvelopeVerifier(Membership, options, _signatures, sessions: sessions);
+        return envelopes.Count > 0 && envelopes.TrueForAll(envelope => Decode(verifier, envelope));
+    }
+
+    private bool Decode(EnvelopeVerifier verifier, ReadOnlyMemory<byte> envelope)
+    {
+        // What ports and clients read before a replica's verifier would.
+        _ = EnvelopeEncoding.IsRepeated(envelope.Span, bringer: 1, R0);
+        _ = ReplyHeader.TryRead(envelope, Limits, Membership.Id, out _, out _);
+        _ = ReplyHeader.AnyInPack(envelope, Limits, static (_, _) => false);
+        _ = ReplyHeader.IsRefusal(envelope, Limits, out _);
+        _ = verifier.TryVerifyOfClient(envelope, out _, out _);
+
+        List<Input> inputs = [];
+        if (verifier.TryVerify(envelope, inputs) != RejectReason.None)
+        {
+            Assert.Empty(inputs);
+            return false;
+        }
+
+        inputs.ForEach(ReadResults);
+        if (inputs is [var only] && EnvelopeFrame.TryRead(envelope, Limits, out var frame) == RejectReason.None)
+        {
+            var again = Forge.Body((ref WireWriter writer) => Write(ref writer, only), frame.Body.Length);
+            Assert.True(frame.Body.Span.SequenceEqual(again), "The message has another encoding.");
+        }
+
+        return true;
+    }
+
+    private static List<ReadOnlyMemory<byte>> ReadFrames(ReadOnlyMemory<byte> message)
+    {
+        List<ReadOnlyMemory<byte>> envelopes = [];
+        for (var reader = new WireReader(message); reader.Remaining > 0; )
+        {
+            if (LinkNotice.TryReadNotListed(ref reader, out _) || LinkNotice.TryReadTrace(ref reader, out _))
+                continue;
+            var reason = LinkFrame.TryRead(ref reader, Limits.Replicas, Limits.MaxEnvelopeBytes, out _, out var one);
+            if (reason != RejectReason.None)
+                break;
+            envelopes.Add(one);
+        }
+
+        return envelopes;
+    }
+
+    private static void ReadResults(Input input)
+    {
+        var encoded = input.Kind switch
+        {
+            InputKind.Reply => input.Reply.Results,
+            InputKind.ReadReply => input.ReadReply.Results,
+            _ => default,
+        };
+        if (!OperationResults.TryRead(encoded, out var results))
+            return;
+        foreach (var result in results)
+            _ = KeyValueResult.TryRead(result.Data, out _);
+    }
+
+    private static void Write(ref WireWriter writer, Input input)
+    {
+        switch (input.Kind)
+        {
+            case InputKind.Vote:
+                MessageEncoding.WriteProposal(ref writer, input.Vote.View, input.Vote.Sequence, input.Vote.Digest);
+                break;
+            case InputKind.Request:
+                var id = input.Request.Id;
+                MessageEncoding.WriteRequest(ref writer, id.Session, id.Number, input.Request.Operations.AsSpan());
+                break;
+            case InputKind.Read:
+                MessageEncoding.WriteRead(ref writer, input.Read.Number, input.Read.Operations.AsSpan());
+                break;
+            case InputKind.Reply:
+                MessageEncoding.WriteReply(ref writer, input.Reply);
+                break;
+            case InputKind.ReadReply:
+                MessageEncoding.WriteReadReply(ref writer, input.ReadReply);
+                break;
+            default:
+                PeerMessages.Of(input).WriteBody(ref writer);
+                break;
+        }
+    }
+
+    /// <summary>Makes an envelope of the client or of replica 1, with a tag of zeroes.</summary>
+    private ReadOnlyMemory<byte> Wrap(MessageKind kind, ReadOnlyMemory<byte> content)
+    {
+        var hasPayload = EnvelopeFrame.HasPayload(kind);
+        var bodyBytes = Math.Min(
+            content.Length,
+            hasPayload ? MessageEncoding.MaxBodyBytes(kind, Limits) : int.MaxValue
+        );
+        var envelope = new byte[EnvelopeEncoding.SignedBytes(kind) + content.Length + sizeof(uint)];
+        var writer = new WireWriter(envelope);
+        Span<byte> key = stackalloc byte[PublicKey.Bytes];
+        Keys.ClientKey.PublicKey.CopyTo(key);
+        if (EnvelopeEncoding.IsOfClients(kind))
+            EnvelopeEncoding.WriteHeader(ref writer, Membership.Id, key, bodyBytes, kind);
+        else
+            EnvelopeEncoding.WriteHeader(ref writer, kind, Membership.Id, R1, bodyBytes);
+        writer.WriteBytes(content.Span[..bodyBytes]);
+        var (tag, tagBytes) =
+            kind == MessageKind.Pack
+                ? (TagType.Mac, EnvelopeEncoding.MacTagBytes)
+                : (TagType.Signature, EnvelopeEncoding.SignatureTagBytes);
+        writer.WriteByte((byte)tag);
+        writer.WriteBytes(new byte[tagBytes - 1]);
+        if (hasPayload)
+        {
+            writer.WriteLength(content.Length - bodyBytes);
+            writer.WriteBytes(content.Span[bodyBytes..]);
+        }
+
+        return envelope.AsMemory(0, writer.Position);
+    }
+
+    /// <summary>Repairs an envelope, and before that the nested ones. Each of those follows its length.</summary>
+    private void RepairAll(ReadOnlyMemory<byte> envelope)
+    {
+        for (var at = envelope.Length - 1; at > 0; at--)
+        {
+            var reader = new WireReader(envelope[at..]);
+            if (reader.TryReadLength(out var length) && length > 0 && reader.TryReadBytes(length, out var nested))
+                RepairOne(nested);
+        }
+
+        RepairOne(envelope);
+    }
+
+    private void RepairOne(ReadOnlyMemory<byte> envelope)
+    {
+        if (EnvelopeFrame.TryRead(envelope, Limits, out var frame) != RejectReason.None)
+            return;
+        Repair.BatchDigest(frame);
+        if (!frame.Signature.IsEmpty && Repair.IsWanted(frame.Signature.Span))
+            Vouch(frame);
+        if (frame.Macs.IsEmpty || !Repair.IsWanted(frame.Macs.Span))
+            return;
+        var tag = envelope.Writable()[frame.Signed.Length..];
+        if (frame is { TagType: TagType.Mac, Replica.Index: >= 1 and <= 3 })
+        {
+            var sender = _cluster.Replicas[frame.Replica.Index].Sessions;
+            Assert.True(sender.TryWriteTag(SessionParty.Of(R0), generation: 0, frame.Signed.Span, tag));
+        }
+        else if (frame.Macs.Length == Limits.Replicas * EnvelopeEncoding.MacBytes)
+        {
+            var hash = SigningHash.OfEnvelope(frame.Signed.Span);
+            _cluster.Client.Sessions.WriteAuthenticator(hash, tag[EnvelopeEncoding.SignatureTagBytes..]);
+        }
+    }
+
+    /// <summary>Adds a signature to the cache of valid ones. That does what signing would, and is far faster.</summary>
+    private void Vouch(in EnvelopeFrame frame)
+    {
+        PublicKey key;
+        if (frame.IsFromClient)
+            key = new(frame.ClientKey.Span);
+        else if (!Membership.TryGetKey(frame.Replica, out key))
+            return;
+        var hash = SigningHash.OfEnvelope(frame.Signed.Span);
+        if (frame.TagType == TagType.BatchSignature)
+        {
+            var leaf = SigningHash.OfLeaf(frame.Signed.Span);
+            var root = MerkleTree.RootOf(leaf, frame.LeafIndex, frame.LeafCount, frame.Path.Span);
+            hash = SigningHash.OfBatch(frame.Cluster, frame.Replica, frame.LeafCount, root);
+        }
+
+        _signatures.Signatures.Add(hash, key, frame.Signature.Span);
+    }
+
+    private IEnumerable<byte[]> SignedEnvelopes()
+    {
+        var (signer, digest) = (Keys.Signer(R1), PeerMessages.StateDigest);
+        var batch = Proposal(Keys.Request(1), Keys.Request(2)).Batch;
+        IPeerMessage[] messages =
+        [
+            new PrePrepare(new(1), new(5), batch, R1),
+            new Checkpoint(new(128), digest, R1),
+            MacCluster.StatusOf(1),
+            new HealthMessage(new(1), new(5), R1),
+            new Suspect(new(1), R1),
+            new StableCheckpoint(PeerMessages.Certificate(Keys), R1),
+            new StableCheckpoint(CheckpointCertificate.Genesis, R1),
+            PeerMessages.ViewChange(Keys, R1),
+            PeerMessages.NewView(Keys, R1),
+            new FetchBatch(new(5), digest, R1),
+            new FetchedBatch(new(5), batch, R1),
+            new FetchChunks(new(128), [PageId.Header, PeerMessages.Id(1, 1)], R1),
+            new Chunks(new(128), [new(PageId.Header, Bytes("header")), new(PeerMessages.Id(2, 2), Bytes("page"))], R1),
+        ];
+        var results = StoreResults();
+        Reply reply = new(new(2), Keys.Request().Id, new(5), ReplyStatus.Executed, results, R1);
+        ReadReply read = new(new(2), Keys.Client.Client, 3, new(5), new(6), ReadStatus.Answered, results, R1);
+        return
+        [
+            .. messages.Select(message => signer.Sign(message)),
+            signer.Sign(new Vote(VotePhase.Prepare, new(1), new(2), digest, R1)),
+            signer.Sign(new Vote(VotePhase.Commit, new(1), new(2), digest, R1)),
+            Keys.Request().Envelope.ToArray(),
+            Keys.Client.SignRead(9, [Bytes("get a"), default]).Envelope.ToArray(),
+            .. signer.SignReplies([reply], [read]),
+        ];
+    }
+
+    private IEnumerable<byte[]> MacEnvelopes()
+    {
+        var request = _cluster.Client.Client.SignRequest(OpenSession, 1, [Bytes("put a 1")]);
+        var batch = Proposal(request).Batch;
+        var reply = Forge.Frame(Keys.Signer(R1).SignReplies([Keys.Reply(sender: R1)])[0]).Body.ToArray();
+        byte[] packed = [(byte)MessageKind.Reply, .. BitConverter.GetBytes(reply.Length), .. reply];
+        return
+        [
+            request.Envelope.ToArray(),
+            _cluster.Client.Client.SignRead(9, [Bytes("get a")]).Envelope.ToArray(),
+            Keys.Signer(R1).Sign(new PrePrepare(new(1), new(5), batch, R1)),
+            _cluster.Sign(from: 1, to: 0, new FetchedBatch(new(5), batch, R1)),
+            _cluster.Sign(from: 1, to: 0, MacCluster.StatusOf(1), new FetchBatch(new(5), batch.Digest, R1)),
+            Wrap(MessageKind.Pack, (byte[])[2, 0, .. packed, .. packed]).ToArray(),
+            .. SessionKeyEnvelopes(),
+        ];
+    }
+
+    /// <summary>The first announcements of replica 1 and of the client.</summary>
+    private IEnumerable<byte[]> SessionKeyEnvelopes() =>
+        from sender in new[] { _cluster.Replicas[1].Party, _cluster.Client.Party }
+        select _cluster.Log.First(sent => sent.From == sender).Envelope.ToArray();
+
+    /// <summary>The results of a read of a key-value store: a value and a range.</summary>
+    private byte[] StoreResults()
+    {
+        var state = new ReplicatedState(Options, Membership.Id, new KeyValueStore());
+        state.RunAlone(KeyValueOperation.Put("a", [1]), new(default, new(1), new(1), 0, 0), isRead: false, out _);
+        return state.Query(Keys.Client.SignRead(1, [KeyValueOperation.Get("a"), KeyValueOperation.Range("")]), out _)!;
+    }
+}
