@@ -25,6 +25,14 @@ export function read(path) {
   return exchange('GET', path);
 }
 
+/** Reads a text as it is. */
+export async function readText(path) {
+  const response = await send(path, { headers: {} });
+  return response.text().catch(() => {
+    throw new ApiError(0, 'unreachable', 'The silo does not answer.');
+  });
+}
+
 /** Reads a document that not every silo has; null if this one does not. */
 export async function readIfAny(path) {
   try {

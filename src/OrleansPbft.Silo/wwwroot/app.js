@@ -9,6 +9,7 @@ import { EventLog } from './events.js';
 import { list } from './format.js';
 import { GrainsPanel } from './grains.js';
 import { HealthView } from './health.js';
+import { LedgerPanel } from './ledger.js';
 import { follow } from './live.js';
 import { MembersPanel } from './members.js';
 import { ProtocolPanel } from './protocol.js';
@@ -25,7 +26,10 @@ const cluster = new ClusterView();
 const live = new LiveView();
 const replicas = new ReplicaNames();
 const protocol = new ProtocolPanel((layout) => replicas.place(layout));
+const ledger = new LedgerPanel();
 const grains = new GrainsPanel({
+  types: (types) => ledger.offerGrains(types),
+  used: (type, key) => ledger.showHistory(key, type),
   pick: (sequence) => {
     traces.pick(`n${sequence}`);
     byId('protocol').focus();
@@ -38,7 +42,11 @@ const traces = new TraceStrip((trace) => {
 const members = new MembersPanel();
 const events = new EventLog();
 const health = new HealthView();
-const store = new StoreForm({ begin: () => traces.follow(true), written: (sequence) => traces.pick(`n${sequence}`) });
+const store = new StoreForm({
+  begin: () => traces.follow(true),
+  written: (sequence) => traces.pick(`n${sequence}`),
+  used: (key) => ledger.showHistory(key),
+});
 let boot = null; // the run of the silo that the page shows
 
 /** Loads everything that the stream does not send. If that fails, the next connection tries again. */
@@ -68,6 +76,7 @@ function showStatus(status) {
   protocol.update(status);
   replicas.update(status);
   health.update(status);
+  ledger.update(status);
   store.update(status.service);
   grains.update(status.service);
   members.update(status.service);

@@ -56,3 +56,13 @@ export function replace(node, ...children) {
 export function letterScale() {
   return parseFloat(getComputedStyle(document.documentElement).fontSize) / 15;
 }
+
+/** Lets the browser save a text as a file. */
+export function save(name, text, type) {
+  const address = URL.createObjectURL(new Blob([text], { type }));
+  const link = document.createElement('a');
+  link.href = address;
+  link.download = name;
+  link.click();
+  setTimeout(() => URL.revokeObjectURL(address), 10_000); // some browsers read it after the click has returned
+}

@@ -28,13 +28,3 @@ export function toSvgFile(diagram, title) {
   copy.removeAttribute('class');
   return `<?xml version="1.0" encoding="UTF-8"?>\n${new XMLSerializer().serializeToString(copy)}\n`;
 }
-
-/** Lets the browser save a text as a file. */
-export function save(name, text, type) {
-  const address = URL.createObjectURL(new Blob([text], { type }));
-  const link = document.createElement('a');
-  link.href = address;
-  link.download = name;
-  link.click();
-  setTimeout(() => URL.revokeObjectURL(address), 10_000); // some browsers read it after the click has returned
-}

@@ -14,13 +14,16 @@ export class GrainsPanel {
   #newest = null; // the sequence number and position of the newest operation that is shown
   #sequence = null; // of the trace that is shown
 
-  /** on.pick(sequence) shows the trace of a sequence number. */
+  /**
+   * on.pick(sequence) shows the trace of a sequence number. on.types(names) is called once the types are known, and
+   * on.used(type, key) when the user has chosen or called a grain.
+   */
   constructor(on) {
     this.on = on;
     this.type = byId('grain-type');
     this.key = byId('grain-key');
     this.type.addEventListener('change', () => this.#attempt(() => this.#showType()));
-    this.key.addEventListener('change', () => this.#attempt(() => this.#showState()));
+    this.key.addEventListener('change', () => this.#choose(this.key.value));
     byId('grain-more').addEventListener('click', () => this.#attempt(() => this.#showKeys(this.#keys.at(-1))));
   }
 
@@ -38,6 +41,7 @@ export class GrainsPanel {
       }
 
       replace(this.type, ...this.#types.map((type) => el('option', {}, type.name)));
+      this.on.types(this.#types.map((type) => type.name));
       setInterval(() => this.#attempt(() => this.#refresh()), refreshMs);
       await this.#showType();
     });
@@ -93,13 +97,15 @@ export class GrainsPanel {
     const page = await read(`/v1/grains/${encodeURIComponent(type)}/keys${after === undefined ? '' : `?after=${encodeURIComponent(after)}`}`);
     if (type !== this.type.value) return;
     this.#keys = after === undefined ? page.keys : [...this.#keys, ...page.keys];
-    const choose = (key) => () => {
-      this.key.value = key;
-      this.#attempt(() => this.#showState());
-    };
-    replace(byId('grain-keys'), ...this.#keys.map((key) => el('li', {}, el('button', { type: 'button', class: 'link', onclick: choose(key) }, key))));
+    replace(byId('grain-keys'), ...this.#keys.map((key) => el('li', {}, el('button', { type: 'button', class: 'link', onclick: () => this.#choose(key) }, key))));
     if (this.#keys.length === 0) replace(byId('grain-keys'), el('li', { class: 'faint' }, 'None exists yet.'));
     show(byId('grain-more'), typeof page.next === 'string');
+  }
+
+  #choose(key) {
+    this.key.value = key;
+    this.on.used(this.type.value, key);
+    this.#attempt(() => this.#showState());
   }
 
   async #showState() {
@@ -138,6 +144,7 @@ export class GrainsPanel {
         setText(answer, error.message);
       }
 
+      this.on.used(this.type.value, this.key.value);
       await this.#attempt(() => this.#refresh());
     };
     return el('form', { 'aria-label': method.name, autocomplete: 'off', onsubmit: call },

@@ -1,7 +1,7 @@
 // The panel that shows a trace, as a diagram with steps and zoom, as a waterfall of phases, and as a table. It also exports the diagram.
 
-import { byId, el, letterScale, replace, setAttribute, setText, show } from './dom.js';
-import { save, toSvgFile } from './export-svg.js';
+import { byId, el, letterScale, replace, save, setAttribute, setText, show } from './dom.js';
+import { toSvgFile } from './export-svg.js';
 import { duration, list, plural } from './format.js';
 import { marks, messageKinds, nameOf, shout } from './kinds.js';
 import { layOut } from './sequence-layout.js';

@@ -5,14 +5,14 @@ import { ApiError, change, read } from './api.js';
 import { byId, el, replace, setAttribute, show } from './dom.js';
 import { list } from './format.js';
 
-const builtIn = ['KeyValueStore', 'Counter', 'Clients', 'Grains', 'Configuration']; // they do not take JSON, or have a panel of their own
+const builtIn = ['KeyValueStore', 'Counter', 'Clients', 'Grains', 'Configuration', 'TransparencyLog']; // they do not take JSON, or have a panel of their own
 const waiting = 'Waiting until f + 1 replicas give the same answer.';
 
 export class StoreForm {
   #isBusy = false;
   #services = null;
 
-  /** on.begin is called before each write, and on.written(sequence) after it. */
+  /** on.begin is called before each write, and on.written(sequence) after it. on.used(key) is called after each Put and Get. */
   constructor(on) {
     this.on = on;
     this.key = byId('kv-key');
@@ -61,8 +61,9 @@ export class StoreForm {
       const written = await change('PUT', path, { value: this.value.value });
       say(`${key} = ${this.value.value}`, `version ${written.version}, ${agreement(written, began)}`);
       this.on.written(written.sequence);
+      this.on.used(key);
     } else {
-      const found = await read(path);
+      const found = await read(path).finally(() => this.on.used(key)); // a deleted key has a history too
       say(`${key} = ${found.value ?? `${found.valueBase64} (base64)`}`, `version ${found.version}, ${agreement(found, began)}`);
     }
   }

@@ -1,0 +1,124 @@
+// The ledger: its size, the calls that changed a key or a grain, and the receipt of each.
+
+import { ApiError, read, readText } from './api.js';
+import { byId, el, replace, save, setAttribute, setText, show } from './dom.js';
+import { bytes, count } from './format.js';
+
+const store = ''; // in place of a grain type: the key is one of the key-value store
+const shownChars = 300; // a call can have hundreds of kilobytes, and its receipt has them all
+
+export class LedgerPanel {
+  #clusterId = null;
+  #query = null; // the history that is shown. Answers to earlier ones are ignored
+
+  constructor() {
+    this.panel = byId('ledger');
+    this.type = byId('history-type');
+    this.key = byId('history-key');
+    byId('history-form').addEventListener('submit', (event) => {
+      event.preventDefault(); // the page's policy forbids submitting forms
+      this.showHistory(this.key.value, this.type.value);
+    });
+    byId('receipt-close').addEventListener('click', () => byId('receipt-dialog').close());
+  }
+
+  /** Shows the panel if the cluster keeps a ledger. */
+  update(status) {
+    const services = status.service.split(',');
+    show(this.panel, services.includes('TransparencyLog'));
+    showSize(status.replicas);
+    if (status.clusterId === this.#clusterId) return;
+    this.#clusterId = status.clusterId;
+    this.#begin(null); // in another cluster, the same index is another call
+    if (services.includes('KeyValueStore')) this.#offer('the key-value store', store);
+  }
+
+  /** Lets the user choose these types of grains. */
+  offerGrains(types) {
+    for (const type of types) this.#offer(type, type);
+  }
+
+  /** Lists the newest calls that changed a key. The list is not polled, because a history may read the ledger's whole index. */
+  showHistory(key, type = store) {
+    if (this.panel.hidden || key === '') return;
+    [this.type.value, this.key.value] = [type, key];
+    this.#begin(type === store ? { key } : { grain: type, key });
+    this.#showPage(this.#query);
+  }
+
+  #offer(text, type) {
+    if (![...this.type.options].some((option) => option.value === type)) this.type.append(el('option', { value: type }, text));
+    show(byId('history-form'), true);
+  }
+
+  #begin(query) {
+    this.#query = query;
+    replace(byId('history-rows'));
+    for (const id of ['history-table', 'history-more', 'history-none']) show(byId(id), false);
+    setText(byId('ledger-problem'), '');
+  }
+
+  async #showPage(query, before) {
+    const more = byId('history-more');
+    more.disabled = true; // a second click would list the page twice
+    try {
+      const page = await read(`/v1/history?${new URLSearchParams(before === undefined ? query : { ...query, before })}`);
+      if (query !== this.#query) return;
+      const rows = byId('history-rows');
+      rows.append(...page.entries.map(row));
+      show(byId('history-table'), rows.hasChildNodes());
+      show(byId('history-none'), !rows.hasChildNodes());
+      show(more, typeof page.next === 'number');
+      more.onclick = () => this.#showPage(query, page.next);
+      setText(byId('ledger-problem'), '');
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      if (query === this.#query) setText(byId('ledger-problem'), error.message);
+    } finally {
+      more.disabled = false;
+    }
+  }
+}
+
+/** Says how large the ledger is at the most advanced replica, which is also the one that answers for histories. */
+function showSize(replicas) {
+  const [ledger] = replicas.map((replica) => replica.health?.storage?.ledger).filter(Boolean).toSorted((a, b) => b.count - a.count);
+  if (!ledger) return;
+  const retained = ledger.count - ledger.first;
+  setText(byId('ledger-size'), `${count(retained)} ${retained === 1 ? 'entry takes' : 'entries take'} ${bytes(ledger.sizeBytes)} of ${bytes(ledger.retentionBytes)}. ${
+    ledger.first > 0 ? `Those before entry ${ledger.first} are no longer retained.` : 'Beyond that, the oldest are dropped.'}`);
+}
+
+function row(entry) {
+  const isErased = typeof entry.call !== 'string';
+  return el('tr', {},
+    el('th', { scope: 'row', class: 'number' }, String(entry.index)),
+    el('td', {}, el('button', { type: 'button', class: 'link', 'aria-label': `Receipt of entry ${entry.index}`, onclick: (event) => showReceipt(entry.index, event.currentTarget) }, 'Receipt')),
+    el('td', { class: isErased ? 'call faint' : 'call mono' }, isErased ? 'erased' : shorten(entry.call)),
+    el('td', { class: 'result mono' }, shorten(entry.result ?? '')),
+    el('td', { class: 'mono', title: entry.client }, entry.client.slice(0, 8)),
+    el('td', { class: 'faint', title: entry.time }, new Date(entry.time).toLocaleString()));
+}
+
+function shorten(text) {
+  return text.length > shownChars ? `${text.slice(0, shownChars)}…` : text;
+}
+
+async function showReceipt(index, button) {
+  setText(byId('ledger-problem'), '');
+  setAttribute(button, 'aria-busy', true); // it takes a quorum, so it may take until the silo's timeout
+  try {
+    const receipt = await readText(`/v1/receipts/${index}`);
+    const file = `${index}.tlog-proof`;
+    setText(byId('receipt-title'), `The receipt of entry ${index}`);
+    setText(byId('receipt-text'), receipt);
+    setText(byId('receipt-command'), `pbft verify ${file} --cluster cluster.json`);
+    byId('receipt-download').onclick = () => save(file, receipt, 'application/octet-stream'); // as text, browsers would add .txt
+    byId('receipt-dialog').showModal();
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+    setText(byId('ledger-problem'), error.message);
+  } finally {
+    setAttribute(button, 'aria-busy', null);
+  }
+}
