@@ -9,8 +9,15 @@ await using var alice = await ConnectAsync("alice.pem");
 await authority.SetRolesAsync(teller.Id, "tess", ["teller"]);
 await authority.SetRolesAsync(alice.Id, "alice", []);
 
-await teller.GetGrain<IAccount>("alice").Deposit(100);
+var call = teller.WithReceipt();
+await call.GetGrain<IAccount>("alice").Deposit(100);
 Console.WriteLine($"alice has {await alice.GetGrain<IAccount>("alice").Balance()}.");
+
+// The receipt proves the deposit to anybody who knows the cluster's public keys, also without a network.
+var receipt = await call.GetReceiptAsync();
+await File.WriteAllTextAsync("deposit.tlog-proof", receipt.ToString());
+await File.WriteAllTextAsync("cluster.json", teller.Cluster.ToJson());
+Console.WriteLine($"\nThe receipt deposit.tlog-proof proves this:\n{receipt.Verify(teller.Cluster)}");
 
 static Task<PbftClient> ConnectAsync(string keyFile) =>
     PbftClient.ConnectAsync("http://127.0.0.1:5080", new() { KeyFile = keyFile });

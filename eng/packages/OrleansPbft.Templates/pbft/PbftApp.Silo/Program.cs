@@ -2,8 +2,9 @@ using OrleansPbft.Cryptography;
 using OrleansPbft.Silo;
 
 // Whoever has the role authority's key gives clients their names and roles. For a local cluster it is made here.
-// A federation (--config) has named its authority with `pbft keys init --role-authority`.
+// The ledger retains the last 256 MiB of calls, and gives receipts for them.
+// A federation (--config) has agreed on both with `pbft keys init --role-authority ID --option LedgerMiB=256`.
 if (!args.Contains("--config"))
-    args = [$"--Pbft:RoleAuthority={KeyFile.LoadOrCreate("authority.pem").ClientId}", .. args];
+    args = [$"--Pbft:RoleAuthority={KeyFile.LoadOrCreate("authority.pem").ClientId}", "--Pbft:LedgerMiB=256", .. args];
 
 return PbftHost.Run(args); // it finds the replicated grains by itself
