@@ -1,4 +1,3 @@
-using System.Globalization;
 using Auction;
 using OrleansPbft.Client;
 using OrleansPbft.Cryptography;
@@ -18,19 +17,26 @@ builder.WebHost.UseUrls(builder.Configuration["urls"] ?? "http://127.0.0.1:5090"
 var dashboard = builder.Configuration["dashboard"] ?? "http://127.0.0.1:5080";
 builder.UseOrleans(silo =>
     silo.UseOneProcess()
-        .AddPbft(options => options.RoleAuthority = $"{authorityKey.ClientId}")
+        .AddPbft(options =>
+        {
+            options.RoleAuthority = $"{authorityKey.ClientId}";
+            options.Protocol = options.Protocol with { LedgerMiB = 256 };
+        })
         .AddPbftEndpoints(dashboard)
 );
 await using var app = builder.Build();
 
 Dictionary<string, PbftClient> people = [];
+TaskCompletionSource<ClusterInfo> cluster = new(); // its public keys, once the replicas run
 app.UseDefaultFiles().UseStaticFiles();
-var api = app.MapGroup("/api/{user}").AddEndpointFilter(ExplainAsync);
+var api = app.MapGroup("/api/{user}").AddEndpointFilter(RequirePersonAsync);
 api.MapGet("/lots", (string user, string? after) => ListAsync(people[user], after));
 api.MapPost("/lots", (string user, Offer offer) =>
-    people[user].GetGrain<ILot>(Guid.NewGuid()).Open(offer.Title, TimeSpan.FromSeconds(offer.Seconds))
+    Receipts.CallAsync(people[user], Guid.NewGuid(), lot => lot.Open(offer.Title, TimeSpan.FromSeconds(offer.Seconds)))
 );
-api.MapPost("/lots/{id}/bids", (string user, Guid id, Bid bid) => people[user].GetGrain<ILot>(id).Bid(bid.Cents));
+api.MapPost("/lots/{id}/bids", (string user, Guid id, Bid bid) => 
+    Receipts.CallAsync(people[user], id, lot => lot.Bid(bid.Cents))
+);
 api.MapGet("/changes", (string user) =>
     TypedResults.ServerSentEvents(
         people[user]
@@ -38,10 +44,13 @@ api.MapGet("/changes", (string user) =>
             .Select(static change => new { Id = change.Key, Standing = change.Data })
     )
 );
+app.MapGet("/audit/cluster.json", async () => Results.Text((await cluster.Task).ToJson(), "application/json"));
+app.MapPost("/audit/checks", async (Check check) => Receipts.Verify(check.Receipt ?? "", await cluster.Task));
 await app.StartAsync();
 
 var orleans = app.Services.GetRequiredService<IClusterClient>();
 await using var authority = await orleans.CreatePbftClientAsync(authorityKey);
+cluster.SetResult(authority.Cluster);
 foreach (var (name, role) in new[] { ("sam", "seller"), ("ada", "bidder"), ("bob", "bidder") })
 {
     var client = await orleans.CreatePbftClientAsync(KeyPair.Create());
@@ -63,32 +72,13 @@ static async Task<object> ListAsync(IPbftClient client, string? after)
     return new { Lots = lots, page.Next };
 }
 
-// The replicas decide who may do what. The site only words their refusals.
-async ValueTask<object?> ExplainAsync(EndpointFilterInvocationContext request, EndpointFilterDelegate next)
-{
-    if (!people.ContainsKey(request.GetArgument<string>(0)))
-        return Results.Problem("There is no such person.", statusCode: StatusCodes.Status404NotFound);
-    try
-    {
-        return await next(request);
-    }
-    catch (BidTooLowException low)
-    {
-        return Results.Problem(
-            string.Create(CultureInfo.InvariantCulture, $"Bid more than {low.HighestCents / 100m:0.00}."),
-            statusCode: StatusCodes.Status409Conflict
-        );
-    }
-    catch (UnauthorizedAccessException refusal)
-    {
-        return Results.Problem(refusal.Message, statusCode: StatusCodes.Status403Forbidden);
-    }
-    catch (Exception refusal) when (refusal is InvalidOperationException or KeyNotFoundException)
-    {
-        return Results.Problem(refusal.Message, statusCode: StatusCodes.Status400BadRequest);
-    }
-}
+ValueTask<object?> RequirePersonAsync(EndpointFilterInvocationContext request, EndpointFilterDelegate next) =>
+    people.ContainsKey(request.GetArgument<string>(0))
+        ? next(request)
+        : new(Results.Problem("There is no such person.", statusCode: StatusCodes.Status404NotFound));
 
 internal sealed record Offer(string Title, int Seconds);
 
 internal sealed record Bid(long Cents);
+
+internal sealed record Check(string? Receipt);

@@ -1,4 +1,4 @@
-// Lists the lots, and keeps them up to date with the events of their grains.
+// Lists the lots, and keeps them up to date with the events of their grains. Lists the receipts of offers and bids.
 
 const byId = (id) => document.getElementById(id);
 const api = (path) => `/api/${byId('user').value}/${path}`;
@@ -16,34 +16,54 @@ function show({ id, standing }) {
 
 function add(id) {
   const item = byId('lot').content.firstElementChild.cloneNode(true);
-  postOnSubmit(item.querySelector('form'), `lots/${id}/bids`, (fields) => ({ cents: Math.round(fields.amount.valueAsNumber * 100) }));
+  postOnSubmit(item.querySelector('form'), `lots/${id}/bids`, (fields) => ({ cents: Math.round(fields.amount.valueAsNumber * 100) }),
+    (bid) => `bid ${(bid.cents / 100).toFixed(2)} for ${item.querySelector('h2').textContent}`);
   byId('lots').append(item);
   return shown.set(id, { item, version: 0 }).get(id);
 }
 
-function postOnSubmit(form, path, bodyOf) {
+function postOnSubmit(form, path, bodyOf, describe) {
   form.addEventListener('submit', async (event) => {
     event.preventDefault();
-    await ask(path, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(bodyOf(form.elements)) });
+    const body = bodyOf(form.elements);
+    const deed = `${byId('user').value} ${describe(body)}`;
+    const answer = await ask(path, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) });
+    if (typeof answer?.ledgerIndex === 'number') addReceipt(deed, answer);
   });
 }
 
-/** Returns the answer, or shows why there is none and returns null. */
+function addReceipt(deed, { detail, ledgerIndex, receipt, receiptProblem }) {
+  const item = byId('receipt').content.firstElementChild.cloneNode(true);
+  const [text, download, check] = item.children;
+  text.textContent = `Entry ${ledgerIndex}: ${deed}${detail ? ', and was refused' : ''}.`;
+  if (receipt) {
+    download.download = `${ledgerIndex}.tlog-proof`;
+    download.href = `data:application/octet-stream,${encodeURIComponent(receipt)}`;
+    check.href = `audit.html#${new URLSearchParams({ receipt })}`;
+  } else {
+    item.replaceChildren(text, ` There is no receipt yet. ${receiptProblem}`);
+  }
+
+  byId('receipts').querySelector('ul').prepend(item);
+  byId('receipts').hidden = false;
+}
+
+/** Returns the answer, or null if there is none. Shows why, unless it is a success. */
 async function ask(path, request) {
-  const answer = await fetch(api(path), request).catch(() => null);
-  const problem = answer?.ok ? '' : ((await answer?.json().catch(() => null))?.detail ?? 'The auction does not answer.');
-  byId('problem').textContent = problem;
-  return problem ? null : answer;
+  const response = await fetch(api(path), request).catch(() => null);
+  const answer = (await response?.json().catch(() => null)) ?? null;
+  byId('problem').textContent = response?.ok && answer ? '' : (answer?.detail ?? 'The auction does not answer.');
+  return answer;
 }
 
 async function list(after) {
-  const page = await (await ask(`lots${after ? `?after=${after}` : ''}`))?.json();
-  if (!page) return;
+  const page = await ask(`lots${after ? `?after=${after}` : ''}`);
+  if (!page?.lots) return;
   page.lots.forEach(show);
   byId('more').hidden = !page.next;
   byId('more').onclick = () => list(page.next);
 }
 
-postOnSubmit(byId('offer'), 'lots', (fields) => ({ title: fields.lot.value, seconds: fields.seconds.valueAsNumber }));
+postOnSubmit(byId('offer'), 'lots', (fields) => ({ title: fields.lot.value, seconds: fields.seconds.valueAsNumber }), (offer) => `offered ${offer.title}`);
 new EventSource(api('changes')).onmessage = (event) => show(JSON.parse(event.data));
 list();
