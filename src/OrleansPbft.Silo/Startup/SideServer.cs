@@ -5,6 +5,7 @@ using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Silo.Api;
 using OrleansPbft.Silo.Epochs;
 using OrleansPbft.Silo.Health;
+using OrleansPbft.Silo.Hosts;
 using OrleansPbft.Silo.Replicated;
 using OrleansPbft.Silo.Silos;
 
@@ -26,6 +27,7 @@ internal sealed class SideServer : IHostedService, IAsyncDisposable
         typeof(GrainClasses),
         typeof(GrainMonitor),
         typeof(HealthMonitor),
+        typeof(MachineHosts),
         typeof(TimeProvider),
         typeof(ILoggerFactory),
     ];
