@@ -34,7 +34,7 @@ api.MapGet("/lots", (string user, string? after) => ListAsync(people[user], afte
 api.MapPost("/lots", (string user, Offer offer) =>
     Receipts.CallAsync(people[user], Guid.NewGuid(), lot => lot.Open(offer.Title, TimeSpan.FromSeconds(offer.Seconds)))
 );
-api.MapPost("/lots/{id}/bids", (string user, Guid id, Bid bid) => 
+api.MapPost("/lots/{id}/bids", (string user, Guid id, Bid bid) =>
     Receipts.CallAsync(people[user], id, lot => lot.Bid(bid.Cents))
 );
 api.MapGet("/changes", (string user) =>

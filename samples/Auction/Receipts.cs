@@ -23,7 +23,10 @@ internal static class Receipts
             receiptProblem = failure.Message; // the call was executed all the same, so it must not look failed
         }
 
-        return Results.Json(new Answer(refusal, client.LedgerIndex, receipt?.ToString(), receiptProblem), statusCode: status);
+        return Results.Json(
+            new Answer(refusal, client.LedgerIndex, receipt?.ToString(), receiptProblem),
+            statusCode: status
+        );
     }
 
     /// <summary>Says what a receipt proves, or what is wrong with it. No replica is asked.</summary>
