@@ -27,6 +27,8 @@ public sealed class PageTests(SiloFixture fixture, BrowserFixture browser) : ICl
         await Expect(page.Page.Locator("#pips li[data-works=true]")).ToHaveCountAsync(4);
         await Expect(page.Page.Locator("#state-note")).ToContainTextAsync(" of 8.0 GiB.");
         await Expect(page.Diagram).ToBeVisibleAsync();
+        await Expect(page.Page.Locator("#ledger")).ToBeHiddenAsync(); // this cluster keeps none
+        Assert.DoesNotContain(page.Requests, static url => url.Contains("/v1/history", StringComparison.Ordinal));
         Assert.Empty(page.Complaints);
     }
 

@@ -175,5 +175,15 @@ internal sealed class DashboardPage(IBrowserContext window, Uri silo) : IAsyncDi
             await page.ScreenshotAsync(new() { Path = Path.Combine(folder, name), FullPage = true });
     }
 
+    /// <summary>Clicks something that saves a file, and returns the file's name and text.</summary>
+    public static async Task<(string Name, string Text)> DownloadAsync(ILocator control)
+    {
+        var download = await control.Page.RunAndWaitForDownloadAsync(() => control.ClickAsync());
+        return (
+            download.SuggestedFilename,
+            await File.ReadAllTextAsync(await download.PathAsync(), TestContext.Current.CancellationToken)
+        );
+    }
+
     public async ValueTask DisposeAsync() => await window.DisposeAsync();
 }
