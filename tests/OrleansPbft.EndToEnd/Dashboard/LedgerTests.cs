@@ -29,6 +29,9 @@ public sealed class LedgerTests(BrowserFixture browser)
 
         await dashboard.PutAsync(Key, "last");
         await Expect(calls).ToHaveCountAsync(20);
+        // That list may be from a replica that had not yet executed the write.
+        await Expect(page.Locator("#ledger-size")).ToContainTextAsync("43 entries take");
+        await Button(page, "List changes").ClickAsync();
         await older.ClickAsync();
 
         await Expect(calls).ToHaveCountAsync(22);
@@ -36,7 +39,6 @@ public sealed class LedgerTests(BrowserFixture browser)
             .ToContainTextAsync(["last", .. Enumerable.Range(0, 21).Reverse().Select(static i => $"\"v{i}\"")]);
         await Expect(calls.First).ToContainTextAsync(Key);
         await Expect(older).ToBeHiddenAsync();
-        await Expect(page.Locator("#ledger-size")).ToContainTextAsync("43 entries take");
         await Expect(page.Locator("#ledger-size")).ToContainTextAsync(" of 16.0 MiB.");
         await Expect(page.Locator("#command-form")).ToBeHiddenAsync(); // the ledger is no service of the application
         await SaveWideAndNarrowAsync(page, "ledger");
