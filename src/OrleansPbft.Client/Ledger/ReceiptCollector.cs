@@ -70,7 +70,7 @@ internal sealed class ReceiptCollector(PbftClient client, Func<ClientContext> cu
             var receipt = await GetEpochsAsync(context, cancellationToken) is { } epochs
                 ? await PollAsync(
                     context,
-                    [new ReadEntry(index, 0), new SignCheckpoint(index)],
+                    answers.Commands,
                     (replica, results) => answers.Add(context.Info, epochs, replica, results),
                     cancellationToken
                 )
@@ -155,9 +155,12 @@ internal sealed class ReceiptCollector(PbftClient client, Func<ClientContext> cu
     }
 
     /// <summary>The answers to one poll, by the root that each has signed.</summary>
-    private sealed class Answers(long index)
+    internal sealed class Answers(long index)
     {
         private readonly Dictionary<Digest, (LedgerCheckpoint Note, ReadOnlyMemory<byte> Body)> _byRoot = [];
+
+        /// <summary>What each replica is asked. The entry comes last, because a long one takes all room that is left.</summary>
+        public LedgerCommand[] Commands => [new SignCheckpoint(index), new ReadEntry(index, 0)];
 
         /// <summary>Returns the receipt once a quorum has signed one root. Its body is empty unless an answer had all of it.</summary>
         public Receipt? Add(
@@ -167,9 +170,9 @@ internal sealed class ReceiptCollector(PbftClient client, Func<ClientContext> cu
             ImmutableArray<OperationResult> results
         )
         {
-            if (TryRead(results[0].Data) is not { } entry)
+            if (TryRead(results[1].Data) is not { } entry)
                 return null;
-            var reader = new WireReader(results[1].Data);
+            var reader = new WireReader(results[0].Data);
             if (!reader.TryReadBytes(EnvelopeEncoding.SignatureBytes, out var signature))
                 return null;
             List<Digest> path = [];
