@@ -15,6 +15,8 @@ internal sealed class BlockStream
     private readonly byte[] _tail; // the block that is not full yet
     private bool _isTailChanged;
     private (long Number, ReadOnlyMemory<byte> Bytes)? _lastRead;
+    private long _bytesLoaded;
+    private long _bytesRead;
 
     /// <exception cref="DamagedPageException">Its last block cannot be read.</exception>
     public BlockStream(StateTree tree, byte id, int blockBytes, long start, long length)
@@ -33,10 +35,11 @@ internal sealed class BlockStream
     /// <summary>Where that first block ends, once it is full.</summary>
     public long FirstBlockEnd => Start + _tail.Length;
 
-    /// <summary>How many bytes of blocks were looked at since <see cref="BeginRequest"/>. It is the same at every replica.</summary>
-    public long BytesVisited { get; private set; }
+    /// <summary>How many bytes were looked at since <see cref="BeginRequest"/>. It is the same at every replica.</summary>
+    /// <remarks>Loading a block costs all of it, and reading one again and again is not free either.</remarks>
+    public long BytesVisited => Math.Max(_bytesLoaded, _bytesRead);
 
-    public void BeginRequest() => (_lastRead, BytesVisited) = (null, 0);
+    public void BeginRequest() => (_lastRead, _bytesLoaded, _bytesRead) = (null, 0, 0);
 
     public void Append(ReadOnlySpan<byte> bytes)
     {
@@ -64,6 +67,7 @@ internal sealed class BlockStream
     public Span<byte> Read(long offset, Span<byte> destination)
     {
         Invariant.Require(offset >= Start && destination.Length <= Length - offset, "only retained bytes are read");
+        _bytesRead += destination.Length;
         for (var rest = destination; !rest.IsEmpty; )
         {
             var source = GetBlock(offset / _tail.Length).Span[(int)(offset % _tail.Length)..];
@@ -119,7 +123,7 @@ internal sealed class BlockStream
         if (_lastRead?.Number != number)
         {
             _lastRead = (number, Load(number));
-            BytesVisited += _tail.Length;
+            _bytesLoaded += _tail.Length;
         }
 
         return _lastRead!.Value.Bytes;

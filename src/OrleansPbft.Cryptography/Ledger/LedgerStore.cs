@@ -161,21 +161,19 @@ internal sealed class LedgerStore : MerkleLog
     public HistoryPage FindChanges(int service, ReadOnlySpan<byte> name, ReadHistory query, long maxBytesVisited)
     {
         var (checksum, next, found) = (ChecksumOf(service, name), query.Before, new List<long>());
-        var (visited, isOverBudget) = (Changes.BytesVisited, false);
         Span<byte> change = stackalloc byte[ChangeBytes];
         for (var at = FindFirstChange(query.Before) - ChangeBytes; at >= Changes.Start; at -= ChangeBytes)
         {
             var index = BinaryPrimitives.ReadInt64LittleEndian(Changes.Read(at, change));
             if (index < First)
                 break;
+            var isOverBudget = Changes.BytesVisited + Offsets.BytesVisited + Records.BytesVisited > maxBytesVisited;
             if (index < next && next < query.Before && (isOverBudget || found.Count == query.Limit))
                 return new([.. found], next);
             next = index;
             var isCandidate = BinaryPrimitives.ReadUInt32LittleEndian(change[sizeof(long)..]) == checksum;
             if (isCandidate && (found.Count == 0 || found[^1] != index) && HasChanged(index, name))
                 found.Add(index);
-            if (isCandidate || Changes.BytesVisited != visited)
-                (visited, isOverBudget) = (Changes.BytesVisited, BytesVisited > maxBytesVisited);
         }
 
         return new([.. found], Next: null);
