@@ -213,11 +213,17 @@ internal sealed class LedgerStore : MerkleLog
         return high * ChangeBytes;
     }
 
-    /// <summary>Compares the names in a record. If it is gone, only the checksum is left to go by.</summary>
+    /// <summary>Compares the names in a record. If it is erased, only the checksum is left to go by.</summary>
+    /// <remarks>
+    /// A dropped record does not count. Every record is dropped some day, and anybody can make up a name that has the
+    /// checksum of one whose history is private.
+    /// </remarks>
     private bool HasChanged(long index, ReadOnlySpan<byte> name)
     {
         var start = OffsetOf(index);
-        if (start < Records.Start || Records.ReadInt64(start) is not (> 0 and var bodyBytes))
+        if (start < Records.Start)
+            return false;
+        if (Records.ReadInt64(start) is not (> 0 and var bodyBytes))
             return true;
         start += sizeof(long) + bodyBytes;
         var names = new byte[OffsetOf(index + 1) - start];
