@@ -168,7 +168,7 @@ internal sealed class ClusterFile
                 allowsUnsigned
             );
         }
-        catch (JsonException wrong)
+        catch (Exception wrong) when (wrong is JsonException or InvalidOperationException) // half a surrogate pair
         {
             throw new InvalidDataException($"The cluster file is not valid: {wrong.Message}", wrong);
         }

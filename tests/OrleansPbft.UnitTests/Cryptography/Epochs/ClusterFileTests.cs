@@ -31,6 +31,10 @@ public sealed class ClusterFileTests : IDisposable
     }
 
     [Fact]
+    public void A_text_that_is_not_Unicode_is_refused_like_any_other_damage() =>
+        AssertRefused("is not valid", static () => ClusterFile.Parse("""{"version":"\ud800"}"""));
+
+    [Fact]
     public void The_id_depends_on_every_setting()
     {
         ClusterFile[] files =
