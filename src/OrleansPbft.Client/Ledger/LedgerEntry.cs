@@ -54,7 +54,7 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
     public string OperationText =>
         Service switch
         {
-            GrainCall.Service => DescribeGrainCall(),
+            GrainCall.Service => DescribeGrainCall() is { } call ? EscapeInvisible(call) : null,
             nameof(KeyValueStore) => KeyValueOperation.Describe(Operation.Span, Quote),
             _ => null,
         } ?? $"{Service} {Quote(Operation.Span)}";
@@ -80,8 +80,16 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
     // Whatever a client has chosen is quoted, so that it cannot pass for another call.
     private static string Quote(ReadOnlySpan<byte> bytes) =>
         Utf8.IsValid(bytes)
-            ? JsonSerializer.Serialize(Encoding.UTF8.GetString(bytes), Readable)
+            ? EscapeInvisible(JsonSerializer.Serialize(Encoding.UTF8.GetString(bytes), Readable))
             : $"0x{Convert.ToHexStringLower(bytes)}";
+
+    // One of these shows the rest of its line backwards, also beyond the quotes. Others make two keys look the same.
+    private static string EscapeInvisible(string json) =>
+        string.Concat(
+            json.Select(static one =>
+                char.GetUnicodeCategory(one) == UnicodeCategory.Format ? $"\\u{(int)one:X4}" : $"{one}"
+            )
+        );
 
     private static string Describe(KeyValueResult result) =>
         result.Outcome == KeyValueOutcome.Range
