@@ -28,6 +28,9 @@ internal sealed class AuditFolder : MerkleLog
     /// <summary>The cluster as it was when the audit began. Later epochs are trusted by their certificates.</summary>
     public ClusterInfo Cluster { get; }
 
+    /// <summary>The epoch of the pinned checkpoint. Keys that were retired before it may have been stolen since.</summary>
+    public ClusterInfo PinnedEpoch => Pinned?.Verify(Cluster).Epoch ?? Cluster;
+
     /// <summary>The newest checkpoint that was verified; null before the first one.</summary>
     public CertifiedCheckpoint? Pinned { get; private set; }
 
@@ -164,12 +167,12 @@ internal sealed class AuditFolder : MerkleLog
         return new(index, LedgerLeaf.Read(ref reader), body, GetInclusionProof(index, Size), Pinned!);
     }
 
-    /// <summary>Verifies a receipt by the pinned checkpoint if that covers its entry, so that no older key is trusted.</summary>
+    /// <summary>Verifies a receipt by the pinned checkpoint, or a later one from its epoch on. No older key is trusted.</summary>
     /// <exception cref="InvalidDataException">It proves nothing.</exception>
     public VerifiedReceipt Verify(Receipt receipt)
     {
         if (receipt.Index >= Size || receipt.Checkpoint.Note.Origin != Pinned!.Note.Origin)
-            return receipt.Verify(Cluster);
+            return receipt.Verify(PinnedEpoch);
         var own = GetReceipt(receipt.Index);
         return own.Leaf == receipt.Leaf
             ? own.WithBody(receipt.Body).Verify(Cluster)

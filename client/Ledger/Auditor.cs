@@ -95,7 +95,7 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
         );
         long[] archived = archivesBodies ? [.. Enumerable.Range(0, (int)(to - from)).Select(i => from + i)] : [];
         var signed = (await client.GetReceiptAsync(to - 1, cancelled)).Checkpoint;
-        signed.Verify(folder.Cluster);
+        signed.Verify(folder.PinnedEpoch);
         foreach (var indexes in archived.Chunk(MerkleLog.TileWidth))
         {
             foreach (var (index, (_, body)) in indexes.Zip(await _ledger.ReadEntriesAsync(indexes, cancelled)))
