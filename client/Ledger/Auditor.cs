@@ -112,10 +112,17 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
             return;
         }
 
-        await CompareAsync(cancelled);
-        throw new AuditFailedException(
-            $"The entries {from} to {to - 1} do not lead to the root that the cluster has signed for them."
-        );
+        var problem = $"The entries {from} to {to - 1} do not lead to the root that the cluster has signed for them.";
+        try
+        {
+            await CompareAsync(cancelled);
+        }
+        catch (PbftException refusal)
+        {
+            problem += $" It does not sign the {from} entries before them again. {refusal.Message}";
+        }
+
+        throw new AuditFailedException(problem);
     }
 
     /// <summary>Has the cluster sign the pinned size again.</summary>
