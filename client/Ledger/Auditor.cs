@@ -24,14 +24,18 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
             return null;
         var fork = $"The ledger has forked: it has two different roots at {first.Note.Size} entries.";
         return ofFirst.Intersect(ofSecond).ToArray() is [_, ..] both
-            ? $"{fork} These members have signed both: {string.Join(", ", both)}."
-            : $"{fork} One is signed by {string.Join(", ", ofFirst)}, and the other by {string.Join(", ", ofSecond)}.";
+            ? $"{fork} These members have signed both: {NamesOf(both)}."
+            : $"{fork} One is signed by {NamesOf(ofFirst)}, and the other by {NamesOf(ofSecond)}.";
 
-        string[] SignersOf(CertifiedCheckpoint checkpoint)
+        // The name is not enough: the liars may have made up an epoch in which it has a key of theirs.
+        (string Name, PublicKey Key)[] SignersOf(CertifiedCheckpoint checkpoint)
         {
             var (epoch, signers) = checkpoint.Verify(trusted);
-            return epoch.NamesOf(signers);
+            return [.. epoch.NamesOf(signers).Zip(signers.ToIndexes().Select(i => epoch.Membership.Replicas[i]))];
         }
+
+        static string NamesOf((string Name, PublicKey Key)[] signers) =>
+            string.Join(", ", signers.Select(static one => one.Name));
     }
 
     /// <exception cref="AuditFailedException">The ledger is not the pinned one with more entries.</exception>
