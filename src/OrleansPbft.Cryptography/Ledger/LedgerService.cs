@@ -47,6 +47,9 @@ internal sealed class LedgerService(
     /// <summary>The cluster's history up to this epoch; null in a local cluster.</summary>
     public ClusterFile? File { get; init; }
 
+    /// <summary>How many bytes it retains. Only the simulator lowers it, so that its short runs reach it.</summary>
+    public long Retention { get; init; } = options.LedgerBytes;
+
     public LedgerRange Range => new(_store.First, _store.Count);
 
     /// <inheritdoc cref="LedgerStore.Size"/>
@@ -99,7 +102,7 @@ internal sealed class LedgerService(
             _store.AppendChange(place!.Value, name.Span);
     }
 
-    public void Prune() => _store.Prune(options.LedgerBytes);
+    public void Prune() => _store.Prune(Retention);
 
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {

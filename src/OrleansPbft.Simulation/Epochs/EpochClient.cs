@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
@@ -26,8 +27,9 @@ internal sealed class EpochClient
     private EpochRoute _route = null!;
     private ClientSigner _signer = null!;
     private EnvelopeVerifier _verifier = null!;
-    private (ReadOnlyMemory<byte> Operation, Action<OperationResult> Done)? _call;
+    private (ReadOnlyMemory<byte>[] Operations, Action<OperationResult> Done)? _call;
     private (Read Message, QuorumRead Machine, long SeenBefore)? _read;
+    private ReceiptPoll? _poll;
     private long _reads;
     private long _timer;
 
@@ -36,6 +38,8 @@ internal sealed class EpochClient
         (_run, _name, _key) = (run, name, run.Keys.Create());
         _address = run.Attach(Receive, _key.ClientId);
     }
+
+    public ClientId Id => _key.ClientId;
 
     public ClusterConfiguration Configuration => _route.Cluster.Configuration!;
 
@@ -94,33 +98,47 @@ internal sealed class EpochClient
     {
         if (endsEpoch)
             _run.LastRequests.Add(new(_key.ClientId, _session.Id, _session.NextNumber));
-        Begin(Address(command.Encode(), service: 1), static _ => { }); // its sender looks at the state, and tries again
+        // Its sender looks at the state, and tries again.
+        Begin([Address(IConfigurationService.ServiceName, command.Encode())], static _ => { });
     }
 
-    public void Add(long amount) =>
-        Begin(Address(Counter.Add(amount), service: 0), result =>
-            _run.Checker.Acknowledged(Configuration.Epoch, amount, ValueOf(result))
+    /// <summary>Adds to the counter, in one request with other operations.</summary>
+    public void Add(long amount, (string Service, byte[] Operation)[] others) =>
+        Begin(
+            [
+                Address(nameof(Counter), Counter.Add(amount)),
+                .. others.Select(one => Address(one.Service, one.Operation)),
+            ],
+            result => _run.Checker.Acknowledged(Configuration.Epoch, amount, ValueOf(result))
         );
+
+    /// <summary>Asks each replica once, beside its call. It gives up the receipt that it asked for before.</summary>
+    public void AskForReceipt(long index)
+    {
+        _poll = new(_run, _route.Cluster, _signer, ++_reads, index);
+        _route.Transport.Send(_route.Cluster.Cluster.All, _poll.Message.Envelope, traceParent: null);
+        _run.Thief?.ForgeEntry(Configuration, _poll.Message, index);
+    }
 
     public void Read()
     {
-        var message = _signer.SignRead(++_reads, [Address(Counter.Add(0), service: 0)]);
+        var message = _signer.SignRead(++_reads, [Address(nameof(Counter), Counter.Add(0))]);
         _read = (message, new(_route.Cluster.Cluster, _key.ClientId, _reads, Now, Timeout), _run.Checker.Seen);
         if (_run.Checker.History.Current.Epoch >= Configuration.Epoch + 2)
             _run.Report.Count(EpochWitness.ReadsTwoEpochsBehind);
         Advance(ReadStep.AskAgain);
     }
 
-    private static ReadOnlyMemory<byte> Address(byte[] operation, int service) =>
-        ServiceAddress.Add(operation, service, services: 2);
-
     private static long ValueOf(OperationResult result) =>
         Counter.TryRead(result.Data.Span, out var value) ? value : -1;
 
-    private OperationResult ResultIn(ReadOnlyMemory<byte> bytes)
+    private ReadOnlyMemory<byte> Address(string service, byte[] operation) =>
+        ServiceAddress.Add(operation, _route.Cluster.PlaceOf(service), _route.Cluster.Services.Count);
+
+    private ImmutableArray<OperationResult> ResultsIn(ReadOnlyMemory<byte> bytes)
     {
         _run.Checker.Require(OperationResults.TryRead(bytes, out var results), $"Results: {_name} got none.");
-        return results[0];
+        return results;
     }
 
     private void OnEpoch(EpochRoute route)
@@ -140,9 +158,9 @@ internal sealed class EpochClient
             Advance(ReadStep.Order);
     }
 
-    private void Begin(ReadOnlyMemory<byte> operation, Action<OperationResult> done)
+    private void Begin(ReadOnlyMemory<byte>[] operations, Action<OperationResult> done)
     {
-        _call = (operation, done);
+        _call = (operations, done);
         _session.Begin(Now, _effects);
         Perform();
     }
@@ -150,11 +168,13 @@ internal sealed class EpochClient
     private void Receive(int from, ReadOnlyMemory<byte> envelope)
     {
         List<Input> inputs = [];
-        if (!IsBusy || _verifier.TryVerify(envelope, inputs) != RejectReason.None)
+        if ((!IsBusy && _poll is null) || _verifier.TryVerify(envelope, inputs) != RejectReason.None)
             return;
         foreach (var input in inputs)
         {
-            if (input.Kind == InputKind.ReadReply && _read is { } read)
+            if (input.Kind == InputKind.ReadReply && input.ReadReply.Number == _poll?.Message.Number)
+                _poll.OnReply(input.ReadReply, isOfThief: from == _run.ThiefAddress);
+            else if (input.Kind == InputKind.ReadReply && _read is { } read)
                 Advance(read.Machine.OnReply(Now, input.ReadReply));
             else if (input.Kind == InputKind.Reply && (Configuration.Epoch > DeafUpTo || from == _run.ThiefAddress))
                 _session.OnReply(Now, input.Reply, _effects);
@@ -171,7 +191,7 @@ internal sealed class EpochClient
             switch (effect.Kind)
             {
                 case ClientEffectKind.Send when _call is { } call:
-                    var request = _signer.SignRequest(_session.Id, effect.Number, [call.Operation]);
+                    var request = _signer.SignRequest(_session.Id, effect.Number, call.Operations);
                     _route.Transport.Send(effect.To, request.Envelope, traceParent: null);
                     _run.Thief?.Answer(Configuration, request);
                     break;
@@ -180,7 +200,10 @@ internal sealed class EpochClient
                     break;
                 case ClientEffectKind.Complete when _call is { } call:
                     _call = null;
-                    call.Done(ResultIn(effect.Accepted!.Reply.Results));
+                    var results = ResultsIn(effect.Accepted!.Reply.Results);
+                    foreach (var (operation, result) in call.Operations.Zip(results))
+                        _run.Ledger?.Acknowledged(Id, operation, result);
+                    call.Done(results[0]);
                     break;
             }
         }
@@ -206,12 +229,12 @@ internal sealed class EpochClient
             _read = null;
             if (machine.Accepted is { } accepted)
             {
-                _run.Checker.Read(seenBefore, ValueOf(ResultIn(accepted.Results)));
+                _run.Checker.Read(seenBefore, ValueOf(ResultsIn(accepted.Results)[0]));
                 _run.Report.Count(EpochWitness.ReadsAccepted);
             }
             else if (!StaysBehind)
             {
-                Begin(message.Operations[0], result => _run.Checker.Read(seenBefore, ValueOf(result)));
+                Begin([.. message.Operations], result => _run.Checker.Read(seenBefore, ValueOf(result)));
             }
 
             return;

@@ -68,6 +68,9 @@ internal sealed record EpochPlan(ulong Seed, IReadOnlyList<EpochChange> Changes)
     /// <summary>True if f voting keys of each epoch are stolen, and used for lies.</summary>
     public bool HasThief { get; init; }
 
+    /// <summary>True if the cluster keeps a ledger, with a retention of a few tiles.</summary>
+    public bool HasLedger { get; init; }
+
     public static EpochPlan Draw(ulong seed)
     {
         var random = new Prng(~seed);
@@ -101,9 +104,10 @@ internal sealed record EpochPlan(ulong Seed, IReadOnlyList<EpochChange> Changes)
                     : null,
             StartCrashPerMille = crashes / 2,
             HasThief = random.Chance(750),
+            HasLedger = random.Chance(300),
         };
     }
 
     public override string ToString() =>
-        $"seed {Seed}: {Founders} founders; {string.Join(", ", Changes)}; {Network}{(HasThief ? "; stolen keys" : "")}";
+        $"seed {Seed}: {Founders} founders; {string.Join(", ", Changes)}; {Network}{(HasThief ? "; stolen keys" : "")}{(HasLedger ? "; a ledger" : "")}";
 }

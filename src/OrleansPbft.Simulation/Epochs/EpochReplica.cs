@@ -14,6 +14,7 @@ internal sealed class EpochReplica : IEnvelopeSink, ILeaderLink, ILoopObserver
     private readonly EpochRun _run;
     private readonly SimulatedMember _member;
     private readonly Counter _counter = new();
+    private readonly LedgerService? _ledger;
     private readonly HostClock _clock;
     private readonly ReplicaSigner _signer;
     private readonly EnvelopeVerifier _verifier;
@@ -43,10 +44,12 @@ internal sealed class EpochReplica : IEnvelopeSink, ILeaderLink, ILoopObserver
         var service = new ObservedService(_counter, (in OperationContext context, ReadOnlySpan<byte> operation) =>
             run.Checker.Applied(Epoch, context, operation)
         );
+        _ledger = run.CreateLedger(File.Current, service, key);
+        IStateMachine[] services = _ledger is null ? [service, Configuration] : [service, _ledger, Configuration];
         Machine = new(
             Id,
             options,
-            new(options, membership.ClusterId, new PageStore(recovered.Pages, maxBytes: 0), service, Configuration)
+            new(options, membership.ClusterId, new PageStore(recovered.Pages, maxBytes: 0), services)
         );
         Machine.Recover(recovered.Records);
 
@@ -132,6 +135,7 @@ internal sealed class EpochReplica : IEnvelopeSink, ILeaderLink, ILoopObserver
 
     void ILoopObserver.OnStepped(Instant now, in Arrival arrival, ReadOnlySpan<Effect> effects)
     {
+        _run.Ledger?.Stepped(Epoch, _ledger!);
         foreach (ref readonly var effect in effects)
         {
             if (effect.Kind == EffectKind.Report)

@@ -35,6 +35,20 @@ internal enum EpochWitness
     FalseReplies,
     FalseCertificates,
     FalseCheckpoints,
+    CallsFoundInLedger,
+    BodiesErased,
+    ReceiptsWithBody,
+
+    /// <summary>The body was another client's, or erased, or dropped.</summary>
+    ReceiptsWithoutBody,
+
+    /// <summary>An entry was executed in one epoch, and its receipt signed in a later one.</summary>
+    ReceiptsOfEarlierEpoch,
+    ReceiptsAfterPruning,
+
+    /// <summary>A member that is no founder signed an entry of the first epoch, which it can only have fetched.</summary>
+    FirstEpochSignedByNewMember,
+    FalseReceipts,
 }
 
 /// <summary>What one or more runs with epochs have covered.</summary>
@@ -60,5 +74,5 @@ internal sealed class EpochReport
 
     public override string ToString() =>
         $"trace {TraceHash:x16}\n"
-        + string.Join('\n', Enum.GetValues<EpochWitness>().Select(one => $"  {one, -26} {this[one], 8}"));
+        + string.Join('\n', Enum.GetValues<EpochWitness>().Select(one => $"  {one, -27} {this[one], 8}"));
 }

@@ -12,6 +12,7 @@ internal sealed class EpochRun : Observer, IDisposable
 {
     private const int MaxAddresses = 96;
     private const int Writers = 2;
+    private const int LedgerBytes = 128 << 10;
 
     // Faults stop after this time at the latest. Then the cluster has as long again to finish.
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(20);
@@ -45,8 +46,12 @@ internal sealed class EpochRun : Observer, IDisposable
             DrawNonce = Random.Fork().Next,
             Owner = "a simulated member",
         };
-        _options = OptionsWith(interval: Random.Pick(1, 4, 8, 16), plan.Founders);
+        _options = OptionsWith(interval: Random.Pick(1, 4, 8, 16), plan.Founders) with
+        {
+            LedgerMiB = plan.HasLedger ? 1 : 0,
+        };
         Checker = new(Found(), Time, Report);
+        Ledger = plan.HasLedger ? new(Checker, Report) : null;
         _writers.AddRange(Enumerable.Range(0, Writers).Select(i => new EpochClient(this, $"writer {i}")));
         (_reader, _admin) = (new(this, "the reader"), new(this, "the administrators"));
         _administrators = new(this, _admin);
@@ -72,6 +77,9 @@ internal sealed class EpochRun : Observer, IDisposable
     public EpochReport Report { get; } = new();
 
     public EpochChecker Checker { get; }
+
+    /// <summary>Null if the cluster keeps no ledger.</summary>
+    public LedgerChecker? Ledger { get; }
 
     /// <summary>Null if no keys are stolen, and after the faults have stopped.</summary>
     public KeyThief? Thief { get; private set; }
@@ -108,6 +116,16 @@ internal sealed class EpochRun : Observer, IDisposable
     }
 
     public ProtocolOptions OptionsOf(ClusterConfiguration epoch) => ClusterParameters.Merge(_options, epoch.Options);
+
+    /// <summary>Makes a replica's ledger, in which the first writer may erase. Null if the cluster keeps none.</summary>
+    public LedgerService? CreateLedger(ClusterConfiguration epoch, IStateMachine counter, KeyPair key) =>
+        Plan.HasLedger
+            ? new(epoch.Options, epoch.AllServices.Split(','), [counter], authority: [_writers[0].Id])
+            {
+                Signer = (epoch.Membership.ClusterId, key),
+                Retention = LedgerBytes,
+            }
+            : null;
 
     public SimulatedMember AddMember()
     {
@@ -277,6 +295,8 @@ internal sealed class EpochRun : Observer, IDisposable
 
         foreach (var writer in _writers)
             Every(TimeSpan.FromMilliseconds(50), () => Write(writer));
+        if (Plan.HasLedger)
+            Every(TimeSpan.FromMilliseconds(30), AskForReceipt);
         Every(TimeSpan.FromMilliseconds(60), Read);
         Every(TimeSpan.FromMilliseconds(20), _administrators.Poll);
         _reader.StaysBehind = true;
@@ -289,7 +309,7 @@ internal sealed class EpochRun : Observer, IDisposable
             RunUntil(() => _administrators.IsDone && !Clients.Any(static one => one.IsBusy)),
             "Liveness: a call or a change does not end."
         );
-        _writers[0].Add(++_lastAmount);
+        _writers[0].Add(++_lastAmount, others: []);
         Checker.Require(RunUntil(() => !_writers[0].IsBusy), "Liveness: the last epoch executes nothing.");
         Checker.Require(RunUntil(HasSettled), $"Liveness: not all members reach the value {Checker.Value}.");
     }
@@ -325,7 +345,23 @@ internal sealed class EpochRun : Observer, IDisposable
         if (Random.Chance(250))
             writer.Read();
         else
-            writer.Add(++_lastAmount);
+            writer.Add(++_lastAmount, Plan.HasLedger ? FillLedger() : []);
+    }
+
+    /// <summary>Makes operations that leave the counter alone, so that a short run fills many tiles.</summary>
+    private (string Service, byte[] Operation)[] FillLedger() =>
+        [
+            .. Enumerable.Repeat((nameof(Counter), Counter.Add(0)), Random.Between(0, 200)),
+            (ILedger.ServiceName, new EraseBody(DrawIndex() - 1).Encode()),
+        ];
+
+    private void AskForReceipt() => _writers[Random.Between(0, Writers - 1)].AskForReceipt(DrawIndex());
+
+    /// <summary>Draws a retained entry, often the oldest or the newest, or the next one.</summary>
+    private long DrawIndex()
+    {
+        var (first, count) = Ledger!.Range;
+        return Random.Pick(first, Random.Between((int)first, (int)count), Math.Max(0, count - 1), count);
     }
 
     /// <summary>Reads in the reader's own epoch. It follows only after it has tried that two epochs behind.</summary>

@@ -1,3 +1,4 @@
+using System.Numerics;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Services;
@@ -33,30 +34,36 @@ internal sealed class KeyThief(EpochRun run)
     /// <summary>Answers a read with the last value of the reader's epoch, however old that is.</summary>
     public void Answer(ClusterConfiguration epoch, Read read)
     {
-        var results = ResultsOf(_lastValues.GetValueOrDefault(epoch.Epoch));
+        foreach (var signer in SignersOf(epoch))
+            Answer(signer, read, ResultsOf(Counter.Add(_lastValues.GetValueOrDefault(epoch.Epoch))));
+    }
+
+    /// <summary>Signs an entry that nobody has executed: in answers to a client, and with all its keys in a receipt.</summary>
+    public void ForgeEntry(ClusterConfiguration epoch, Read read, long index)
+    {
+        var leaf = new LedgerLeaf(new(1), run.Time.Now, read.Client, Digest.Zero);
+        var path = new Digest[BitOperations.PopCount((ulong)index)];
+        var root = MerkleLog.ComputeRoot(leaf.Hash, index, index + 1, path)!.Value;
+        var note = new LedgerCheckpoint(LedgerCheckpoint.OriginOf(History.Id), index + 1, root);
         foreach (var signer in SignersOf(epoch))
         {
-            var far = new SequenceNumber(1 << 30);
-            ReadReply reply = new(
-                View.Initial,
-                read.Client,
-                read.Number,
-                executed: far,
-                prepared: default,
-                ReadStatus.Answered,
-                results,
-                signer.Replica
-            );
-            Reply(read.Client, signer.SignReplies([], [reply])[0]);
+            var signature = note.Sign(run.Keys[epoch.Members[signer.Replica.Index].VotingKey]);
+            byte[] proof = [.. signature, .. new byte[path.Length * Digest.Bytes]];
+            Answer(signer, read, ResultsOf(proof, [.. leaf.Encode(), .. new byte[sizeof(long)]]));
         }
+
+        var signed = _stolen.Aggregate(note, (all, key) => all.TryAdd(key, note.Sign(run.Keys[key]))!);
+        var claimed = History.UpTo(run.Random.Between(0, (int)History.Current.Epoch));
+        run.Ledger!.Forged(new(index, leaf, body: default, path, new(signed, [.. claimed.Certificates])));
     }
 
     /// <summary>Answers a request with the same false result in every epoch, so that the replies would add up.</summary>
     public void Answer(ClusterConfiguration epoch, Request request)
     {
+        var results = ResultsOf(Counter.Add(-1));
         foreach (var signer in SignersOf(epoch))
         {
-            Reply reply = new(View.Initial, request.Id, new(1), ReplyStatus.Executed, ResultsOf(-1), signer.Replica)
+            Reply reply = new(View.Initial, request.Id, new(1), ReplyStatus.Executed, results, signer.Replica)
             {
                 RequestDigest = request.ComputeDigest(),
             };
@@ -97,12 +104,16 @@ internal sealed class KeyThief(EpochRun run)
     private static PublicKey[] KeysOf(ClusterConfiguration epoch) =>
         [.. epoch.Members.Select(static one => one.VotingKey)];
 
-    private static byte[] ResultsOf(long value)
+    private static byte[] ResultsOf(params byte[][] values)
     {
         var results = new OperationResultsBuilder();
-        results.Start(1, 1024);
-        results.StartResult();
-        results.EndResult(OperationStatus.Done, Counter.Add(value));
+        results.Start(values.Length, 4096);
+        foreach (var value in values)
+        {
+            results.StartResult();
+            results.EndResult(OperationStatus.Done, value);
+        }
+
         return results.ToArray();
     }
 
@@ -114,6 +125,21 @@ internal sealed class KeyThief(EpochRun run)
             .Index()
             .Where(one => _stolen.Contains(one.Item))
             .Select(one => new ReplicaSigner(epoch.Membership.Id, new(one.Index), run.Keys[one.Item]));
+
+    private void Answer(ReplicaSigner signer, Read read, byte[] results)
+    {
+        ReadReply reply = new(
+            View.Initial,
+            read.Client,
+            read.Number,
+            executed: new(1 << 30),
+            prepared: default,
+            ReadStatus.Answered,
+            results,
+            signer.Replica
+        );
+        Reply(read.Client, signer.SignReplies([], [reply])[0]);
+    }
 
     private void Reply(ClientId client, byte[] envelope)
     {

@@ -76,6 +76,26 @@ public sealed class EpochRunTests(ITestOutputHelper output)
             EpochWitness.FalseReplies
         );
 
+    [Fact]
+    public void The_ledger_only_grows_through_crashes_pruning_and_new_members() =>
+        Run(
+            new(Seed: 1, [EpochChange.ReplaceMember, EpochChange.LoseDisk, EpochChange.ReplaceMember])
+            {
+                Faults = [BoundaryFault.CrashAll, BoundaryFault.CrashPrimary],
+                HasThief = true,
+                HasLedger = true,
+            },
+            EpochWitness.StatesFetched,
+            EpochWitness.CallsFoundInLedger,
+            EpochWitness.BodiesErased,
+            EpochWitness.ReceiptsWithBody,
+            EpochWitness.ReceiptsWithoutBody,
+            EpochWitness.ReceiptsOfEarlierEpoch,
+            EpochWitness.ReceiptsAfterPruning,
+            EpochWitness.FirstEpochSignedByNewMember,
+            EpochWitness.FalseReceipts
+        );
+
     /// <summary>The four members crash at consecutive writes. The nightly sweep has each of them crash at each.</summary>
     [Fact]
     public void A_handover_survives_a_crash_at_each_write()
