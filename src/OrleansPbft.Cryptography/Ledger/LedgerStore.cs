@@ -189,10 +189,10 @@ internal sealed class LedgerStore : MerkleLog
         Hashes(level).Append(bytes);
     }
 
-    // The place is the initial value, so one name never has the same checksum in two services.
+    // One name never has the same checksum in two services, because a CRC detects every change of one byte.
     private static uint ChecksumOf(int service, ReadOnlySpan<byte> name)
     {
-        var checksum = ~(uint)service;
+        var checksum = BitOperations.Crc32C(uint.MaxValue, (byte)service);
         foreach (var one in name)
             checksum = BitOperations.Crc32C(checksum, one);
         return checksum;
