@@ -116,7 +116,7 @@ internal sealed class LedgerService(
                 ? "This cluster has no role authority, so nobody can erase bodies. They go when the retention ends."
                 : $"Only the role authority ({string.Join(", ", authority)}) may erase bodies, and the client {context.Client} is not it."
         );
-        _store.Erase(Retained(erase.Index));
+        _store.Erase(Existing(erase.Index));
     }
 
     public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
@@ -162,13 +162,17 @@ internal sealed class LedgerService(
         Steps < MaxSteps ? LedgerCommand.Decode(operation) : throw new ResultTooLargeException();
 
     // The messages have nothing that changes under load, or the replicas would not agree on them.
+    private long Existing(long index) =>
+        index >= 0 && index < _store.Count
+            ? index
+            : throw new OperationRejectedException($"The ledger has no entry {index}.");
+
     private long Retained(long index) =>
-        index < 0 || index >= _store.Count ? throw new OperationRejectedException($"The ledger has no entry {index}.")
-        : index < _store.First
-            ? throw new OperationRejectedException(
+        Existing(index) >= _store.First
+            ? index
+            : throw new OperationRejectedException(
                 $"The replicas no longer retain the entry {index}. A folder that 'pbft audit' keeps may have it."
-            )
-        : index;
+            );
 
     private void Read(LedgerCommand command, ClientId? reader, IBufferWriter<byte> result)
     {

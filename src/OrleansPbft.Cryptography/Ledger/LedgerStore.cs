@@ -150,8 +150,13 @@ internal sealed class LedgerStore : MerkleLog
         return body;
     }
 
-    /// <summary>Erases the body of a retained entry, and the names of what it changed.</summary>
-    public void Erase(long index) => Records.Clear(Math.Max(Records.Start, OffsetOf(index)), OffsetOf(index + 1));
+    /// <summary>Erases the body of an entry, and the names of what it changed.</summary>
+    /// <remarks>The first block may begin with the records of dropped entries. Those are erased together.</remarks>
+    public void Erase(long index)
+    {
+        var (from, to) = index < First ? (0, OffsetOf(First)) : (OffsetOf(index), OffsetOf(index + 1));
+        Records.Clear(Math.Max(Records.Start, from), to);
+    }
 
     /// <summary>Finds the entries before an index that changed a key or grain, the newest first.</summary>
     /// <param name="service">The place of its service.</param>
