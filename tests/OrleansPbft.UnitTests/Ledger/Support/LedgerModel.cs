@@ -1,0 +1,52 @@
+using System.Security.Cryptography;
+using System.Text;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Ledger.Tests;
+
+/// <summary>Two lists that forget nothing. It spells out docs/reference/ledger-format.md by itself.</summary>
+internal sealed class LedgerModel
+{
+    public LedgerModel() => Tree = new(Leaves);
+
+    public List<byte[]> Leaves { get; } = [];
+
+    public List<byte[]> Bodies { get; } = [];
+
+    public Rfc6962 Tree { get; }
+
+    public int Count => Leaves.Count;
+
+    /// <summary>Adds the operations of a request that was executed.</summary>
+    public void Add(Request request, IEnumerable<OperationResult> results, SequenceNumber sequence, Instant time)
+    {
+        foreach (var (addressed, result) in request.Operations.Zip(results))
+        {
+            var service = addressed.IsEmpty ? null : LedgerUnderTest.Names.ElementAtOrDefault(addressed.Span[0] - 0x80);
+            var operation = service is null ? addressed : addressed[1..];
+            var isOmitted = service == ILedger.ServiceName && result.Status == OperationStatus.Done;
+            service ??= "";
+            byte[] body =
+            [
+                .. SHA256.HashData([.. SHA256.HashData(request.Envelope.Span), .. LittleEndian(Count, 8)])[..16],
+                (byte)result.Status,
+                .. LittleEndian(service.Length, 2),
+                .. Encoding.UTF8.GetBytes(service),
+                .. LittleEndian(operation.Length, 4),
+                .. operation.Span,
+                .. isOmitted ? [] : result.Data.ToArray(),
+            ];
+            Bodies.Add(body);
+            Leaves.Add([
+                1,
+                .. LittleEndian(sequence.Value, 8),
+                .. LittleEndian(time.Microseconds, 8),
+                .. Convert.FromHexString(request.Id.Client.ToString()),
+                .. SHA256.HashData(body),
+            ]);
+        }
+    }
+
+    private static IEnumerable<byte> LittleEndian(long number, int bytes) =>
+        Enumerable.Range(0, bytes).Select(i => (byte)(number >> (8 * i)));
+}
