@@ -2,7 +2,7 @@
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1
 export DOTNET_TieredPGO=0 # the compiler and the tests do not live long enough to gain from profiles
-export PBFT_REQUIRE_BROWSER=1 PBFT_REQUIRE_NODE=1 PBFT_REQUIRE_REDIS=1 PBFT_REQUIRE_PROMETHEUS=1 # tests fail without these, instead of being skipped
+export PBFT_REQUIRE_BROWSER=1 PBFT_REQUIRE_NODE=1 PBFT_REQUIRE_REDIS=1 PBFT_REQUIRE_PROMETHEUS=1 PBFT_REQUIRE_OPENSSL=1 # tests fail without these, instead of being skipped
 
 results=$(mktemp -d)
 trap 'rm -rf "$results"' EXIT
@@ -28,7 +28,7 @@ install_programs() {
   for package in "$@"; do dpkg -s "$package" >/dev/null 2>&1 || missing+=("$package"); done
   [ -n "${PBFT_CHROMIUM:-}" ] || [ -x /usr/bin/chromium ] || missing+=(chromium)
   command -v npm >/dev/null || missing+=(nodejs npm)
-  for program in unzip curl redis-server prometheus; do command -v "$program" >/dev/null || missing+=("$program"); done
+  for program in unzip curl openssl redis-server prometheus; do command -v "$program" >/dev/null || missing+=("$program"); done
   if [ ${#missing[@]} -gt 0 ] && command -v apt-get >/dev/null; then
     step "what some tests need: ${missing[*]}"
     [ "$(id -u)" -eq 0 ] || as_root=(sudo)
