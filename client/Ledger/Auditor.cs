@@ -24,14 +24,18 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
             return null;
         var fork = $"The ledger has forked: it has two different roots at {first.Note.Size} entries.";
         return ofFirst.Intersect(ofSecond).ToArray() is [_, ..] both
-            ? $"{fork} These members have signed both: {string.Join(", ", both)}."
-            : $"{fork} One is signed by {string.Join(", ", ofFirst)}, and the other by {string.Join(", ", ofSecond)}.";
+            ? $"{fork} These members have signed both: {NamesOf(both)}."
+            : $"{fork} One is signed by {NamesOf(ofFirst)}, and the other by {NamesOf(ofSecond)}.";
 
-        string[] SignersOf(CertifiedCheckpoint checkpoint)
+        // The name is not enough: the liars may have made up an epoch in which it has a key of theirs.
+        (string Name, PublicKey Key)[] SignersOf(CertifiedCheckpoint checkpoint)
         {
             var (epoch, signers) = checkpoint.Verify(trusted);
-            return epoch.NamesOf(signers);
+            return [.. epoch.NamesOf(signers).Zip(signers.ToIndexes().Select(i => epoch.Membership.Replicas[i]))];
         }
+
+        static string NamesOf((string Name, PublicKey Key)[] signers) =>
+            string.Join(", ", signers.Select(static one => one.Name));
     }
 
     /// <exception cref="AuditFailedException">The ledger is not the pinned one with more entries.</exception>
@@ -95,7 +99,7 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
         );
         long[] archived = archivesBodies ? [.. Enumerable.Range(0, (int)(to - from)).Select(i => from + i)] : [];
         var signed = (await client.GetReceiptAsync(to - 1, cancelled)).Checkpoint;
-        signed.Verify(folder.Cluster);
+        signed.Verify(folder.PinnedEpoch);
         foreach (var indexes in archived.Chunk(MerkleLog.TileWidth))
         {
             foreach (var (index, (_, body)) in indexes.Zip(await _ledger.ReadEntriesAsync(indexes, cancelled)))
@@ -112,10 +116,17 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
             return;
         }
 
-        await CompareAsync(cancelled);
-        throw new AuditFailedException(
-            $"The entries {from} to {to - 1} do not lead to the root that the cluster has signed for them."
-        );
+        var problem = $"The entries {from} to {to - 1} do not lead to the root that the cluster has signed for them.";
+        try
+        {
+            await CompareAsync(cancelled);
+        }
+        catch (PbftException refusal)
+        {
+            problem += $" It does not sign the {from} entries before them again. {refusal.Message}";
+        }
+
+        throw new AuditFailedException(problem);
     }
 
     /// <summary>Has the cluster sign the pinned size again.</summary>

@@ -47,6 +47,9 @@ internal sealed class LedgerService(
     /// <summary>The cluster's history up to this epoch; null in a local cluster.</summary>
     public ClusterFile? File { get; init; }
 
+    /// <summary>How many bytes it retains. Only the simulator lowers it, so that its short runs reach it.</summary>
+    public long Retention { get; init; } = options.LedgerBytes;
+
     public LedgerRange Range => new(_store.First, _store.Count);
 
     /// <inheritdoc cref="LedgerStore.Size"/>
@@ -99,7 +102,7 @@ internal sealed class LedgerService(
             _store.AppendChange(place!.Value, name.Span);
     }
 
-    public void Prune() => _store.Prune(options.LedgerBytes);
+    public void Prune() => _store.Prune(Retention);
 
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
@@ -116,7 +119,7 @@ internal sealed class LedgerService(
                 ? "This cluster has no role authority, so nobody can erase bodies. They go when the retention ends."
                 : $"Only the role authority ({string.Join(", ", authority)}) may erase bodies, and the client {context.Client} is not it."
         );
-        _store.Erase(Retained(erase.Index));
+        _store.Erase(Existing(erase.Index));
     }
 
     public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
@@ -162,13 +165,17 @@ internal sealed class LedgerService(
         Steps < MaxSteps ? LedgerCommand.Decode(operation) : throw new ResultTooLargeException();
 
     // The messages have nothing that changes under load, or the replicas would not agree on them.
+    private long Existing(long index) =>
+        index >= 0 && index < _store.Count
+            ? index
+            : throw new OperationRejectedException($"The ledger has no entry {index}.");
+
     private long Retained(long index) =>
-        index < 0 || index >= _store.Count ? throw new OperationRejectedException($"The ledger has no entry {index}.")
-        : index < _store.First
-            ? throw new OperationRejectedException(
+        Existing(index) >= _store.First
+            ? index
+            : throw new OperationRejectedException(
                 $"The replicas no longer retain the entry {index}. A folder that 'pbft audit' keeps may have it."
-            )
-        : index;
+            );
 
     private void Read(LedgerCommand command, ClientId? reader, IBufferWriter<byte> result)
     {
