@@ -1,0 +1,229 @@
+using System.Globalization;
+using System.Security.Cryptography;
+using OrleansPbft.Client;
+using OrleansPbft.ClientConsole;
+using OrleansPbft.ClientConsole.Tests.Support;
+using OrleansPbft.Silo.Tests.Support;
+
+namespace OrleansPbft.Receipts.Tests;
+
+/// <summary>An audit copies the ledger, and notices if it has done anything but grow.</summary>
+/// <remarks>A late read gets ordered, and is then an entry too. So no test knows a size in advance.</remarks>
+public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
+{
+    private const int BundledLeafBytes = 67;
+
+    private readonly string _folder = silo.NewPath();
+
+    private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
+
+    private string Checkpoint => Path.Combine(_folder, "checkpoint");
+
+    [Fact]
+    public async Task The_folder_has_the_files_of_tlog_tiles_after_each_audit()
+    {
+        foreach (var entries in new[] { 3, 300, 0, 300 })
+        {
+            var last = await silo.FillAsync(entries);
+
+            var size = await AuditAsync(silo);
+
+            Assert.True(size > last);
+            var tiles = Path.Combine(_folder, "tile");
+            Assert.Equal(
+                PathsOf("0", size).Concat(PathsOf("1", size / 256)).Concat(PathsOf("entries", size)),
+                Directory
+                    .GetFiles(tiles, "*", SearchOption.AllDirectories)
+                    .Select(file => Path.GetRelativePath(tiles, file).Replace('\\', '/'))
+                    .Order(StringComparer.Ordinal)
+            );
+            var hashes = Read("entries", size)
+                .Chunk(BundledLeafBytes)
+                .Select(static one => Hash([0, .. one[2..]]))
+                .ToArray();
+            Assert.Equal(hashes.SelectMany(static one => one), Read("0", size));
+            Assert.Equal(hashes.Chunk(256).Take((int)size / 256).SelectMany(RootOf), Read("1", size / 256));
+            Assert.Equal(Convert.ToBase64String(RootOf(hashes)), File.ReadLines(Checkpoint).ElementAt(2));
+        }
+
+        static IEnumerable<string> PathsOf(string level, long count) =>
+            Enumerable
+                .Range(0, (int)(count + 255) / 256)
+                .Select(i => $"{level}/{i:000}{(i < count / 256 ? "" : $".p/{count % 256}")}");
+
+        byte[] Read(string level, long count) =>
+            [.. PathsOf(level, count).SelectMany(path => File.ReadAllBytes(Path.Combine(_folder, "tile", path)))];
+
+        static byte[] Hash(byte[] bytes) => SHA256.HashData(bytes);
+
+        // RFC 6962, section 2.1
+        static byte[] RootOf(byte[][] hashes) =>
+            hashes.Length > 1 && 1 << int.Log2(hashes.Length - 1) is var half
+                ? Hash([1, .. RootOf(hashes[..half]), .. RootOf(hashes[half..])])
+                : hashes[0];
+    }
+
+    [Fact]
+    public async Task Following_goes_on_until_it_is_stopped_and_keeps_other_audits_out()
+    {
+        using var stop = new CancellationTokenSource();
+        var following = ConsoleRun.OfAsync(
+            ["audit", _folder, "--follow", "--interval", "0.1", "--endpoint", silo.Address],
+            TextReader.Null,
+            stop: stop
+        );
+
+        for (var i = 0; i < 3; i++)
+        {
+            var index = await silo.PutAsync("followed", $"{i}");
+            await TestSilo.Eventually(async () =>
+            {
+                await Task.Delay(20, Cancelled);
+                return following.IsCompleted || PinnedSize() > index;
+            });
+        }
+
+        await silo.RunAsync("audit", _folder).Fails("Another audit uses");
+        await stop.CancelAsync();
+
+        var run = await following.Says("has only grown");
+        Assert.Distinct(run.Output.Split('\n'));
+        await AuditAsync(silo);
+    }
+
+    [Theory]
+    [InlineData("wrong")]
+    [InlineData("crash")]
+    public async Task One_faulty_replica_does_not_disturb_an_audit(string mode)
+    {
+        await silo.SetFaultAsync(3, mode);
+        try
+        {
+            for (var i = 0; i < 3; i++)
+                Assert.True(await silo.FillAsync(10) < await AuditAsync(silo));
+        }
+        finally
+        {
+            await silo.SetFaultAsync(3, mode: null);
+        }
+    }
+
+    [Fact]
+    public async Task An_audit_that_fails_halfway_leaves_the_pinned_checkpoint_usable_and_the_next_one_goes_on()
+    {
+        var index = await silo.PutAsync("pinned", "x");
+        var size = await AuditAsync(silo);
+        var last = await silo.FillAsync(600);
+        var written = Path.Combine(_folder, "tile", "entries", $"{size / 256:000}");
+        var obstacle = Directory.CreateDirectory(Path.Combine(_folder, "tile", "0", $"{(size / 256) + 1:000}"));
+
+        Assert.Equal(ExitCode.Failure, (await silo.RunAsync("audit", _folder)).ExitCode);
+
+        Assert.True(File.Exists(written));
+        Assert.Equal(size, PinnedSize());
+        await ProveFromFolderAsync(silo, index);
+        obstacle.Delete();
+        Assert.True(await AuditAsync(silo) > last);
+        await ProveFromFolderAsync(silo, last);
+    }
+
+    [Fact]
+    public async Task A_damaged_folder_is_not_blamed_on_the_cluster()
+    {
+        await silo.FillAsync(3);
+        await AuditAsync(silo);
+        foreach (var tile in Directory.GetFiles(Path.Combine(_folder, "tile"), "*", SearchOption.AllDirectories))
+            await File.WriteAllBytesAsync(tile, new byte[new FileInfo(tile).Length], Cancelled);
+
+        await silo.RunAsync("audit", _folder).Fails("Restore the folder from a copy.");
+    }
+
+    [Fact]
+    public async Task An_archive_outlasts_the_retention_and_an_audit_that_fell_behind_says_so()
+    {
+        await using var small = await LedgerSilo.StartAsync(ledgerMiB: 1);
+        await small.RunAsync("audit", _folder).Says("The ledger is empty.");
+        var old = await small.PutAsync("old", "archived");
+        var receipt = await small.SaveReceiptAsync(old);
+        await AuditAsync(small, "--bodies");
+
+        var last = await small.FillAsync(800, valueBytes: 4096);
+
+        await small.RunAsync("receipt", $"{old}").Fails("no longer retain");
+        await small.RunAsync("history", "old").Says("No retained call", "are no longer retained");
+        await small.RunAsync("audit", _folder).Fails("Nothing shows that the ledger continues");
+        Assert.Equal("put \"old\" = \"archived\"", (await ProveFromFolderAsync(small, old)).Call!.OperationText);
+        await ConsoleRun.OfAsync("verify", receipt, "--audit", _folder).Says("archived");
+
+        Directory.Delete(_folder, recursive: true);
+        Assert.True(await AuditAsync(small) > last);
+        Assert.Null((await ProveFromFolderAsync(small, last)).Call);
+        await ConsoleRun.OfAsync("receipt", $"{old}", "--audit", _folder).Fails("begins where its audit began");
+        Assert.True(await small.FillAsync(300) < await AuditAsync(small));
+    }
+
+    [Fact]
+    [Trait("Category", "Nightly")]
+    public async Task An_audit_follows_to_the_third_level_of_tiles_and_another_begins_there()
+    {
+        await using var small = await LedgerSilo.StartAsync(ledgerMiB: 4);
+        var first = await small.FillAsync(1);
+        for (var size = await AuditAsync(small); size < 100_000; size = await AuditAsync(small))
+            await small.FillAsync(10_000);
+
+        Assert.True(File.Exists(Path.Combine(_folder, "tile", "2", "000.p", "1")));
+        foreach (var index in new[] { first, 65_535, 65_536, 99_999 })
+            await ProveFromFolderAsync(small, index);
+
+        Directory.Delete(_folder, recursive: true);
+        await AuditAsync(small);
+        await ProveFromFolderAsync(small, 99_999);
+        await ConsoleRun.OfAsync("receipt", "65536", "--audit", _folder).Fails("begins where its audit began");
+    }
+
+    /// <summary>Replicas 0 and 1 take part in two ledgers, one with replica 2 and one with replica 3.</summary>
+    [Fact]
+    public async Task A_fork_names_the_members_that_signed_both_sides()
+    {
+        const string Named = "These members have signed both: replica 0, replica 1.";
+        await using var left = await LedgerSilo.StartAsync(keys: "forked");
+        await using var right = await LedgerSilo.StartAsync(keys: "forked");
+        await Task.WhenAll(left.SetFaultAsync(3, "crash"), right.SetFaultAsync(2, "crash"));
+        var ofLeft = await left.SaveReceiptAsync(await left.PutAsync("owner", "ann"));
+        var ofRight = await right.SaveReceiptAsync(await right.PutAsync("owner", "bob"));
+        await left.FillAsync(20);
+        var size = await AuditAsync(left);
+
+        await CompareAsync(ofLeft, ofRight).Fails(Named);
+        await CompareAsync(ofLeft, Checkpoint).Fails("One is for 1 entries", ExitCode.Usage);
+        await silo.RunAsync("audit", _folder).Fails("Give it a new folder.");
+        await right.RunAsync("audit", _folder).Fails("The ledger has shrunk");
+        await right.FillAsync(40);
+        await right.RunAsync("audit", _folder).Fails(Named);
+
+        await CompareAsync(Checkpoint, $"{Checkpoint}.fork.tlog-proof").Fails(Named);
+        Assert.Equal(size, PinnedSize());
+        // Only a pinned checkpoint tells which side is the rewritten one.
+        await ConsoleRun.OfAsync("verify", ofRight, "--cluster", left.ClusterFile).Says("bob");
+        await ConsoleRun.OfAsync("verify", ofRight, "--audit", _folder).Fails("has another entry at 0");
+        await ConsoleRun.OfAsync("verify", ofLeft, "--audit", _folder).Says("ann");
+
+        Task<ConsoleRun> CompareAsync(string first, string second) =>
+            ConsoleRun.OfAsync("ledger", "compare", first, second, "--cluster", left.ClusterFile);
+    }
+
+    private long PinnedSize() =>
+        File.Exists(Checkpoint) ? long.Parse(File.ReadLines(Checkpoint).ElementAt(1), CultureInfo.InvariantCulture) : 0;
+
+    /// <summary>Returns the size that it has pinned.</summary>
+    private async Task<long> AuditAsync(LedgerSilo of, params string[] options) =>
+        (await of.RunAsync(["audit", _folder, "--json", .. options]).Json()).GetProperty("size").GetInt64();
+
+    private async Task<LedgerEntry> ProveFromFolderAsync(LedgerSilo of, long index)
+    {
+        var made = await ConsoleRun.OfAsync("receipt", $"{index}", "--audit", _folder, "--json").Json();
+        var entry = (await of.VerifyAsync(made.GetProperty("receipt").GetString()!)).Entry;
+        Assert.Equal(index, entry.Index);
+        return entry;
+    }
+}

@@ -1,0 +1,124 @@
+using System.Text;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
+using OrleansPbft.Client;
+using OrleansPbft.ClientConsole.Tests.Support;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Services;
+using OrleansPbft.Silo;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.Receipts.Tests;
+
+/// <summary>A local cluster with a ledger and all endpoints, in this process, with a client and a folder.</summary>
+public sealed class LedgerSilo : IAsyncLifetime
+{
+    private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("orleanspbft-ledger-");
+    private IHost _host = null!;
+
+    public string Address { get; private set; } = "";
+
+    public PbftClient Client { get; private set; } = null!;
+
+    public KeyValueClient Store => new(Client);
+
+    public IGrainFactory Grains => _host.Services.GetRequiredService<IGrainFactory>();
+
+    /// <summary>The file that a verifier trusts.</summary>
+    public string ClusterFile => Path.Combine(_folder.FullName, ConfigFolder.Cluster);
+
+    /// <summary>The file with the role authority's key.</summary>
+    public string AuthorityKey => Path.Combine(_folder.FullName, "authority.pem");
+
+    private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
+
+    /// <param name="ledgerMiB">The retention.</param>
+    /// <param name="keys">Two silos with the same keys are one cluster to a verifier: a fork.</param>
+    public static async Task<LedgerSilo> StartAsync(int ledgerMiB = 64, string keys = "own")
+    {
+        var silo = new LedgerSilo();
+        await silo.InitializeAsync(ledgerMiB, keys);
+        return silo;
+    }
+
+    public ValueTask InitializeAsync() => new(InitializeAsync(ledgerMiB: 64, keys: "own"));
+
+    /// <summary>A path at which there is nothing yet.</summary>
+    public string NewPath() => Path.Combine(_folder.FullName, Path.GetRandomFileName());
+
+    public Task SetFaultAsync(int replica, string? mode) => Grains.GetGrain<IReplicaGrain>(replica).SetFault(mode);
+
+    /// <summary>Writes a key, and returns the index of that entry.</summary>
+    public async Task<long> PutAsync(string key, string value) =>
+        (await Store.PutAsync(key, Encoding.UTF8.GetBytes(value), cancellationToken: Cancelled)).LedgerIndex!.Value;
+
+    /// <summary>Writes the key "filler" many times, and returns the index of the last entry.</summary>
+    public async Task<long> FillAsync(int entries, int valueBytes = 1)
+    {
+        ReadOnlyMemory<byte> put = KeyValueOperation.Put("filler", new byte[valueBytes]);
+        var last = -1L;
+        foreach (var bundle in Enumerable.Repeat(put, entries).Chunk(200_000 / (valueBytes + 200)))
+            last = (await Client.SubmitAsync(bundle, Cancelled)).Results[^1].LedgerIndex!.Value;
+        return last;
+    }
+
+    /// <summary>Verifies a receipt from its text, as an outsider does.</summary>
+    public async Task<VerifiedReceipt> VerifyAsync(string text) =>
+        Receipt.Verify(text, await ClusterInfo.LoadAsync(ClusterFile, Cancelled));
+
+    /// <summary>Gets the receipt of an entry, and verifies it.</summary>
+    public async Task<VerifiedReceipt> ProveAsync(long index) =>
+        await VerifyAsync($"{await Client.GetReceiptAsync(index, Cancelled)}");
+
+    /// <summary>Saves the receipt of an entry, and returns its file.</summary>
+    public async Task<string> SaveReceiptAsync(long index)
+    {
+        var file = NewPath();
+        await File.WriteAllTextAsync(file, $"{await Client.GetReceiptAsync(index, Cancelled)}", Cancelled);
+        return file;
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await Client.DisposeAsync();
+        await _host.StopAsync(CancellationToken.None);
+        _host.Dispose();
+        _folder.Delete(recursive: true);
+    }
+
+    /// <summary>Runs the console against this silo.</summary>
+    internal Task<ConsoleRun> RunAsync(params string[] arguments) =>
+        ConsoleRun.OfAsync([.. arguments, "--endpoint", Address, "--timeout", "50"]);
+
+    private async Task InitializeAsync(int ledgerMiB, string keys)
+    {
+        var authority = TestMembers.Key("authority");
+        KeyFile.Save(AuthorityKey, authority);
+        var builder = Host.CreateEmptyApplicationBuilder(new() { ContentRootPath = _folder.FullName });
+        builder.Configuration.AddInMemoryCollection([
+            new("Pbft:LedgerMiB", $"{ledgerMiB}"),
+            new("Pbft:FaultInjection:Enabled", "true"),
+            new("Pbft:ClientTimeout", $"{SafetyNet.Limit}"),
+            new("Pbft:PrimaryTerm", "01:00:00"),
+        ]);
+        builder.Services.AddSingleton(services =>
+        {
+            var options = services.GetRequiredService<IOptions<PbftOptions>>().Value;
+            var cluster = PbftCluster.CreateLocal(
+                options.ToProtocolOptions(),
+                options.Service,
+                [authority.ClientId],
+                [.. Enumerable.Range(0, options.Replicas).Select(i => TestMembers.NewKey($"{keys}/{i}"))]
+            );
+            return new CurrentEpoch(cluster, services);
+        });
+        builder.UseOrleans(static silo => silo.UseOneProcess().AddPbft().AddPbftEndpoints("http://127.0.0.1:0"));
+        _host = builder.Build();
+        await _host.StartAsync(Cancelled);
+        Address = _host.Services.GetServices<IHostedService>().OfType<SideServer>().Single().Urls.First();
+        Client = await PbftClient.ConnectAsync(Address, new() { RequestTimeout = SafetyNet.Limit }, Cancelled);
+        await File.WriteAllTextAsync(ClusterFile, Client.Cluster.ToJson(), Cancelled);
+    }
+}
