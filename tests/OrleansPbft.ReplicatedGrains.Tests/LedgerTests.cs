@@ -1,0 +1,301 @@
+using System.Net.Http.Json;
+using System.Text.Json;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Orleans.Concurrency;
+using Orleans.Serialization.Configuration;
+using Orleans.TestingHost;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Silo;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.ReplicatedGrains.Tests;
+
+/// <summary>Calls of grains have receipts, and grains have histories, for those who may read them.</summary>
+public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<LedgerTests.Office>
+{
+    private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task A_call_has_a_receipt_whether_it_writes_reads_or_throws()
+    {
+        var call = office.Ann.WithReceipt();
+        var deed = call.GetGrain<IDeed>("mill");
+
+        await deed.Assign("ann");
+        Assert.Equal("""Deed["mill"].Assign("ann") -> 1""", await ProveAsync());
+        await deed.Owner();
+        Assert.Equal("Deed[\"mill\"].Owner() -> \"ann\"", await ProveAsync());
+        await Assert.ThrowsAsync<InvalidOperationException>(() => deed.Assign(""));
+        Assert.Equal("Deed[\"mill\"].Assign(\"\") -> rejected: \"A deed needs an owner.\"", await ProveAsync());
+        await deed.WithCallId("sale").Assign("bob");
+        Assert.Equal("""Deed["mill"].Assign("bob") with the id "sale" -> 2""", await ProveAsync());
+
+        async Task<string> ProveAsync()
+        {
+            var entry = (await call.GetReceiptAsync(Cancelled)).Verify(office.Ann.Cluster).Entry;
+            Assert.Equal(office.Ann.Id, entry.Client);
+            return $"{entry.Call}";
+        }
+    }
+
+    /// <summary>The calls go through a gateway, so indexes, receipts and refusals are serialized.</summary>
+    [Fact]
+    public async Task An_orleans_client_gets_receipts()
+    {
+        var builder = new InProcessTestClusterBuilder(1);
+        builder.ConfigureSilo(static (_, silo) => HostTests.AddGrain(silo.AddPbft(KeepLedger), typeof(Deed)));
+        await using var cluster = builder.Build();
+        await cluster.DeployAsync(TestContext.Current.CancellationToken);
+        using var key = KeyPair.Create();
+        await using var own = await cluster.Client.CreatePbftClientAsync(key);
+
+        await cluster.Client.GetGrain<IDeed>("mill").Assign("through orleans");
+        foreach (var (client, owner) in new[] { (cluster.Client.GetPbftClient("a"), "a"), (own, "b") })
+        {
+            var call = client.WithReceipt();
+            await call.GetGrain<IDeed>("mill").Assign(owner);
+            var proven = (await call.GetReceiptAsync(Cancelled)).Verify(own.Cluster);
+            Assert.Equal($"Deed[\"mill\"].Assign(\"{owner}\")", proven.Entry.Call!.OperationText);
+            await Assert.ThrowsAsync<PbftOperationException>(() => client.GetReceiptAsync(1_000_000, Cancelled));
+        }
+
+        var oldest = (await HistoryAsync(own, "Deed", "mill"))[^1];
+        Assert.Equal(
+            """Deed["mill"].Assign("through orleans")""",
+            (await own.GetReceiptAsync(oldest.Index, Cancelled)).Verify(own.Cluster).Entry.Call!.OperationText
+        );
+    }
+
+    [Fact]
+    public async Task A_history_has_each_call_that_changed_a_field_a_collection_or_a_large_state_once()
+    {
+        const string Key = "north/7";
+        var deed = office.Ann.GetGrain<IDeed>(Key);
+
+        await deed.Assign("ann");
+        await office.Ann.GetGrain<IDeed>("north").Note("another grain");
+        await deed.Note("a collection");
+        await office.Ann.WithReceipt().GetGrain<IDeed>(Key).Owner();
+        await Assert.ThrowsAsync<InvalidOperationException>(() => deed.Assign(""));
+        await deed.Survey(200_000, "a"); // a state of several parts
+        await deed.Survey(200_000, "b");
+        await deed.Idle();
+        await deed.Cancel();
+
+        Assert.Equal(
+            ["Cancel()", "Survey(200000, \"b\")", "Survey(200000, \"a\")", "Note(\"a collection\")", "Assign(\"ann\")"],
+            (await HistoryAsync(office.Bob, "Deed", Key)).Select(static one =>
+                one.Call!.OperationText[$"Deed[\"{Key}\"].".Length..]
+            )
+        );
+    }
+
+    [Fact]
+    public async Task A_nested_call_is_in_the_history_unless_it_was_taken_back()
+    {
+        var notary = office.Ann.GetGrain<INotary>("nested");
+
+        await notary.Convey("farm", "ann");
+        await notary.Convey("farm", ""); // catches the deed's refusal
+
+        Assert.Equal(
+            """Notary["nested"].Convey("farm", "ann")""",
+            Assert.Single(await HistoryAsync(office.Ann, "Deed", "farm")).Call!.OperationText
+        );
+        Assert.Equal(2, (await HistoryAsync(office.Auditor, "Notary", "nested")).Length);
+    }
+
+    [Fact]
+    public async Task A_reminder_is_in_the_history()
+    {
+        var deed = office.Ann.GetGrain<IDeed>("lease");
+
+        await deed.Lapse();
+        await HostTests.EventuallyAsync(async () => await deed.Owner() == "nobody");
+
+        var newest = (await HistoryAsync(office.Bob, "Deed", "lease"))[0];
+        Assert.StartsWith("Remind(", newest.Call!.OperationText, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_private_call_is_shown_only_to_its_caller_and_to_the_roles_that_its_class_names()
+    {
+        var call = office.Ann.WithReceipt();
+        await call.GetGrain<INotary>("private").Convey("villa", "ann");
+
+        var refusal = await Assert.ThrowsAsync<PbftOperationException>(() =>
+            HistoryAsync(office.Bob, "Notary", "private")
+        );
+
+        Assert.Contains("[AllowRead(GrainData.History)]", refusal.Message, StringComparison.Ordinal);
+        foreach (var (reader, isShown) in new[] { (office.Ann, true), (office.Auditor, true), (office.Bob, false) })
+        {
+            var listed = Assert.Single(await HistoryAsync(reader, "Deed", "villa"));
+            var proven = (await reader.GetReceiptAsync(listed.Index, Cancelled)).Verify(reader.Cluster).Entry;
+            Assert.Equal((call.LedgerIndex, office.Ann.Id), (proven.Index, proven.Client));
+            Assert.Equal((isShown, isShown), (listed.Call is not null, proven.Call is not null));
+        }
+    }
+
+    [Fact]
+    public async Task Over_http_a_call_has_a_receipt_and_the_operator_reads_every_history()
+    {
+        using var http = new HttpClient { BaseAddress = office.Address, Timeout = SafetyNet.Limit };
+        await office.Ann.GetGrain<INotary>("http").Convey("barn", "ann");
+        var refused = JsonElement.Parse("""{"grain":"Deed","key":"barn","call":"Assign","args":[""]}""");
+
+        using var response = await http.PostAsJsonAsync("/v1/grains?receipt=true", refused, Cancelled);
+        var history = await http.GetFromJsonAsync<JsonElement>("/v1/history?grain=Notary&key=http", Cancelled);
+
+        var receipt = (await response.Content.ReadFromJsonAsync<JsonElement>(Cancelled)).GetProperty("receipt");
+        var proven = Receipt.Verify(receipt.GetString()!, office.Ann.Cluster).Entry.Call!;
+        Assert.Equal(
+            ("Deed[\"barn\"].Assign(\"\")", OperationStatus.Rejected),
+            (proven.OperationText, proven.Result.Status)
+        );
+        Assert.Equal(
+            """Notary["http"].Convey("barn", "ann")""",
+            Assert.Single(history.GetProperty("entries").EnumerateArray()).GetProperty("call").GetString()
+        );
+    }
+
+    private static void KeepLedger(PbftOptions options) => options.Protocol = options.Protocol with { LedgerMiB = 64 };
+
+    private static async Task<LedgerEntry[]> HistoryAsync(IPbftClient reader, string grain, string key) =>
+        await new LedgerClient(reader)
+            .GetGrainHistoryAsync(grain, key, cancellationToken: Cancelled)
+            .ToArrayAsync(Cancelled);
+
+    /// <summary>A silo with a ledger, and three clients. Only the auditor has a role.</summary>
+    public sealed class Office : IAsyncLifetime
+    {
+        private IHost _silo = null!;
+
+        public PbftClient Ann { get; private set; } = null!;
+
+        public PbftClient Bob { get; private set; } = null!;
+
+        public PbftClient Auditor { get; private set; } = null!;
+
+        public Uri Address =>
+            new(_silo.Services.GetServices<IHostedService>().OfType<SideServer>().Single().Urls.First());
+
+        public async ValueTask InitializeAsync()
+        {
+            _silo = await HostTests.StartAsync(
+                typeof(Deed),
+                static options =>
+                {
+                    KeepLedger(options);
+                    options.RoleAuthority = $"{TestMembers.Key("auditor").ClientId}";
+                },
+                add: static silo =>
+                    silo.AddPbftEndpoints("http://127.0.0.1:0")
+                        .Services.PostConfigure<TypeManifestOptions>(static types =>
+                            types.InterfaceImplementations.Add(typeof(Notary))
+                        )
+            );
+            (Ann, Bob, Auditor) = (await ConnectAsync("ann"), await ConnectAsync("bob"), await ConnectAsync("auditor"));
+            await Auditor.SetRolesAsync(Auditor.Id, "auditor", ["auditor"], Cancelled);
+
+            Task<PbftClient> ConnectAsync(string name) =>
+                _silo
+                    .Services.GetRequiredService<IClusterClient>()
+                    .CreatePbftClientAsync(TestMembers.Key(name), options: new() { RequestTimeout = SafetyNet.Limit });
+        }
+
+        public async ValueTask DisposeAsync()
+        {
+            foreach (var client in new[] { Ann, Bob, Auditor })
+                await client.DisposeAsync();
+            await _silo.StopAsync(CancellationToken.None);
+            _silo.Dispose();
+        }
+    }
+
+    public interface IDeed : IReplicatedGrain, IGrainWithStringKey
+    {
+        /// <summary>Returns how many owners it has had.</summary>
+        Task<int> Assign(string owner);
+
+        Task Note(string text);
+
+        Task Survey(int length, string mark);
+
+        Task Idle();
+
+        Task Lapse();
+
+        Task Cancel();
+
+        [ReadOnly]
+        Task<string> Owner();
+    }
+
+    public interface INotary : IReplicatedGrain, IGrainWithStringKey
+    {
+        Task<bool> Convey(string deed, string owner);
+    }
+
+    public sealed class DeedState
+    {
+        public string Owner { get; set; } = "";
+
+        public int Owners { get; set; }
+
+        public string Map { get; set; } = "";
+    }
+
+    [AllowRead(GrainData.History)]
+    public sealed class Deed([FromKeyedServices("notes")] IDurableDictionary<int, string> notes)
+        : ReplicatedGrain<DeedState>,
+            IDeed,
+            IRemindable
+    {
+        public Task<int> Assign(string owner)
+        {
+            (State.Owner, State.Owners) = (owner, State.Owners + 1);
+            return owner.Length > 0
+                ? Task.FromResult(State.Owners)
+                : throw new InvalidOperationException("A deed needs an owner.");
+        }
+
+        public Task Note(string text) => Task.FromResult(notes[notes.Count] = text);
+
+        public Task Survey(int length, string mark) => Task.FromResult(State.Map = new string('.', length) + mark);
+
+        public Task Idle() => Task.CompletedTask;
+
+        public Task Lapse() =>
+            RegisterOrUpdateReminder("lapse", TimeSpan.FromMilliseconds(1), Timeout.InfiniteTimeSpan);
+
+        public Task Cancel() => ClearStateAsync();
+
+        public Task<string> Owner() => Task.FromResult(State.Owner);
+
+        public Task ReceiveReminder(string reminderName, TickStatus status) => Assign("nobody");
+    }
+
+    [AllowRead(GrainData.History, Roles = "auditor")]
+    public sealed class Notary : ReplicatedGrain, INotary
+    {
+        [Id(0)]
+        private int _fees;
+
+        public async Task<bool> Convey(string deed, string owner)
+        {
+            _fees++;
+            try
+            {
+                return await GrainFactory.GetGrain<IDeed>(deed).Assign(owner) > 0;
+            }
+            catch (InvalidOperationException)
+            {
+                return false;
+            }
+        }
+    }
+}
