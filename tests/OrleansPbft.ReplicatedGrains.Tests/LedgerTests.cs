@@ -24,10 +24,10 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
         var call = office.Ann.WithReceipt();
         var deed = call.GetGrain<IDeed>("mill");
 
-        await deed.Assign("ann");
-        Assert.Equal("""Deed["mill"].Assign("ann") -> 1""", await ProveAsync());
+        await deed.Assign("Zoë + Ann");
+        Assert.Equal("""Deed["mill"].Assign("Zoë + Ann") -> 1""", await ProveAsync());
         await deed.Owner();
-        Assert.Equal("Deed[\"mill\"].Owner() -> \"ann\"", await ProveAsync());
+        Assert.Equal("Deed[\"mill\"].Owner() -> \"Zoë + Ann\"", await ProveAsync());
         await Assert.ThrowsAsync<InvalidOperationException>(() => deed.Assign(""));
         Assert.Equal("Deed[\"mill\"].Assign(\"\") -> rejected: \"A deed needs an owner.\"", await ProveAsync());
         await deed.WithCallId("sale").Assign("bob");

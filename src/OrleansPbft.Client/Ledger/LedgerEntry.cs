@@ -67,7 +67,7 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
                 $"rejected: {Quote(Encoding.UTF8.GetBytes(GrainClient.SplitDetails(Encoding.UTF8.GetString(Result.Data.Span)).Message))}",
             OperationStatus.Failed => "failed",
             OperationStatus.ResultTooLarge => "not done, because its request had no room left",
-            _ when Service == GrainCall.Service => Encoding.UTF8.GetString(Result.Data.Span),
+            _ when Service == GrainCall.Service && DescribeGrainResult() is { } json => EscapeInvisible(json),
             _ when Service == nameof(KeyValueStore) && KeyValueResult.TryRead(Result.Data, out var stored) => Describe(
                 stored
             ),
@@ -95,6 +95,19 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
         result.Outcome == KeyValueOutcome.Range
             ? $"[{string.Join(", ", result.Items.Select(static one => $"{Quote(Encoding.UTF8.GetBytes(one.Key))} = {Quote(one.Value.Span)}"))}]"
             : $"{result.Outcome}{(result.Value.IsEmpty ? "" : " " + Quote(result.Value.Span))}{(result.Version == 0 ? "" : $", version {result.Version}")}";
+
+    // A grain's result has \u002B for each plus sign, and the like for each letter beyond ASCII.
+    private string? DescribeGrainResult()
+    {
+        try
+        {
+            return JsonSerializer.Serialize(JsonElement.Parse(Result.Data.Span), Readable);
+        }
+        catch (Exception malformed) when (malformed is JsonException or InvalidOperationException)
+        {
+            return null; // its bytes are quoted instead
+        }
+    }
 
     private string? DescribeGrainCall()
     {
