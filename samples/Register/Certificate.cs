@@ -40,7 +40,7 @@ public sealed class CertificateState
 }
 
 /// <inheritdoc cref="ICertificate"/>
-[AllowRead(GrainData.Keys | GrainData.Events)]
+[AllowRead(GrainData.Keys | GrainData.Events | GrainData.History)]
 public sealed class Certificate : ReplicatedGrain<CertificateState>, ICertificate
 {
     /// <inheritdoc/>
