@@ -41,6 +41,8 @@ internal static class LedgerVerbs
         var verb = new Command("receipt", "Get the receipt of an earlier call.") { index, output, audit };
         context.SetAction(verb, async (parse, cancelled) =>
         {
+            if (parse.GetValue(index) < 0)
+                throw new UsageException($"{parse.GetValue(index)} is not an index. The ledger begins with entry 0.");
             Receipt receipt;
             if (parse.GetValue(audit) is { } path)
             {

@@ -61,6 +61,13 @@ public sealed class ReceiptVerbTests(LedgerSilo silo) : IClassFixture<LedgerSilo
     }
 
     [Fact]
+    public async Task An_index_that_the_ledger_does_not_have_is_refused()
+    {
+        await silo.RunAsync("receipt", "1000000").Fails("The ledger has no entry 1000000.");
+        await silo.RunAsync("receipt", "-1").Fails("-1 is not an index.", ExitCode.Usage);
+    }
+
+    [Fact]
     public async Task Verify_says_what_is_wrong()
     {
         await silo.FillAsync(2);
