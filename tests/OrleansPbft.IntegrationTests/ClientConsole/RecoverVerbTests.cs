@@ -15,29 +15,7 @@ public sealed class RecoverVerbTests : IDisposable
 
     public RecoverVerbTests()
     {
-        var (file, time) = (TestMembers.Found(), new DateTimeOffset(3000, 1, 1, 0, 0, 0, TimeSpan.Zero));
-        var empty = new ReplicatedState(
-            file.Current.Options,
-            file.Id,
-            new KeyValueStore(),
-            new ConfigurationService(file.Current, clients: null)
-        );
-        var header = empty.ComputeHeader() with { Timestamp = new(time.ToUnixTimeMilliseconds() * 1000) };
-        var sequence = new SequenceNumber(file.Current.Options.CheckpointInterval);
-        var state = new StateSnapshot(
-            sequence,
-            header.ComputeDigest(Digest.Zero, sequence),
-            header,
-            empty.TakeSnapshot().Storage
-        );
-        File.WriteAllBytes(
-            PathOf("backup.pbft"),
-            [
-                .. BackupFile
-                    .Encode(file, file.Current.Certify(sequence, header), state.ReadAll())
-                    .SelectMany(static piece => piece.ToArray()),
-            ]
-        );
+        WriteBackup(ledgerMiB: 0);
         foreach (var name in Founders)
             File.WriteAllText(PathOf(name), TestMembers.FileOf(name).ToJson());
     }
@@ -73,6 +51,49 @@ public sealed class RecoverVerbTests : IDisposable
         Assert.NotEqual(ExitCode.Done, run.ExitCode);
         Assert.Matches($"The agreed time would be {day} .* use --reset-time ", run.Errors);
         Assert.False(Directory.Exists(PathOf("new")));
+    }
+
+    [Fact]
+    public async Task A_cluster_with_a_ledger_is_recovered_as_one_with_a_ledger()
+    {
+        WriteBackup(ledgerMiB: 7);
+
+        var run = await RecoverAsync("new", "--reset-time", "2020-01-31T12:00Z");
+
+        Assert.Equal("", run.Errors);
+        using var start = BackupFile.Open(PathOf($"new/{ConfigFolder.RecoveredState}"), isCertified: false);
+        Assert.Equal(7, start.Cluster.Current.Options.LedgerMiB);
+        Assert.Contains(start.State.Header.Trees, static tree => tree.Name == ILedger.TreeName);
+    }
+
+    private void WriteBackup(int ledgerMiB)
+    {
+        var file = TestMembers.Found(options: new() { Cluster = new(4), LedgerMiB = ledgerMiB });
+        var (current, time) = (file.Current, new DateTimeOffset(3000, 1, 1, 0, 0, 0, TimeSpan.Zero));
+        IStateMachine[] services = [new KeyValueStore()];
+        if (ledgerMiB > 0)
+            services = [.. services, new LedgerService(current.Options, current.AllServices.Split(','), services, [])];
+        var empty = new ReplicatedState(
+            current.Options,
+            file.Id,
+            [.. services, new ConfigurationService(current, clients: null)]
+        );
+        var header = empty.ComputeHeader() with { Timestamp = new(time.ToUnixTimeMilliseconds() * 1000) };
+        var sequence = new SequenceNumber(current.Options.CheckpointInterval);
+        var state = new StateSnapshot(
+            sequence,
+            header.ComputeDigest(Digest.Zero, sequence),
+            header,
+            empty.TakeSnapshot().Storage
+        );
+        File.WriteAllBytes(
+            PathOf("backup.pbft"),
+            [
+                .. BackupFile
+                    .Encode(file, current.Certify(sequence, header), state.ReadAll())
+                    .SelectMany(static piece => piece.ToArray()),
+            ]
+        );
     }
 
     private Task<ConsoleRun> RecoverAsync(string folder, params string[] options) =>
