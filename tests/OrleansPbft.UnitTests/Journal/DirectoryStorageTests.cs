@@ -73,9 +73,7 @@ public sealed class DirectoryStorageTests : IDisposable
     public void A_flush_that_the_operating_system_fails_is_reported()
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "It needs a file that cannot be flushed.");
-        File.CreateSymbolicLink(System.IO.Path.Combine(_temporary.FullName, "failing"), "/dev/null");
-        using var file = new DirectoryStorage(_temporary.FullName).Create("failing");
-        file.Write(0, [1]);
+        using var file = new DirectoryStorage("/dev").Open("null"); // Create would make the device private
 
         Assert.StartsWith("Could not flush", Assert.Throws<IOException>(file.Flush).Message, StringComparison.Ordinal);
     }
