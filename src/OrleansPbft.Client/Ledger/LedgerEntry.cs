@@ -67,6 +67,7 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
                 $"rejected: {Quote(Encoding.UTF8.GetBytes(GrainClient.SplitDetails(Encoding.UTF8.GetString(Result.Data.Span)).Message))}",
             OperationStatus.Failed => "failed",
             OperationStatus.ResultTooLarge => "not done, because its request had no room left",
+            _ when Service == GrainCall.Service && Result.Data.Span.SequenceEqual("null"u8) => "done, without a value",
             _ when Service == GrainCall.Service && DescribeGrainResult() is { } json => EscapeInvisible(json),
             _ when Service == nameof(KeyValueStore) && KeyValueResult.TryRead(Result.Data, out var stored) => Describe(
                 stored
