@@ -264,13 +264,17 @@ internal sealed class MemberDirectory : IDisposable
     /// <summary>Replaces a voting key that may have signed something which no journal records.</summary>
     private void RenewIfLost(bool hasPointer)
     {
+        if (_storage.ReadText(RetiredFile) is not null)
+        {
+            EraseKeys(); // a crash may have left them, and an older cluster file would let them vote again
+            return;
+        }
+
         var isWaiting = hasPointer && !Holds(Cluster); // so there is no journal to miss
         var hasKey = KeyIn(ConfigFolder.VotingKey) is not null;
-        if (_storage.ReadText(RetiredFile) is not null || (hasKey && (_isUnused.Exists || isWaiting)))
+        if (hasKey && (_isUnused.Exists || isWaiting))
             return;
-        _storage.Delete(ConfigFolder.VotingKey);
-        _storage.Delete(NextKeyFile);
-        _storage.FlushDirectory(); // first, so that the marker never stands beside the old key
+        EraseKeys(); // first, so that the marker never stands beside the old key
         _storage.Delete(UnrecordedFile);
         using var key = _createKey();
         Create(_storage, key);
@@ -304,11 +308,16 @@ internal sealed class MemberDirectory : IDisposable
                 RetiredFile,
                 "The voting key of this directory was retired, and is erased. No replica runs from here again.\n"
             );
-            _storage.Delete(ConfigFolder.VotingKey);
-            _storage.Delete(NextKeyFile);
-            _storage.FlushDirectory();
+            EraseKeys();
             Standing = member is null ? MemberStanding.Removed : MemberStanding.Superseded;
         }
+    }
+
+    private void EraseKeys()
+    {
+        _storage.Delete(ConfigFolder.VotingKey);
+        _storage.Delete(NextKeyFile);
+        _storage.FlushDirectory();
     }
 
     /// <summary>True if this directory has the voting key of the cluster's current epoch.</summary>

@@ -228,6 +228,18 @@ public sealed class MemberDirectoryTests : IDisposable
         CrashEverywhere(() => Open(Founded), static after => Assert.Equal(Renewing, after.Standing));
     }
 
+    [Fact]
+    public void A_crash_while_a_key_is_retired_never_revives_it_when_the_cluster_file_is_lost_too()
+    {
+        Vote(Open(Founded));
+
+        CrashEverywhere(
+            () => Open(Founded).Advance(Renewed, state: null),
+            static after => Assert.NotEqual(Voting, after.Standing),
+            lostFile: "cluster.json"
+        );
+    }
+
     private static PublicKey KeyOf(MemberDirectory directory)
     {
         using var key = directory.LoadVotingKey();
@@ -255,7 +267,7 @@ public sealed class MemberDirectoryTests : IDisposable
     }
 
     /// <summary>Cuts the power before each operation of <paramref name="act"/>, and checks the next start.</summary>
-    private void CrashEverywhere(Action act, Action<MemberDirectory> check)
+    private void CrashEverywhere(Action act, Action<MemberDirectory> check, string? lostFile = null)
     {
         var start = _disk;
         for (var operations = 1; ; operations++)
@@ -275,6 +287,8 @@ public sealed class MemberDirectoryTests : IDisposable
             foreach (var outcome in Enum.GetValues<CrashOutcome>())
             {
                 _disk = disk.AfterCrash(new((ulong)operations), outcome);
+                if (lostFile is not null)
+                    _disk.Delete(lostFile);
                 check(Open(Founded, newKey: "d/after"));
             }
         }
