@@ -18,6 +18,8 @@ internal delegate void OperationFailureHandler(ReadOnlySpan<byte> operation, Exc
 /// </remarks>
 internal sealed class ReplicatedState
 {
+    private const int MaxUnsavedLedgerBytes = 1 << 20;
+
     private readonly ProtocolOptions _options;
     private readonly IStateMachine[] _services;
     private readonly ICountedService[] _counted; // some of the services
@@ -296,6 +298,12 @@ internal sealed class ReplicatedState
 
     private void LimitUnsavedPages()
     {
+        // The ledger's full blocks never change again. Left for the checkpoint, they would stall it.
+        if (
+            _ledger is IStateMachine ledger
+            && _trees[1 + Array.IndexOf(_services, ledger)] is { UnsavedBytes: > MaxUnsavedLedgerBytes } blocks
+        )
+            blocks.SaveLeaves();
         if (UnsavedBytes() <= Pages.MaxUnsavedBytes)
             return;
         foreach (var tree in _trees)

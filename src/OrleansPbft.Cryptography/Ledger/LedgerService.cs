@@ -27,14 +27,17 @@ internal sealed class LedgerService(
     /// <summary>The <see cref="Work"/> after which a request or read gets no more answers. A byte of a block is one unit.</summary>
     private const int MaxSteps = 1 << 20;
 
+    /// <summary>More than a signature and the MACs for the largest cluster, which follow it.</summary>
+    private const int SaltSourceBytes = 4096;
+
     private const int StepsOfSignature = 16 << 10;
     private const int StepsOfNode = 256;
     private const int StepsOfJsonByte = 4;
 
     private readonly byte[][] _names = [.. names.Select(Encoding.UTF8.GetBytes)];
-    private readonly byte[] _seed = new byte[Digest.Bytes + sizeof(long)];
     private LedgerStore _store = LedgerStore.Open(new())!;
     private byte[] _body = [];
+    private ReadOnlyMemory<byte> _salts; // of the request's remaining operations
     private long _ownSteps; // of the answers that only this replica gives
 
     public string Name => ILedger.TreeName;
@@ -72,10 +75,19 @@ internal sealed class LedgerService(
         return store is not null;
     }
 
-    /// <remarks>The envelope has a signature, which nobody can guess. So its digest seeds the salts.</remarks>
+    /// <remarks>
+    /// The end of the envelope has the client's signature, which nobody can guess. Its digest is the key of the salts. One
+    /// call of AES for the whole request is much cheaper than a hash for each operation.
+    /// </remarks>
     public long Begin(Request request)
     {
-        SHA256.HashData(request.Envelope.Span, _seed);
+        var envelope = request.Envelope.Span;
+        var counters = new byte[request.Operations.Length * LedgerBody.SaltBytes];
+        for (var i = 0; i < request.Operations.Length; i++)
+            BinaryPrimitives.WriteInt64LittleEndian(counters.AsSpan(i * LedgerBody.SaltBytes), _store.Count + i);
+        using var aes = Aes.Create();
+        aes.Key = SHA256.HashData(envelope[Math.Max(0, envelope.Length - SaltSourceBytes)..]);
+        _salts = aes.EncryptEcb(counters, PaddingMode.None);
         return _store.Count;
     }
 
@@ -88,13 +100,11 @@ internal sealed class LedgerService(
         if (place == application.Length && result.Status == Core.OperationStatus.Done)
             result = result with { Data = default };
 
-        BinaryPrimitives.WriteInt64LittleEndian(_seed.AsSpan(Digest.Bytes), _store.Count);
-        Span<byte> salt = stackalloc byte[Digest.Bytes];
-        SHA256.HashData(_seed, salt);
         var length = LedgerBody.MinBytes + service.Length + operation.Length + result.Data.Length;
         if (_body.Length < length)
             _body = new byte[length];
-        LedgerBody.Write(_body, salt, service, operation, result);
+        LedgerBody.Write(_body, _salts.Span, service, operation, result);
+        _salts = _salts[LedgerBody.SaltBytes..];
         _store.Append(context, _body.AsSpan(0, length));
         if (result.Status != Core.OperationStatus.Done || SourceAt(place) is not { } source)
             return;
