@@ -54,7 +54,7 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
     public string OperationText =>
         Service switch
         {
-            GrainCall.Service => DescribeGrainCall(),
+            GrainCall.Service => DescribeGrainCall() is { } call ? EscapeInvisible(call) : null,
             nameof(KeyValueStore) => KeyValueOperation.Describe(Operation.Span, Quote),
             _ => null,
         } ?? $"{Service} {Quote(Operation.Span)}";
@@ -67,7 +67,8 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
                 $"rejected: {Quote(Encoding.UTF8.GetBytes(GrainClient.SplitDetails(Encoding.UTF8.GetString(Result.Data.Span)).Message))}",
             OperationStatus.Failed => "failed",
             OperationStatus.ResultTooLarge => "not done, because its request had no room left",
-            _ when Service == GrainCall.Service => Encoding.UTF8.GetString(Result.Data.Span),
+            _ when Service == GrainCall.Service && Result.Data.Span.SequenceEqual("null"u8) => "done, without a value",
+            _ when Service == GrainCall.Service && DescribeGrainResult() is { } json => EscapeInvisible(json),
             _ when Service == nameof(KeyValueStore) && KeyValueResult.TryRead(Result.Data, out var stored) => Describe(
                 stored
             ),
@@ -80,13 +81,34 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
     // Whatever a client has chosen is quoted, so that it cannot pass for another call.
     private static string Quote(ReadOnlySpan<byte> bytes) =>
         Utf8.IsValid(bytes)
-            ? JsonSerializer.Serialize(Encoding.UTF8.GetString(bytes), Readable)
+            ? EscapeInvisible(JsonSerializer.Serialize(Encoding.UTF8.GetString(bytes), Readable))
             : $"0x{Convert.ToHexStringLower(bytes)}";
+
+    // One of these shows the rest of its line backwards, also beyond the quotes. Others make two keys look the same.
+    private static string EscapeInvisible(string json) =>
+        string.Concat(
+            json.Select(static one =>
+                char.GetUnicodeCategory(one) == UnicodeCategory.Format ? $"\\u{(int)one:X4}" : $"{one}"
+            )
+        );
 
     private static string Describe(KeyValueResult result) =>
         result.Outcome == KeyValueOutcome.Range
             ? $"[{string.Join(", ", result.Items.Select(static one => $"{Quote(Encoding.UTF8.GetBytes(one.Key))} = {Quote(one.Value.Span)}"))}]"
             : $"{result.Outcome}{(result.Value.IsEmpty ? "" : " " + Quote(result.Value.Span))}{(result.Version == 0 ? "" : $", version {result.Version}")}";
+
+    // A grain's result has \u002B for each plus sign, and the like for each letter beyond ASCII.
+    private string? DescribeGrainResult()
+    {
+        try
+        {
+            return JsonSerializer.Serialize(JsonElement.Parse(Result.Data.Span), Readable);
+        }
+        catch (Exception malformed) when (malformed is JsonException or InvalidOperationException)
+        {
+            return null; // its bytes are quoted instead
+        }
+    }
 
     private string? DescribeGrainCall()
     {

@@ -150,8 +150,13 @@ internal sealed class LedgerStore : MerkleLog
         return body;
     }
 
-    /// <summary>Erases the body of a retained entry, and the names of what it changed.</summary>
-    public void Erase(long index) => Records.Clear(Math.Max(Records.Start, OffsetOf(index)), OffsetOf(index + 1));
+    /// <summary>Erases the body of an entry, and the names of what it changed.</summary>
+    /// <remarks>The first block may begin with the records of dropped entries. Those are erased together.</remarks>
+    public void Erase(long index)
+    {
+        var (from, to) = index < First ? (0, OffsetOf(First)) : (OffsetOf(index), OffsetOf(index + 1));
+        Records.Clear(Math.Max(Records.Start, from), to);
+    }
 
     /// <summary>Finds the entries before an index that changed a key or grain, the newest first.</summary>
     /// <param name="service">The place of its service.</param>
@@ -161,21 +166,19 @@ internal sealed class LedgerStore : MerkleLog
     public HistoryPage FindChanges(int service, ReadOnlySpan<byte> name, ReadHistory query, long maxBytesVisited)
     {
         var (checksum, next, found) = (ChecksumOf(service, name), query.Before, new List<long>());
-        var (visited, isOverBudget) = (Changes.BytesVisited, false);
         Span<byte> change = stackalloc byte[ChangeBytes];
         for (var at = FindFirstChange(query.Before) - ChangeBytes; at >= Changes.Start; at -= ChangeBytes)
         {
             var index = BinaryPrimitives.ReadInt64LittleEndian(Changes.Read(at, change));
             if (index < First)
                 break;
+            var isOverBudget = Changes.BytesVisited + Offsets.BytesVisited + Records.BytesVisited > maxBytesVisited;
             if (index < next && next < query.Before && (isOverBudget || found.Count == query.Limit))
                 return new([.. found], next);
             next = index;
             var isCandidate = BinaryPrimitives.ReadUInt32LittleEndian(change[sizeof(long)..]) == checksum;
             if (isCandidate && (found.Count == 0 || found[^1] != index) && HasChanged(index, name))
                 found.Add(index);
-            if (isCandidate || Changes.BytesVisited != visited)
-                (visited, isOverBudget) = (Changes.BytesVisited, BytesVisited > maxBytesVisited);
         }
 
         return new([.. found], Next: null);
@@ -191,10 +194,10 @@ internal sealed class LedgerStore : MerkleLog
         Hashes(level).Append(bytes);
     }
 
-    // The place is the initial value, so one name never has the same checksum in two services.
+    // One name never has the same checksum in two services, because a CRC detects every change of one byte.
     private static uint ChecksumOf(int service, ReadOnlySpan<byte> name)
     {
-        var checksum = ~(uint)service;
+        var checksum = BitOperations.Crc32C(uint.MaxValue, (byte)service);
         foreach (var one in name)
             checksum = BitOperations.Crc32C(checksum, one);
         return checksum;
@@ -215,11 +218,17 @@ internal sealed class LedgerStore : MerkleLog
         return high * ChangeBytes;
     }
 
-    /// <summary>Compares the names in a record. If it is gone, only the checksum is left to go by.</summary>
+    /// <summary>Compares the names in a record. If it is erased, only the checksum is left to go by.</summary>
+    /// <remarks>
+    /// A dropped record does not count. Every record is dropped some day, and anybody can make up a name that has the
+    /// checksum of one whose history is private.
+    /// </remarks>
     private bool HasChanged(long index, ReadOnlySpan<byte> name)
     {
         var start = OffsetOf(index);
-        if (start < Records.Start || Records.ReadInt64(start) is not (> 0 and var bodyBytes))
+        if (start < Records.Start)
+            return false;
+        if (Records.ReadInt64(start) is not (> 0 and var bodyBytes))
             return true;
         start += sizeof(long) + bodyBytes;
         var names = new byte[OffsetOf(index + 1) - start];
