@@ -12,16 +12,6 @@ internal static unsafe class Coverage
     // The paths through caches depend on earlier inputs, and would look like new coverage.
     private static readonly string[] Caches = ["GenerationalMap", "KeySlots", "SignatureCache", "SignatureVerifier"];
 
-    private static readonly string[] Projects =
-    [
-        "Client",
-        "Core",
-        "Cryptography",
-        "Journal",
-        "ReplicatedGrains",
-        "Services",
-    ];
-
     public static Span<byte> Map => new(Trace.SharedMem, MapBytes);
 
     /// <summary>Gives instrumented code a map, until afl-fuzz shares its own.</summary>
@@ -33,12 +23,8 @@ internal static unsafe class Coverage
         Trace.PrevLocation = 0;
     }
 
-    /// <summary>Rewrites the product's assemblies in a folder.</summary>
-    public static void Instrument(string folder)
-    {
-        foreach (var project in Projects)
-            Fuzzer.Instrument(Path.Combine(folder, $"OrleansPbft.{project}.dll"), IsCounted, Options.Value);
-    }
+    /// <summary>Rewrites an assembly, so that it counts its edges.</summary>
+    public static void Instrument(string assembly) => Fuzzer.Instrument(assembly, IsCounted, Options.Value);
 
     private static bool IsCounted(string type) =>
         !Array.Exists(Caches, cache => type.Contains(cache, StringComparison.Ordinal));

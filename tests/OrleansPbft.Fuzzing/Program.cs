@@ -3,8 +3,8 @@ using OrleansPbft.Fuzzing;
 Coverage.Allocate();
 switch (args)
 {
-    case ["instrument", var folder]:
-        Coverage.Instrument(folder);
+    case ["instrument", .. var assemblies]:
+        Array.ForEach(assemblies, Coverage.Instrument);
         return 0;
     case ["seed", var target, var folder]:
         HarnessOf(target).WriteSeeds(folder);
