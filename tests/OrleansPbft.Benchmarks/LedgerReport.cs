@@ -19,12 +19,12 @@ internal static class LedgerReport
         foreach (var federation in (MeasuredFederation[])[without, with])
         {
             await federation.Callers.RunAsync(1024, "fill", 0, Keys);
-            await federation.Callers.RunAsync(1024, "put", Keys, 15);
+            await federation.Callers.RunAsync(1024, "put", Keys, 25);
         }
 
         await PrintAsync(
             "writes a second of 1,024 callers, with a ledger and without",
-            11,
+            5,
             () => WriteAsync(with, 1024),
             () => WriteAsync(without, 1024)
         );
@@ -92,7 +92,7 @@ internal static class LedgerReport
     }
 
     private static async Task<double> WriteAsync(MeasuredFederation federation, int callers) =>
-        (await federation.Callers.RunAsync(callers, "put", Keys, 3, 1)).Rate;
+        (await federation.Callers.RunAsync(callers, "put", Keys, 7, 2)).Rate;
 
     private static async Task<double> TimeCallsAsync(PbftClient client, bool withReceipt, int calls)
     {
