@@ -79,11 +79,7 @@ internal sealed class JournalInUseException(string directory, string holder)
     : JournalException(
         $"The journal in {directory} is in use by {holder}. With two owners, its replica could contradict itself. Stop that process first, "
             + "or give this one another directory."
-    )
-{
-    /// <summary>Who has it, in words.</summary>
-    public string Holder { get; } = holder;
-}
+    );
 
 /// <summary>A replica that may have voted has lost its journal, so it could contradict its own votes.</summary>
 /// <param name="message">Which replica, and what to do.</param>

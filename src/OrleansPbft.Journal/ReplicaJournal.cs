@@ -79,16 +79,6 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         }
     }
 
-    /// <summary>Why it cannot, as a sentence for a person; null while it can.</summary>
-    public string? Trouble
-    {
-        get
-        {
-            lock (_gate)
-                return _state == JournalState.Healthy ? null : Refusal().Message;
-        }
-    }
-
     /// <summary>What the journal has done since it was opened.</summary>
     public JournalStatistics Statistics
     {

@@ -84,9 +84,6 @@ internal sealed record Reply(
     /// </summary>
     public static bool IsExecution(ReplyStatus status) => status is ReplyStatus.Executed or ReplyStatus.ResultDropped;
 
-    /// <summary>True for a status that only advises the client. The request may still be executed.</summary>
-    public static bool IsHint(ReplyStatus status) => status is ReplyStatus.Busy or ReplyStatus.NotPrimary;
-
     /// <summary>
     /// The <see cref="Core.Request.ComputeDigest">digest</see> of the request that was executed under this id; zero if
     /// none was.

@@ -87,7 +87,7 @@ public sealed class DirectoryStorageTests : IDisposable
 
         Assert.Contains(
             $"process {Environment.ProcessId} on {Environment.MachineName}",
-            refusal.Holder,
+            refusal.Message,
             StringComparison.Ordinal
         );
         Assert.Contains(Path, refusal.Message, StringComparison.Ordinal);

@@ -25,7 +25,6 @@ public sealed class OwnershipTests
             JournalDirectory.Acquire(storage, Make.Cluster, new(0), Disk.Options())
         );
 
-        Assert.Equal("process 17 on alpha", refusal.Holder);
         Assert.Contains("process 17 on alpha", refusal.Message, StringComparison.Ordinal);
         first.Dispose();
         JournalDirectory.Acquire(storage, Make.Cluster, new(0), Disk.Options()).Dispose();

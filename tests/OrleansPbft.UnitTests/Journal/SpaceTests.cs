@@ -19,7 +19,7 @@ public sealed class SpaceTests
 
         Assert.InRange(saved, 40, 200);
         Assert.Contains("its replica is silent until there is some", full.Message, StringComparison.OrdinalIgnoreCase);
-        Assert.Equal((JournalState.OutOfSpace, full.Message), (journal.State, journal.Trouble));
+        Assert.Equal(JournalState.OutOfSpace, journal.State);
         journal.Append(Make.Prepared(saved + 1)); // records that the leader appends meanwhile wait too
         Assert.Throws<JournalOutOfSpaceException>(journal.Flush);
         // No incomplete file remains.
@@ -31,7 +31,7 @@ public sealed class SpaceTests
         storage.MaxBytes = long.MaxValue;
         journal.Flush();
 
-        Assert.Equal((JournalState.Healthy, (string?)null), (journal.State, journal.Trouble));
+        Assert.Equal(JournalState.Healthy, journal.State);
         journal.Save(Make.Prepared(saved + 2));
         Assert.Equal(
             Enumerable.Range(0, saved + 3).Select(static n => Make.Describe(Make.Prepared(n))),

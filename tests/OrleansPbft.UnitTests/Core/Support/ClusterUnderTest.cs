@@ -124,7 +124,7 @@ internal sealed class ClusterUnderTest
         Enumerable
             .Range(0, 3)
             .SelectMany(RepliesOf)
-            .Where(reply => reply.Request == id && !Reply.IsHint(reply.Status))
+            .Where(reply => reply.Request == id && reply.Status is not (ReplyStatus.Busy or ReplyStatus.NotPrimary))
             .GroupBy(static reply => (reply.Status, reply.Sequence))
             .FirstOrDefault(static equal => equal.Select(static reply => reply.Sender).Distinct().Count() >= 2)
             ?.First();
