@@ -287,7 +287,7 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
 
         public async Task<bool> Convey(string deed, string owner)
         {
-            _fees++;
+            _fees = checked(_fees + 1);
             try
             {
                 return await GrainFactory.GetGrain<IDeed>(deed).Assign(owner) > 0;
