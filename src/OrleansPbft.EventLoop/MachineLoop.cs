@@ -98,6 +98,9 @@ internal abstract class MachineLoop
                     return WaitReason.Room;
                 if (!Drain(isFenced))
                     return WaitReason.Input;
+                // Another thread may have halted it, and the drain may have taken the tick that says so.
+                if (_halted is not null)
+                    return WaitReason.Never;
                 _isStepped = true;
                 var mustFlush = _leaving.Append();
                 _flushBegan = _context.Clock.Now;

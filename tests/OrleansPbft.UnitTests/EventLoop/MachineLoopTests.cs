@@ -128,6 +128,16 @@ public sealed class MachineLoopTests
         Assert.Equal("IOException: The disk is gone.", _loop.Halted);
     }
 
+    /// <summary>The drain took the tick that should wake the host, which then waited for ever.</summary>
+    [Fact]
+    public void A_machine_that_another_thread_halts_during_a_drain_does_not_wait_for_input()
+    {
+        _watch.DuringStep = () => _loop.Halt(new IOException("Its leader has halted."));
+        _loop.Tick();
+
+        Assert.Equal(WaitReason.Never, _loop.Advance());
+    }
+
     /// <summary>
     /// If a host's clock is set while it runs, it must propose the new time. Otherwise clients see the old time for as
     /// long as it leads.
