@@ -38,7 +38,7 @@ internal sealed class SimulationRun : IDisposable
     private readonly Prng _random;
     private int _services; // how many were made so far
 
-    private SimulationRun(SimulationPlan plan, Action<string>? trace)
+    private SimulationRun(SimulationPlan plan, Action<string>? trace, Observer? observer)
     {
         _plan = plan;
         _random = new Prng(plan.Seed ^ 0x5851F42D4C957F2D);
@@ -62,6 +62,7 @@ internal sealed class SimulationRun : IDisposable
                 _trace.Know(wire.ClientOf(i), i);
         }
 
+        Observer[] observers = [.. new[] { _trace, observer, _observer }.OfType<Observer>()];
         var disks = new Prng(plan.Seed ^ 0xA0761D6478BD642F);
         _cluster = new(
             plan.Options,
@@ -69,7 +70,7 @@ internal sealed class SimulationRun : IDisposable
             wire,
             links,
             plan.Clients + plan.FaultyClients,
-            _trace is null ? _observer : new ObserverGroup(_trace, _observer),
+            observers is [var only] ? only : new ObserverGroup(observers),
             _report,
             id => new ForeignCultureService(new KeyValueStore(), id.Index + _services++),
             id => plan.Loops[id.Index],
@@ -110,16 +111,17 @@ internal sealed class SimulationRun : IDisposable
     /// <summary>Runs a plan and checks every property.</summary>
     /// <param name="plan">The plan.</param>
     /// <param name="trace">Gets everything that happens, line by line; may be null.</param>
+    /// <param name="observer">Sees everything before the checkers do; may be null.</param>
     /// <returns>What happened in the run, and how often.</returns>
     /// <exception cref="SimulationFailedException">
     /// A property does not hold. The message says how to run it again.
     /// </exception>
-    public static SimulationReport Execute(SimulationPlan plan, Action<string>? trace = null)
+    public static SimulationReport Execute(SimulationPlan plan, Action<string>? trace = null, Observer? observer = null)
     {
         ArgumentNullException.ThrowIfNull(plan);
         try
         {
-            using var run = new SimulationRun(plan, trace);
+            using var run = new SimulationRun(plan, trace, observer);
             try
             {
                 return run.Execute();

@@ -68,6 +68,11 @@ internal sealed record EpochPlan(ulong Seed, IReadOnlyList<EpochChange> Changes)
     /// <summary>True if f voting keys of each epoch are stolen, and used for lies.</summary>
     public bool HasThief { get; init; }
 
+    /// <summary>K; null if the seed decides it.</summary>
+    public int? CheckpointInterval { get; init; }
+
+    public IEpochObserver? Observer { get; init; }
+
     public static EpochPlan Draw(ulong seed)
     {
         var random = new Prng(~seed);

@@ -49,6 +49,7 @@ internal sealed class EpochReplica : IEnvelopeSink, ILeaderLink, ILoopObserver
             new(options, membership.ClusterId, new PageStore(recovered.Pages, maxBytes: 0), service, Configuration)
         );
         Machine.Recover(recovered.Records);
+        run.Plan.Observer?.OnRecovered(this, recovered.Records);
 
         _clock = new(run.Clock);
         _signer = new(membership.Id, Id, key);
@@ -132,6 +133,7 @@ internal sealed class EpochReplica : IEnvelopeSink, ILeaderLink, ILoopObserver
 
     void ILoopObserver.OnStepped(Instant now, in Arrival arrival, ReadOnlySpan<Effect> effects)
     {
+        _run.Plan.Observer?.OnStepped(this, arrival.Input, effects);
         foreach (ref readonly var effect in effects)
         {
             if (effect.Kind == EffectKind.Report)

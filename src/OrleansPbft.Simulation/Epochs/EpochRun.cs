@@ -45,7 +45,7 @@ internal sealed class EpochRun : Observer, IDisposable
             DrawNonce = Random.Fork().Next,
             Owner = "a simulated member",
         };
-        _options = OptionsWith(interval: Random.Pick(1, 4, 8, 16), plan.Founders);
+        _options = OptionsWith(plan.CheckpointInterval ?? Random.Pick(1, 4, 8, 16), plan.Founders);
         Checker = new(Found(), Time, Report);
         _writers.AddRange(Enumerable.Range(0, Writers).Select(i => new EpochClient(this, $"writer {i}")));
         (_reader, _admin) = (new(this, "the reader"), new(this, "the administrators"));
