@@ -1,0 +1,194 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Spec.Tests;
+
+/// <summary>Writes down what the correct replicas of a simulated cluster do, as actions of spec/pbft.qnt.</summary>
+/// <remarks>
+/// In the model, an action and its journal record are one step. So where a crash has lost a record, the recorder takes
+/// back that action and the later ones of the replica. Nothing that relies on them can have left it.
+/// </remarks>
+internal sealed class ActionRecorder(ClusterSize cluster, IReadOnlyCollection<ReplicaId> faulty)
+{
+    private readonly List<Action> _actions = [];
+    private readonly Dictionary<ReplicaId, Life> _lives = [];
+    private readonly Dictionary<Digest, string> _names = new() { [BatchEncoding.Null.Digest] = "null" };
+    private readonly Dictionary<long, (long Epoch, Digest Batch)> _executed = [];
+    private readonly HashSet<long> _endedEpochs = [];
+
+    /// <summary>A replica has read its journal, and is about to start.</summary>
+    public void OnRecovered(ReplicaId id, long epoch, Replica machine, IEnumerable<JournalRecord> journal)
+    {
+        if (faulty.Contains(id))
+            return;
+        var (before, life) = (LifeOf(id), _lives[id] = new(id, epoch) { IsStarting = true });
+        var h = machine.StableCheckpoint;
+        if (epoch > before.Epoch)
+        {
+            Add(life, () => $"EnterEpoch({{ epoch: {epoch}, start: {StateAt(h)} }})");
+            return;
+        }
+
+        TakeBackLost(before, [.. journal], h);
+        var findsState = machine.LastExecuted >= h ? "true" : "false";
+        Add(life, () => $"Restart({findsState})");
+    }
+
+    /// <summary>A replica has handled an input. Its effects follow.</summary>
+    public void OnStepped(ReplicaId id, Replica machine, in Input input)
+    {
+        if (faulty.Contains(id))
+            return;
+        var life = LifeOf(id);
+        life.IsStarting = false;
+        if (input.Kind == InputKind.StateSaved && input.Saved >= life.Unsaved)
+        {
+            life.Unsaved = null;
+            Add(life, static () => "SaveState");
+        }
+        else if (
+            input is { Kind: InputKind.NewView, NewView: var late }
+            && !(late.View > machine.View)
+            && late.Sender == cluster.PrimaryOf(late.View)
+            && late.Decision.Equals(ViewChangeDecision.Decide(cluster, late.ViewChanges))
+            && life.Decisions.Add((late.View, late.Decision))
+            && !ReferenceEquals(late, ((IReplicaState)machine).LastNewView)
+        )
+        {
+            Add(life, () => $"LearnDecision({Text(late)})");
+        }
+    }
+
+    /// <summary>A replica or its leader has returned an effect.</summary>
+    public void OnEffect(ReplicaId id, Replica machine, Effect effect)
+    {
+        if (faulty.Contains(id))
+            return;
+        var life = LifeOf(id);
+        if (machine.HasEnded)
+            _endedEpochs.Add(life.Epoch);
+        switch (effect)
+        {
+            case { Kind: EffectKind.Persist }:
+                OnPersist(life, effect.Record);
+                break;
+            case { Kind: EffectKind.Broadcast, IsVote: true, Vote: { Phase: VotePhase.Commit } vote }:
+                Add(life, () => $"SendCommit({Text(new LogEntry(vote.Sequence, vote.Digest, vote.View))})");
+                break;
+            case { Kind: EffectKind.Broadcast, IsVote: false, Message: Checkpoint own }:
+                Add(life, () => $"SignCheckpoint({own.Sequence.Value})");
+                break;
+            case { Kind: EffectKind.Report, Event: { Kind: ProtocolEventKind.Executed } what }:
+                _executed.TryAdd(what.Sequence.Value, (life.Epoch, what.Digest));
+                if (!life.IsStarting) // the model's restart includes this
+                    Add(life, () => $"Execute({{ n: {what.Sequence.Value}, batch: {Text(what.Digest)} }})");
+                break;
+        }
+
+        life.JustReported = effect.Kind == EffectKind.Report ? effect.Event.Kind : ProtocolEventKind.None;
+    }
+
+    /// <summary>The run as actions of spec/recorded.qnt, one on each line.</summary>
+    public IEnumerable<string> Lines()
+    {
+        foreach (
+            var epoch in _executed
+                .Where(one => _endedEpochs.Contains(one.Value.Epoch))
+                .GroupBy(static one => one.Value.Epoch)
+        )
+            _names[epoch.MaxBy(static one => one.Key).Value.Batch] = "end";
+        return _actions
+            .Select(static action => $"take({action.By.Id.Index}, {action.Text()})")
+            .Prepend($"begin({SetOf(faulty.Select(static id => $"{id.Index}"))})");
+    }
+
+    private void OnPersist(Life life, JournalRecord record)
+    {
+        var entry = new LogEntry(record.Sequence, record.Digest, record.View);
+        Func<string>? text = (record.Kind, life.JustReported) switch
+        {
+            (JournalRecordKind.PrePrepared, ProtocolEventKind.Proposed) => () => $"Propose({Text(entry)})",
+            (JournalRecordKind.PrePrepared, ProtocolEventKind.PrePrepared) => () => $"Accept({Text(entry)})",
+            (JournalRecordKind.Prepared, _) => () => $"Prepare({Text(entry)})",
+            (JournalRecordKind.Committed, _) => () => $"Commit({Text(entry)})",
+            (JournalRecordKind.Certificate, _) => () => $"MoveWindow({StateAt(record.Sequence)})",
+            (JournalRecordKind.ViewLeft, _) => () => $"LeaveView({Text((ViewChange)record.Subject!)})",
+            (JournalRecordKind.ViewEntered, _) => () => $"EnterView({Text((NewView)record.Subject!)})",
+            _ => null,
+        };
+        if (text is not null)
+            _actions.Add(new(life, text, record, IsOfLeader: life.JustReported == ProtocolEventKind.Proposed));
+        if (record.Kind != JournalRecordKind.StateFetched)
+            return;
+        life.Unsaved = record.Sequence;
+        Add(life, static () => "FetchState");
+    }
+
+    private void TakeBackLost(Life life, JournalRecord[] journal, SequenceNumber stable)
+    {
+        var isAfterLoss = false;
+        _actions.RemoveAll(action =>
+        {
+            if (action.By != life)
+                return false;
+            var isLost = action.Record is { } record && !Has(record);
+            isAfterLoss |= isLost && !action.IsOfLeader; // the replica does not wait for its leader's records
+            return isLost || isAfterLoss;
+        });
+
+        // A journal may drop what a checkpoint or a later view has replaced.
+        bool Has(JournalRecord record) =>
+            record.Kind is JournalRecordKind.ViewLeft or JournalRecordKind.ViewEntered
+                ? journal.Any(one => (one.Kind == record.Kind || one.Subject is NewView) && one.View >= record.View)
+                : record.Sequence <= stable || journal.Any(one => one with { Subject = record.Subject } == record);
+    }
+
+    private Life LifeOf(ReplicaId id) => _lives.TryGetValue(id, out var life) ? life : _lives[id] = new(id, 0);
+
+    private void Add(Life life, Func<string> text) => _actions.Add(new(life, text));
+
+    /// <summary>The numbers that the end of an epoch skips have the null batch.</summary>
+    private string StateAt(SequenceNumber sequence) =>
+        ListOf(
+            Enumerable
+                .Range(1, (int)sequence.Value)
+                .Select(n => _executed.TryGetValue(n, out var one) ? one.Batch : BatchEncoding.Null.Digest)
+        );
+
+    private string ListOf(IEnumerable<Digest> batches) => $"[{string.Join(", ", batches.Select(Text))}]";
+
+    private static string SetOf(IEnumerable<string> members) => $"Set({string.Join(", ", members)})";
+
+    private string Text(Digest batch) => $"\"{_names.GetValueOrDefault(batch) ?? $"{batch}"}\"";
+
+    private string Text(LogEntry entry) =>
+        $"{{ view: {entry.View.Number}, n: {entry.Sequence.Value}, batch: {Text(entry.Digest)} }}";
+
+    private string Text(ViewChange one) =>
+        $"{{ sender: {one.Sender.Index}, view: {one.View.Number}, stable: {StateAt(one.StableCheckpoint)}, "
+        + $"p: {SetOf(one.Prepared.Select(Text))}, q: {SetOf(one.PrePrepared.Select(Text))} }}";
+
+    private string Text(NewView one) =>
+        $"{{ viewChanges: {SetOf(one.ViewChanges.Select(Text))}, decision: {{ view: {one.View.Number}, "
+        + $"start: {one.Decision.Start.Sequence.Value}, reproposals: {ListOf(one.Decision.Reproposals)} }} }}";
+
+    /// <summary>Its text is made at the end of the run. Only then is it known which batches ended an epoch.</summary>
+    private sealed record Action(Life By, Func<string> Text, JournalRecord? Record = null, bool IsOfLeader = false);
+
+    /// <summary>A replica, from one start to the next.</summary>
+    private sealed class Life(ReplicaId id, long epoch)
+    {
+        public ReplicaId Id => id;
+
+        public long Epoch => epoch;
+
+        public bool IsStarting { get; set; }
+
+        /// <summary>What its last effect reported. That tells the kinds of PrePrepared records apart.</summary>
+        public ProtocolEventKind JustReported { get; set; }
+
+        /// <summary>The state that it fetched last, until that is saved.</summary>
+        public SequenceNumber? Unsaved { get; set; }
+
+        public HashSet<(View, ViewChangeDecision)> Decisions { get; } = [];
+    }
+}

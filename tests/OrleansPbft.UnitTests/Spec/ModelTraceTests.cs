@@ -1,0 +1,27 @@
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.Spec.Tests;
+
+/// <summary>The model drives the core (spec/README.md). <c>eng/check-spec</c> names a folder with new traces.</summary>
+public sealed class ModelTraceTests
+{
+    private static readonly string[] Files = Directory.GetFiles(
+        Environment.GetEnvironmentVariable("PBFT_SPEC_TRACES") ?? Path.Combine(Repository.Root, "spec", "traces"),
+        "*.jsonl"
+    );
+
+    [Fact]
+    public void The_core_has_the_projection_of_the_model_after_each_input() => Assert.All(Files, ModelReplay.Run);
+
+    [Fact]
+    public void The_traces_have_every_kind_of_input()
+    {
+        var kinds = Files.SelectMany(static file => ModelTrace.Load(file).Steps).Select(static step => step.Input.Tag);
+
+        Assert.Equal(
+            "Certificate Checkpoints Commits Crash EpochCertificate NewViewArrives OwnProposal Pages Prepares Proposal "
+                + "StateSaved Suspects ViewChanges",
+            string.Join(' ', kinds.Distinct().Order(StringComparer.Ordinal))
+        );
+    }
+}
