@@ -76,4 +76,15 @@ module attacks {
     .agree(Set(0, 3), entry(0, 3, "a"))
     .agree(Set(0, 3), entry(0, 4, "a"))
     .act(Set(0), [MoveWindow(["a", "a", "a", "a"])])
+
+  /// Both epochs commit a batch at 3, after the checkpoint at which the second one begins.
+  pure def continueBothEpochs(last: Batch): Cluster = newCluster(Set(0))
+    .agree(Set(1, 2), entry(0, 1, "a"))
+    .agree(Set(1, 2), entry(0, 2, last))
+    .agree(Set(1, 2), entry(0, 3, "a"))
+    .act(Set(2, 3), [EnterEpoch({ epoch: 1, start: ["a", last] }), FetchState])
+    .agree(Set(2, 3), entry(0, 3, "b"))
+
+  pure val commitAfterTheEnd = continueBothEpochs(END)
+  pure val handOverTooEarly = continueBothEpochs("a")
 }
