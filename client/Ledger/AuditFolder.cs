@@ -39,6 +39,8 @@ internal sealed class AuditFolder : MerkleLog
 
     public string CheckpointPath => Path.Combine(_root, "checkpoint");
 
+    private string ArchivedCountPath => Path.Combine(_root, Bodies, "count");
+
     /// <summary>Opens the folder of an audit, and verifies its checkpoint.</summary>
     /// <param name="root">The folder.</param>
     /// <param name="cluster">The cluster to trust if the audit is new; null if it must exist.</param>
@@ -150,11 +152,24 @@ internal sealed class AuditFolder : MerkleLog
         FileSync.Flush(file.SafeFileHandle, path);
     }
 
+    /// <summary>For how many entries the bodies were asked for.</summary>
+    /// <exception cref="InvalidDataException">The file is damaged.</exception>
+    public long ReadArchivedCount() =>
+        !File.Exists(ArchivedCountPath) ? 0
+        : long.TryParse(File.ReadAllText(ArchivedCountPath), CultureInfo.InvariantCulture, out var count) && count >= 0
+            ? count
+        : throw new InvalidDataException($"{ArchivedCountPath} is damaged. Delete it, to archive all bodies again.");
+
+    public void SaveArchivedCount(long count) => Write(ArchivedCountPath, Encoding.UTF8.GetBytes($"{count}\n"));
+
+    /// <summary>True if the entry lies before the pinned size, but the audit began after it.</summary>
+    private bool BeginsAfter(long index) => index < Size && !File.Exists(PathOf(Entries, index / TileWidth, Size));
+
     /// <summary>Makes the receipt of an entry under the pinned checkpoint. Its body is there if it was archived.</summary>
     /// <exception cref="InvalidDataException">The folder does not have the entry.</exception>
     public Receipt GetReceipt(long index)
     {
-        if (index < 0 || index >= Size || !File.Exists(PathOf(Entries, index / TileWidth, Size)))
+        if (index < 0 || index >= Size || BeginsAfter(index))
             throw new InvalidDataException(
                 $"{_root} does not have the entry {index}. It ends with entry {Size - 1}, and begins where its audit began."
             );
@@ -169,10 +184,15 @@ internal sealed class AuditFolder : MerkleLog
 
     /// <summary>Verifies a receipt by the pinned checkpoint, or a later one from its epoch on. No older key is trusted.</summary>
     /// <exception cref="InvalidDataException">It proves nothing.</exception>
+    /// <exception cref="UsageException">The folder cannot tell.</exception>
     public VerifiedReceipt Verify(Receipt receipt)
     {
         if (receipt.Index >= Size || receipt.Checkpoint.Note.Origin != Pinned!.Note.Origin)
             return receipt.Verify(PinnedEpoch);
+        if (BeginsAfter(receipt.Index))
+            throw new UsageException(
+                $"The audit in {_root} began after entry {receipt.Index}, so it cannot check this receipt. Use --cluster."
+            );
         var own = GetReceipt(receipt.Index);
         return own.Leaf == receipt.Leaf
             ? own.WithBody(receipt.Body).Verify(Cluster)

@@ -8,12 +8,12 @@ internal sealed class AuditFailedException(string message) : Exception(message);
 
 /// <summary>Brings an auditor's folder up to date, and checks that the cluster's ledger has only grown.</summary>
 /// <remarks>It computes each root itself, from the pinned tiles and the new leaves. So it needs no consistency proof.</remarks>
-internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo io, bool archivesBodies)
+internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo io)
 {
-    private readonly LedgerClient _ledger = new(client);
-
     /// <summary>How many entries are verified and saved at a time.</summary>
-    private int Step => archivesBodies ? 1024 : 65_536;
+    private const int Step = 65_536;
+
+    private readonly LedgerClient _ledger = new(client);
 
     /// <summary>Says who has signed two checkpoints of one size with different roots; null if they are not such a pair.</summary>
     /// <exception cref="InvalidDataException">No quorum of the cluster has signed one of them.</exception>
@@ -70,6 +70,40 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
         }
     }
 
+    /// <summary>Saves the bodies of all copied entries that are not archived yet. It says which ones are gone.</summary>
+    public async Task ArchiveBodiesAsync(CancellationToken cancelled)
+    {
+        for (var next = folder.ReadArchivedCount(); next < folder.Size; folder.SaveArchivedCount(next))
+        {
+            io.ShowProgress($"the body of entry {next:N0} of {folder.Size:N0} ...");
+            var indexes = new long[Math.Min(MerkleLog.TileWidth, folder.Size - next)];
+            for (var i = 0; i < indexes.Length; i++)
+                indexes[i] = next + i;
+            try
+            {
+                foreach (var (index, (_, body)) in indexes.Zip(await _ledger.ReadEntriesAsync(indexes, cancelled)))
+                {
+                    if (!body.IsEmpty)
+                        folder.SaveBody(index, body.Span);
+                }
+
+                next += indexes.Length;
+            }
+            catch (PbftOperationException)
+            {
+                var first = Math.Min(folder.Size, (await _ledger.GetRangeAsync(cancelled)).First);
+                if (first <= next)
+                    throw;
+                await io.Errors.WriteLineAsync(
+                    $"The entries {next} to {first - 1} are no longer retained, so their calls are not archived."
+                );
+                next = first;
+            }
+        }
+
+        io.ShowProgress("");
+    }
+
     /// <summary>A busy cluster drops its oldest entries while they are read. Then this begins later.</summary>
     private async Task BeginAsync(LedgerRange range, CancellationToken cancelled)
     {
@@ -97,18 +131,8 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
             new(Level: null, from * LedgerLeaf.BundledBytes, (int)(to - from) * LedgerLeaf.BundledBytes),
             cancelled
         );
-        long[] archived = archivesBodies ? [.. Enumerable.Range(0, (int)(to - from)).Select(i => from + i)] : [];
         var signed = (await client.GetReceiptAsync(to - 1, cancelled)).Checkpoint;
         signed.Verify(folder.PinnedEpoch);
-        foreach (var indexes in archived.Chunk(MerkleLog.TileWidth))
-        {
-            foreach (var (index, (_, body)) in indexes.Zip(await _ledger.ReadEntriesAsync(indexes, cancelled)))
-            {
-                if (!body.IsEmpty)
-                    folder.SaveBody(index, body.Span);
-            }
-        }
-
         folder.Append(leaves.Span);
         if (folder.GetRoot(to) == signed.Note.Root)
         {

@@ -314,7 +314,7 @@ internal static class KeysVerb
     {
         var who = new Argument<string[]>("client")
         {
-            Description = "The client's folder, or the line that 'keys client' printed.",
+            Description = "The client's folder, its key file, or the line that 'keys client' printed.",
         };
         var verb = new Command("allow", "Let a client use the cluster, at all replicas at once.") { who };
         context.SetAction(verb, async (parse, cancelled) =>
@@ -395,7 +395,7 @@ internal static class KeysVerb
             ? client.For<ClientCommand, ListedEntry[]>(IClientList.ServiceName)
             : throw new UsageException("This cluster serves every client that has a key, so it has no list.");
 
-    /// <summary>Reads a client's folder, or the line that 'keys client' printed.</summary>
+    /// <summary>Reads a client's folder, its key file, or the line that 'keys client' printed.</summary>
     internal static ListedClient ClientOf(string[] words)
     {
         if (words is [var folder] && Directory.Exists(folder))
@@ -407,10 +407,16 @@ internal static class KeysVerb
             );
         }
 
+        if (words is [var file] && File.Exists(file))
+        {
+            using var key = KeyFile.Load(file);
+            return new(key.PublicKey, NameOf(Path.GetFileNameWithoutExtension(file)));
+        }
+
         return ClientList.TryParse(string.Join(' ', words), out var clients, out _) && clients is [var client]
             ? client
             : throw new UsageException(
-                $"'{string.Join(' ', words)}' is neither a client's folder nor a line that 'keys client' printed. "
+                $"'{string.Join(' ', words)}' is neither a client's folder, nor a key file, nor a line that 'keys client' printed. "
                     + "Make a client with: keys client --name alice"
             );
     }

@@ -59,7 +59,9 @@ internal static class LedgerVerbs
 
             if (receipt.Body.IsEmpty)
                 await context.Io.Errors.WriteLineAsync(
-                    "This receipt does not say what was called: that was erased, or this key may not read it. Use the caller's key, with --key or --config."
+                    parse.GetValue(audit) is null
+                        ? "This receipt does not say what was called: that was erased, or this key may not read it. Use the caller's key, with --key or --config."
+                        : "This receipt does not say what was called, because the folder does not have that. 'audit --bodies' archives the calls that its key may read."
                 );
             if (parse.GetValue(output) is not { } file)
                 return VerbResult.Done([], new() { ["receipt"] = receipt.ToString() }) with
@@ -341,7 +343,11 @@ internal static class LedgerVerbs
         catch (PbftException outage)
             when (outage is PbftTimeoutException or PbftBusyException or PbftConnectionException)
         {
-            return Failures.Describe(outage)!;
+            return VerbResult.Error(
+                ExitCode.NoQuorum,
+                outage.Code,
+                "The cluster does not answer. The audit goes on when it does."
+            );
         }
     }
 
@@ -358,7 +364,10 @@ internal static class LedgerVerbs
             throw new InvalidDataException(
                 $"{root} has the ledger of the cluster {folder.Cluster.Id}, and this is {client.Cluster.Id}. A new or recovered cluster has a new ledger. Give it a new folder."
             );
-        await new Auditor(client, folder, io, archivesBodies).CatchUpAsync(cancelled);
+        var auditor = new Auditor(client, folder, io);
+        await auditor.CatchUpAsync(cancelled);
+        if (archivesBodies)
+            await auditor.ArchiveBodiesAsync(cancelled);
         if (folder.Pinned is not { Note: var note } pinned)
             return VerbResult.Done(["The ledger is empty."], new() { ["size"] = 0 });
         var (epoch, signers) = pinned.Verify(folder.Cluster);

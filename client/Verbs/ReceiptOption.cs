@@ -50,7 +50,7 @@ internal sealed class ReceiptOption
             return result.WithLine($"  ledger entry {index}");
         try
         {
-            Save(await client.GetReceiptAsync(cancelled), file);
+            Save(await ((IPbftClient)client).GetReceiptAsync(index, cancelled), file);
             json["receipt"] = file.FullName;
             return result.WithLine($"  ledger entry {index}, whose receipt is in {file}");
         }

@@ -149,6 +149,17 @@ public sealed class PbftRefusedException(int status, string code, string message
     public int Status { get; } = status;
 }
 
+/// <summary>A call was executed, but its receipt could not be had. Ask for that again, and do not repeat the call.</summary>
+/// <param name="ledgerIndex">See <see cref="LedgerIndex"/>.</param>
+/// <param name="message">Says why.</param>
+/// <param name="inner">The cause.</param>
+public sealed class PbftNoReceiptException(long ledgerIndex, string message, Exception? inner = null)
+    : PbftException("no-receipt", message, mayHaveExecuted: true, inner)
+{
+    /// <summary>The call's place in the ledger, for <see cref="IPbftClient.GetReceiptAsync"/>.</summary>
+    public long LedgerIndex { get; } = ledgerIndex;
+}
+
 /// <summary>A subscriber is so far behind that the replicas no longer keep its next events.</summary>
 public sealed class PbftEventsExpiredException : PbftException
 {

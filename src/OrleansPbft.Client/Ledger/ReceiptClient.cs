@@ -32,16 +32,28 @@ public sealed class ReceiptClient : IPbftClient
     bool IPbftClient.HasTransientKey => _client.HasTransientKey;
 
     /// <summary>Gets the receipt of the last operation.</summary>
+    /// <inheritdoc cref="PbftClient.GetReceiptAsync" path="/returns"/>
     /// <exception cref="InvalidOperationException">There is no <see cref="LedgerIndex"/>.</exception>
-    /// <inheritdoc cref="PbftClient.GetReceiptAsync"/>
-    public Task<Receipt> GetReceiptAsync(CancellationToken cancellationToken = default) =>
-        _client.GetReceiptAsync(
-            LedgerIndex
-                ?? throw new InvalidOperationException(
-                    $"The last call through this client got no answer, or there was none. Or else: {LedgerClient.NoLedger}"
-                ),
-            cancellationToken
-        );
+    /// <exception cref="PbftNoReceiptException">The operation was executed, but its receipt cannot be had now.</exception>
+    public async Task<Receipt> GetReceiptAsync(CancellationToken cancellationToken = default)
+    {
+        var index = LedgerIndex
+            ?? throw new InvalidOperationException(
+                "The last call through this client got no answer, or there was none."
+            );
+        try
+        {
+            return await _client.GetReceiptAsync(index, cancellationToken);
+        }
+        catch (PbftException failure)
+        {
+            throw new PbftNoReceiptException(
+                index,
+                $"The call was executed, so do not repeat it. But it has no receipt yet. {failure.Message}",
+                failure
+            );
+        }
+    }
 
     /// <inheritdoc/>
     public IPbftClient For(string service) => new ReceiptClient(_client.For(service), _ordersReads, _last);

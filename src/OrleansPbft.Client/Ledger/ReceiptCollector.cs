@@ -49,13 +49,13 @@ internal sealed class ReceiptCollector(PbftClient client, Func<ClientContext> cu
             if (_closed.IsCancellationRequested)
                 throw new PbftConnectionException(
                     "The client was closed before the answer came.",
-                    mayHaveExecuted: false
+                    mayHaveExecuted: true
                 );
             throw new PbftTimeoutException(
                 FormattableString.Invariant(
                     $"No quorum of replicas signed the receipt of entry {ledgerIndex} within {options.RequestTimeout.TotalSeconds} s. Ask again later."
                 ),
-                mayHaveExecuted: false
+                mayHaveExecuted: true
             );
         }
     }

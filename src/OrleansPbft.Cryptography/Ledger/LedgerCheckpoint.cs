@@ -159,11 +159,9 @@ internal sealed record LedgerCheckpoint(string Origin, long Size, Digest Root)
 /// <remarks>All readers throw an <see cref="InvalidDataException"/> that names the field.</remarks>
 internal static class NoteEncoding
 {
-    /// <summary>Splits a text whose every line ends with a line feed. Mail and Git may have added carriage returns.</summary>
+    /// <summary>Splits a text into lines. Shells, mail and Git may have changed their ends, above all the last one.</summary>
     public static string[] SplitLines(string text) =>
-        text.Replace("\r\n", "\n", StringComparison.Ordinal).Split('\n') is [.. var lines, ""]
-            ? lines
-            : throw new InvalidDataException("It is cut off: its last line has no end.");
+        text.Replace("\r\n", "\n", StringComparison.Ordinal).TrimEnd('\n').Split('\n');
 
     public static long ReadNumber(string text, string field) =>
         long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number)

@@ -129,7 +129,13 @@ internal sealed class LedgerService(
                 ? "This cluster has no role authority, so nobody can erase bodies. They go when the retention ends."
                 : $"Only the role authority ({string.Join(", ", authority)}) may erase bodies, and the client {context.Client} is not it."
         );
-        _store.Erase(Existing(erase.Index));
+        Require(
+            Existing(erase.Index) < _store.First
+                || _store.ReadBody(erase.Index) is not [_, ..] body
+                || !IsErasure(LedgerBody.Read(body)),
+            "This entry records an erasure, so it cannot be erased."
+        );
+        _store.Erase(erase.Index);
     }
 
     public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
@@ -162,6 +168,11 @@ internal sealed class LedgerService(
         if (!holds)
             throw new OperationRejectedException(problem);
     }
+
+    /// <summary>Everybody may know who erased what.</summary>
+    private static bool IsErasure(LedgerBody call) =>
+        call is { Service: ILedger.ServiceName, Result.Status: Core.OperationStatus.Done }
+        && LedgerCommand.Decode(call.Operation.Span) is EraseBody;
 
     private int RoomIn(IBufferWriter<byte> result) =>
         (result as OperationResultsBuilder)?.Remaining ?? options.MaxResultBytes;
@@ -243,7 +254,7 @@ internal sealed class LedgerService(
         if (LedgerLeaf.Read(ref reader).Client == client)
             return true;
         var call = LedgerBody.Read(body);
-        return SourceAt(PlaceOf(call.Service))?.MayRead(client, call.Operation.Span) == true;
+        return IsErasure(call) || SourceAt(PlaceOf(call.Service))?.MayRead(client, call.Operation.Span) == true;
     }
 
     private HistoryPage Find(ReadHistory history, ClientId? reader)

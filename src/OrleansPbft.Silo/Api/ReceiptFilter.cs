@@ -87,9 +87,9 @@ internal sealed class ReceiptFilter(bool isWanted)
             if (_isWanted && LedgerIndex is not null)
                 Receipt = (await _client!.GetReceiptAsync(cancellationToken)).ToString();
         }
-        catch (PbftException failure)
+        catch (PbftNoReceiptException failure)
         {
-            ReceiptProblem = $"{failure.Message} The operation was executed: GET /v1/receipts/{LedgerIndex}";
+            ReceiptProblem = $"{failure.Message} To get it: GET /v1/receipts/{LedgerIndex}";
         }
     }
 }

@@ -140,6 +140,9 @@ internal struct FailureSurrogate
 
     [Id(8)]
     public string? ResumeAfter;
+
+    [Id(9)]
+    public long LedgerIndex;
 }
 
 [RegisterSerializer]
@@ -157,6 +160,7 @@ internal sealed class FailureCodec(IValueSerializer<FailureSurrogate> serializer
             Status = value is PbftOperationException operation ? operation.Status : default,
             HttpStatus = (value as PbftRefusedException)?.Status,
             ResumeAfter = (value as PbftEventsExpiredException)?.ResumeAfter.ToString(),
+            LedgerIndex = (value as PbftNoReceiptException)?.LedgerIndex ?? 0,
         };
 
     public override PbftException ConvertFromSurrogate(ref FailureSurrogate surrogate) =>
@@ -177,6 +181,7 @@ internal sealed class FailureCodec(IValueSerializer<FailureSurrogate> serializer
                 EventPosition.Parse(surrogate.ResumeAfter!),
                 surrogate.Message
             ),
+            "no-receipt" => new PbftNoReceiptException(surrogate.LedgerIndex, surrogate.Message),
             "not-listed" => new PbftNotListedException(surrogate.Message, surrogate.MayHaveExecuted),
             "rejected" or "failed" => new PbftOperationException(surrogate.Status, surrogate.Message),
             _ => new PbftConnectionException(surrogate.Message, surrogate.MayHaveExecuted),

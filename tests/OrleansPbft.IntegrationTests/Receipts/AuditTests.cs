@@ -145,7 +145,8 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
         await small.RunAsync("audit", _folder).Says("The ledger is empty.");
         var old = await small.PutAsync("old", "archived");
         var receipt = await small.SaveReceiptAsync(old);
-        await AuditAsync(small, "--bodies");
+        await AuditAsync(small);
+        await AuditAsync(small, "--bodies"); // also archives what was copied before
 
         var last = await small.FillAsync(800, valueBytes: 4096);
 
@@ -158,6 +159,15 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
         Directory.Delete(_folder, recursive: true);
         Assert.True(await AuditAsync(small) > last);
         Assert.Null((await ProveFromFolderAsync(small, last)).Call);
+        await ConsoleRun
+            .OfAsync("verify", receipt, "--audit", _folder)
+            .Fails("cannot check this receipt", ExitCode.Usage);
+        Assert.Contains(
+            "not archived",
+            (await small.RunAsync("audit", _folder, "--bodies")).Errors,
+            StringComparison.Ordinal
+        );
+        Assert.NotNull((await ProveFromFolderAsync(small, last)).Call);
         await ConsoleRun.OfAsync("receipt", $"{old}", "--audit", _folder).Fails("begins where its audit began");
         Assert.True(await small.FillAsync(300) < await AuditAsync(small));
     }

@@ -158,7 +158,7 @@ public sealed class ReceiptClientTests(LedgerSilo silo) : IClassFixture<LedgerSi
         var proven = await patient;
         await silo.SetFaultAsync(3, mode: null);
 
-        Assert.False(Assert.IsType<PbftTimeoutException>(failure).MayHaveExecuted);
+        Assert.True(Assert.IsType<PbftTimeoutException>(failure).MayHaveExecuted);
         Assert.Equal(["replica 0", "replica 1", "replica 2"], proven.Signers);
     }
 }

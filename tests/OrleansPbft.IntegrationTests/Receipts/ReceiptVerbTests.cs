@@ -82,7 +82,7 @@ public sealed class ReceiptVerbTests(LedgerSilo silo) : IClassFixture<LedgerSilo
             "not in the ledger"
         );
         await RefusesAsync(text[..^lastLine.Length], "Only 2 members of epoch 0 have signed it, and 3 must.");
-        await RefusesAsync(text[..^10], "It is cut off");
+        await RefusesAsync(text[..100], "It is cut off");
         await RefusesAsync(
             text.Replace($"{silo.Client.Cluster.Id}", "other", StringComparison.Ordinal),
             "from the log"

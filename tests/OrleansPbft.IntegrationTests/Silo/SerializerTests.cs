@@ -104,6 +104,7 @@ public sealed class SerializerTests : IDisposable
             new PbftNotListedException(new ClientId(5), mayHaveExecuted: true),
             new PbftOperationException(OperationStatus.Rejected, "no"),
             new PbftOperationException(OperationStatus.ResultTooLarge, "large"),
+            new PbftNoReceiptException(17, "No quorum has signed."),
             new PbftEventsExpiredException("Account", new(128, 3, 1)),
             new PbftRefusedException(429, "busy", "later"),
         ];

@@ -140,6 +140,17 @@ public sealed class LedgerServiceTests
     }
 
     [Fact]
+    public void Everybody_sees_an_erasure_and_nobody_can_erase_it()
+    {
+        var ledger = new LedgerUnderTest();
+        ledger.Submit(Put("secret"));
+        AssertDone(ledger.Submit(Authority, ForLedger(new EraseBody(0)))[0]);
+
+        AssertRejected("records an erasure", ledger.Submit(Authority, ForLedger(new EraseBody(1)))[0]);
+        Assert.Equal(ledger.Model.Bodies[1], ledger.ReadBody(1, Stranger));
+    }
+
+    [Fact]
     public void A_history_has_the_access_rules_and_the_spelling_of_its_service_but_the_operator_sees_all()
     {
         var ledger = new LedgerUnderTest();

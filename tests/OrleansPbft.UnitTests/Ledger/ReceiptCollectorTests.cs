@@ -48,7 +48,7 @@ public sealed class ReceiptCollectorTests
         var call = cluster.GetReceiptAsync(1);
         _time.Advance(Defaults.RequestTimeout);
 
-        Assert.False((await Assert.ThrowsAsync<PbftTimeoutException>(() => call)).MayHaveExecuted);
+        Assert.True((await Assert.ThrowsAsync<PbftTimeoutException>(() => call)).MayHaveExecuted);
     }
 
     [Theory]

@@ -198,9 +198,16 @@ public sealed class ReceiptTests
     {
         var text = Genuine.ToString();
 
-        for (var length = 0; length < text.Length; length++)
+        for (var length = 0; length < text.Length - 1; length++)
             Assert.Throws<InvalidDataException>(() => Receipt.Verify(text[..length], Trusted));
     }
+
+    [Theory]
+    [InlineData("")]
+    [InlineData("\n\n")]
+    [InlineData("\r\n")]
+    public void A_shell_may_change_the_end_of_its_last_line(string end) =>
+        Assert.Equal(Genuine.Index, Receipt.Verify(Genuine.ToString()[..^1] + end, Trusted).Entry.Index);
 
     /// <summary>It has a signature to spare, which a change can turn into that of an unknown key.</summary>
     [Fact]
