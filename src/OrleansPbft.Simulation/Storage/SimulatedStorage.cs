@@ -183,6 +183,20 @@ internal sealed class SimulatedStorage : IJournalStorage
         }
     }
 
+    /// <summary>Makes another disk with only what is durable here. This one stays usable.</summary>
+    public SimulatedStorage CopyDurable()
+    {
+        lock (_gate)
+        {
+            var copies = _durableNames.ToDictionary(
+                static one => one.Key,
+                static one => one.Value.AfterCrash(new(0), CrashOutcome.Lost),
+                StringComparer.Ordinal
+            );
+            return new(Name, new(), copies, new(copies, StringComparer.Ordinal), []);
+        }
+    }
+
     /// <summary>Ends the process, but not the machine. The next process finds everything that was written,
     /// flushed or not. This object can no longer be used.</summary>
     public SimulatedStorage AfterKill()

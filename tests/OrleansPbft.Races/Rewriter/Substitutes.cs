@@ -1,0 +1,121 @@
+using System.Runtime.CompilerServices;
+using Microsoft.Coyote.Runtime;
+
+namespace OrleansPbft.Races.Rewriter;
+
+/// <summary>Replaces what Coyote does not control with equivalents that it does.</summary>
+/// <remarks>Coyote runs one thread at a time, and switches only at scheduling points. So this needs no lock.</remarks>
+public static class Substitutes
+{
+    private static readonly Queue<Thread> Threads = [];
+
+    /// <summary>The deliberate race: a method that takes no locks, such as <c>FramePump.Close</c>.</summary>
+    public static string? Unlocked { get; set; }
+
+    /// <summary>Runs work on a new thread. As in the thread pool, an exception there is fatal.</summary>
+    public static void Start(Action work)
+    {
+        var thread = new Thread(() => work());
+        thread.Start();
+        Threads.Enqueue(thread);
+    }
+
+    /// <summary>Waits for all work that was started, also by the product.</summary>
+    public static void JoinAll()
+    {
+        while (Threads.TryDequeue(out var thread))
+            thread.Join();
+    }
+
+    /// <summary>Waits for a condition. If no thread can make it true, Coyote reports a deadlock.</summary>
+    public static void WaitUntil(Func<bool> condition) => Operation.PauseUntil(condition);
+
+    /// <summary>Lets Coyote switch to another thread.</summary>
+    public static void Interleave() => SchedulingPoint.Interleave();
+
+    [Replaces("Monitor.Enter(Object, Boolean&)")]
+    public static void Enter(object gate, ref bool isTaken, string caller)
+    {
+        if (caller != Unlocked)
+            Monitor.Enter(gate, ref isTaken);
+    }
+
+    [Replaces("Lock.EnterScope()")]
+    public static object? EnterScope(object gate, string caller)
+    {
+        var isTaken = false;
+        Enter(gate, ref isTaken, caller);
+        return isTaken ? gate : null;
+    }
+
+    [Replaces("Scope.Dispose()")]
+    public static void ExitScope(ref object? gate)
+    {
+        if (gate is not null)
+            Monitor.Exit(gate);
+    }
+
+    [Replaces("ThreadPool.UnsafeQueueUserWorkItem(IThreadPoolWorkItem, Boolean)")]
+    public static bool Queue(IThreadPoolWorkItem work, bool preferLocal)
+    {
+        Start(work.Execute);
+        return true;
+    }
+
+    [Replaces("ThreadPool.UnsafeQueueUserWorkItem(Action`1, !!0, Boolean)")]
+    public static bool Queue<TState>(Action<TState> work, TState state, bool preferLocal)
+    {
+        Start(() => work(state));
+        return true;
+    }
+
+    [Replaces("ThreadPool.get_PendingWorkItemCount()")]
+    public static long PendingWorkItemCount() => 0;
+
+    [Replaces("Thread.set_Name(String)")]
+    public static void KeepName(Thread thread, string? name)
+    {
+        // Coyote recognizes its threads by their names.
+    }
+
+    [Replaces("Task.WhenAll(ReadOnlySpan`1)")]
+    public static Task WhenAll(ReadOnlySpan<Task> tasks) => Task.WhenAll(tasks.ToArray());
+
+    [Replaces("CancellationTokenSource.CancelAsync()")]
+    public static Task CancelAsync(CancellationTokenSource source)
+    {
+        source.Cancel();
+        return Task.CompletedTask;
+    }
+
+    [Replaces("Task.WaitAsync(CancellationToken)")]
+    public static async Task WaitAsync(Task task, CancellationToken cancellationToken)
+    {
+        var woken = new TaskCompletionSource();
+        var registration = cancellationToken.Register(() => woken.TrySetResult());
+        task.GetAwaiter().OnCompleted(() => woken.TrySetResult());
+        if (!task.IsCompleted)
+            await woken.Task;
+        registration.Unregister();
+        if (!task.IsCompleted)
+            throw new TaskCanceledException(null, null, cancellationToken);
+        await task;
+    }
+
+    [Replaces("Task.ConfigureAwait(ConfigureAwaitOptions)")]
+    public static ConfiguredTaskAwaitable SuppressThrowing(Task task, ConfigureAwaitOptions options)
+    {
+        if (options != ConfigureAwaitOptions.SuppressThrowing)
+            throw new NotSupportedException($"There is no substitute for {options}.");
+        var ended = new TaskCompletionSource();
+        task.GetAwaiter().OnCompleted(() => ended.SetResult());
+        return ended.Task.ConfigureAwait(false);
+    }
+}
+
+/// <summary>Names what a substitute replaces. A last parameter <c>caller</c> gets the calling method.</summary>
+[AttributeUsage(AttributeTargets.Method)]
+internal sealed class ReplacesAttribute(string method) : Attribute
+{
+    public string Method => method;
+}

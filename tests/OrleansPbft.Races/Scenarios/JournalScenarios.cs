@@ -1,0 +1,117 @@
+using OrleansPbft.Core;
+using OrleansPbft.Journal;
+using OrleansPbft.Simulation.Storage;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.Races;
+
+/// <summary><see cref="ReplicaJournal"/> with its threads for flushes, snapshots and spare segments.</summary>
+internal static class JournalScenarios
+{
+    private static readonly StateSnapshot Fetched = TestMembers.StateWith("service", OneEntry(), new(16), new(1));
+
+    /// <summary>
+    /// A replica and its leader append and flush, while pages are written and a fetched state is saved. A power
+    /// failure right after a confirmation loses nothing that was confirmed.
+    /// </summary>
+    public static string Commit()
+    {
+        var disk = new SimulatedStorage();
+        using var directory = Acquire(disk);
+        var opened = directory.Open();
+        var (journal, page) = (opened.Journal, new PageId(new(17), default));
+        List<(long Sequence, SimulatedStorage Disk)> confirmed = [];
+        void Confirm(long sequence) => confirmed.Add((sequence, disk.CopyDurable()));
+        journal.OnStateSaved = sequence => Confirm(sequence.Value);
+
+        Start(() =>
+        {
+            Save(journal, Confirm, 17);
+            opened.Pages.Write(page, [1]);
+            Assert(opened.Pages.Read(page) is [1], "A page cannot be read after it was written.");
+            Save(journal, Confirm, 18);
+        });
+        Start(() =>
+        {
+            journal.Append(new(JournalRecordKind.StateFetched, default, Fetched.Sequence, Fetched.Digest, Fetched));
+            Save(journal, Confirm, 19);
+        });
+        JoinAll();
+        WaitUntil(() => confirmed.Count == 4);
+        journal.DisposeAsync().AsTask().Wait();
+
+        Assert(opened.Pages.Read(page) is [1], "A page was lost.");
+        foreach (var (sequence, crashed) in confirmed)
+            Assert(Read(crashed).Contains(sequence), "{0} was confirmed, but is not durable.", sequence);
+        return string.Join(' ', confirmed.Select(static one => one.Sequence));
+    }
+
+    /// <summary>The journal is opened again while the old opening is in use.</summary>
+    public static string Fence() => Reopen<JournalFencedException>(static _ => { });
+
+    /// <summary>The journal is closed while it is in use, and then opened again.</summary>
+    public static string Close() =>
+        Reopen<ObjectDisposedException>(static journal => journal.DisposeAsync().AsTask().Wait());
+
+    /// <summary>Each flush of the old opening is confirmed or refused. The new one reads what was confirmed.</summary>
+    private static string Reopen<TRefusal>(Action<ReplicaJournal> before)
+        where TRefusal : Exception
+    {
+        using var directory = Acquire(new());
+        var old = directory.Open().Journal;
+        List<long> confirmed = [];
+        void SaveUntilRefused(params long[] sequences)
+        {
+            try
+            {
+                Save(old, confirmed.Add, sequences);
+            }
+            catch (TRefusal)
+            {
+                Assert(old.State != JournalState.Healthy, "A healthy journal has refused.");
+            }
+        }
+
+        Start(() => SaveUntilRefused(1, 2));
+        Start(() => SaveUntilRefused(3));
+        before(old);
+        long[] read = [.. directory.Open().Records.Select(static one => one.Sequence.Value)];
+        JoinAll();
+
+        Assert(!confirmed.Except(read).Any(), "The new opening misses a record that the old one has confirmed.");
+        return string.Join(' ', confirmed);
+    }
+
+    private static JournalDirectory Acquire(SimulatedStorage disk) =>
+        JournalDirectory.Acquire(
+            disk,
+            default,
+            new(0),
+            new() { SegmentBytes = JournalOptions.MinSegmentBytes, DrawNonce = static () => 1 }
+        );
+
+    private static void Save(ReplicaJournal journal, Action<long> confirm, params long[] sequences)
+    {
+        foreach (var sequence in sequences)
+        {
+            journal.Append(new(JournalRecordKind.Prepared, default, new(sequence), default, null));
+            journal.FlushAsync(CancellationToken.None).AsTask().GetAwaiter().GetResult();
+            confirm(sequence);
+        }
+    }
+
+    private static long[] Read(SimulatedStorage disk)
+    {
+        using var pages = new Journal.Pages.BufferedPageStorage(disk.CreateEngine());
+        JournalRecord[] records = [.. JournalDirectory.ReadOnly(disk, pages)!.Value.Records];
+        (records.FirstOrDefault().Subject as StateSnapshot)?.Verify();
+        return [.. records.Select(static one => one.Sequence.Value)];
+    }
+
+    private static StateTree OneEntry()
+    {
+        var tree = new StateTree();
+        tree.Set("key"u8.ToArray(), "value"u8.ToArray());
+        return tree;
+    }
+}

@@ -1,0 +1,158 @@
+using System.Diagnostics.Metrics;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.DependencyInjection;
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Links;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.Races;
+
+/// <summary><see cref="ClientPortConnection"/> with its two loops, its timers and its place.</summary>
+internal static class LinkScenarios
+{
+    private const int LargeBytes = 64 << 10;
+
+    private static readonly ClientPortOptions Options = new();
+    private static readonly SignedReplicas Replicas = new();
+    private static readonly ServiceProvider Services = new ServiceCollection().AddMetrics().BuildServiceProvider();
+    private static readonly ClientPortMetrics Metrics = new(Services.GetRequiredService<IMeterFactory>());
+    private static readonly EnvelopeVerifier Verifier = new(Replicas.Cluster.Membership, Replicas.Options, new(new()));
+    private static readonly Request Request = new ClientSigner(
+        Replicas.Cluster.Membership.Id,
+        SignedReplicas.KeyOf(101),
+        Verifier.Limits
+    ).SignRequest(new(1), 1, [new byte[1]]);
+
+    /// <summary>
+    /// Two replicas reply while a request arrives, and two threads close. Replies from before the close are sent, and
+    /// the client hears the cause that counts.
+    /// </summary>
+    public static string Close()
+    {
+        using var port = new Port(RequestMessage());
+        var (replied, beforeClose) = (new List<int>(), (int[]?)null);
+        void ReplyAndClose(byte number, CloseCause cause)
+        {
+            port.Connection.Send(new(number), new[] { number });
+            replied.Add(number);
+            beforeClose ??= [.. replied];
+            port.Connection.BeginClose(cause);
+        }
+
+        Start(() => ReplyAndClose(1, CloseCause.Shutdown));
+        Start(() => ReplyAndClose(2, CloseCause.EpochEnded));
+        var cause = port.Serve();
+        JoinAll();
+
+        var socket = port.Socket;
+        Assert(!beforeClose!.Except(socket.Replies).Any(), "A reply from before the close was lost.");
+        Assert(socket.Replies.Distinct().Count() == socket.Replies.Count, "A reply was sent twice.");
+        Assert(socket.CloseStatusDescription == cause.Reason(), "The client was told another cause.");
+        return $"{cause} after {string.Join(' ', socket.Replies)}";
+    }
+
+    /// <summary>The client is lost while the port stops and time-outs expire. The connection ends cleanly.</summary>
+    public static string Abort()
+    {
+        using var port = new Port(RequestMessage());
+        Start(() => port.Connection.Send(new(1), new byte[] { 1 }));
+        Start(port.Socket.Abort);
+        Start(() => port.Connection.BeginClose(CloseCause.Shutdown));
+        Start(() => port.Time.Advance(Options.FirstRequestTimeout));
+        var cause = port.Serve();
+        JoinAll();
+        return $"{cause}";
+    }
+
+    /// <summary>
+    /// The reader's buffer grows while large replies wait and the timer fires. Once the replies are sent and the timer
+    /// has fired again, the place is charged for the buffer and nothing else.
+    /// </summary>
+    public static string Memory()
+    {
+        using var port = new Port(new byte[20 << 10], isFinished: false);
+        Start(() => port.Connection.Send(new(1), new byte[LargeBytes]));
+        Start(() => port.Time.Advance(Options.MessageTimeout / 2));
+        var serving = Task.Run(port.Serve);
+        JoinAll();
+        WaitUntil(() => port.Socket is { Replies.Count: 1, IsReceiving: true });
+        var before = port.Place.Bytes;
+
+        port.Time.Advance(Options.MessageTimeout / 2);
+
+        Assert(port.Place.Bytes == 32 << 10, "The place is charged for {0} bytes.", port.Place.Bytes);
+        port.Socket.Abort();
+        serving.Wait();
+        return $"{before}";
+    }
+
+    private static byte[] RequestMessage()
+    {
+        var message = new byte[LinkFrame.BytesOf(Request.Envelope.Length)];
+        var writer = new WireWriter(message);
+        LinkFrame.Write(ref writer, new(0), Request.Envelope.Span);
+        return message;
+    }
+
+    /// <summary>A port with one connection, and the node behind it.</summary>
+    private sealed class Port : IClientGateway, IClientLink, IDisposable
+    {
+        private readonly SemaphoreSlim _turns = new(1);
+        private readonly HashSet<ClientId> _registered = [];
+
+        public Port(byte[] message, bool isFinished = true)
+        {
+            new ConnectionPlaces(max: 1, long.MaxValue, Time).TryTake("owner", true, static _ => { }, out var place);
+            var context = new DefaultHttpContext { RequestServices = Services };
+            context.Features.Set(new ConnectionIdentity { Place = place });
+            (Place, Socket) = (place, new(message, isFinished));
+            Connection = new(
+                Socket,
+                Caller.Of(context),
+                this,
+                Options,
+                new(1, Time),
+                new(1, 1, Time),
+                _turns,
+                Metrics,
+                Time
+            );
+        }
+
+        public ManualTime Time { get; } = new();
+
+        public ScriptedSocket Socket { get; }
+
+        public ConnectionPlaces.Place Place { get; }
+
+        public ClientPortConnection Connection { get; }
+
+        public Membership Membership => Replicas.Cluster.Membership;
+
+        EnvelopeVerifier IClientGateway.Verifier => Verifier;
+
+        /// <summary>Does what <see cref="ClientPort"/> does with a connection.</summary>
+        public CloseCause Serve()
+        {
+            var cause = Connection.RunAsync().GetAwaiter().GetResult();
+            Connection.Dispose();
+            Assert(_registered.Count == 0, "A client is still registered.");
+            Assert(_turns.CurrentCount == 1, "The turn was not given back.");
+            return cause;
+        }
+
+        public bool Serves(ReplicaId replica) => true;
+
+        public IClientLink Attach(IReplyReceiver replies) => this;
+
+        public void Register(ClientId client) => _registered.Add(client);
+
+        public void Unregister(ClientId client) => _registered.Remove(client);
+
+        public void Deliver(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent, IClientMessage? opened) =>
+            Assert(envelope.Span.SequenceEqual(Request.Envelope.Span), "The request was changed.");
+
+        public void Dispose() => _turns.Dispose();
+    }
+}
