@@ -66,8 +66,9 @@ internal sealed class ClientPortConnection(
     private long _lastRequestAt = time.GetTimestamp();
     private (long Number, long At) _message = (-1, 0); // only for the timer
     private volatile bool _hasRequested;
+    private readonly Lock _holding = new(); // keeps an older report of held memory from overtaking a newer one
     private int _messageHeld; // bytes, as last reported
-    private int _repliesHeld;
+    private int _repliesHeld; // written under _holding
     private volatile MessageReader? _reader;
 
     /// <inheritdoc/>
@@ -396,8 +397,11 @@ internal sealed class ClientPortConnection(
 
     private void HoldReplies()
     {
-        Volatile.Write(ref _repliesHeld, _pump.Bytes);
-        caller.Connection.Place?.Hold((long)Volatile.Read(ref _repliesHeld) + Volatile.Read(ref _messageHeld));
+        lock (_holding)
+        {
+            Volatile.Write(ref _repliesHeld, _pump.Bytes);
+            caller.Connection.Place?.Hold((long)_repliesHeld + Volatile.Read(ref _messageHeld));
+        }
     }
 
     /// <summary>
