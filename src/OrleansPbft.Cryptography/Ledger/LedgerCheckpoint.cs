@@ -51,6 +51,8 @@ internal sealed record LedgerCheckpoint(string Origin, long Size, Digest Root)
     /// <exception cref="InvalidDataException">They are no checkpoint.</exception>
     public static LedgerCheckpoint Parse(ReadOnlySpan<string> lines)
     {
+        if (lines.Length == 3)
+            lines = (string[])[.. lines, ""]; // nobody has signed it, so its empty line was its last
         if (lines is not [{ Length: > 0 } origin, var size, var root, "", .. { Length: <= MaxSignatures } signatures])
             throw new InvalidDataException(
                 $"Its checkpoint must have an origin, a size, a root, an empty line, and up to {MaxSignatures} signatures."

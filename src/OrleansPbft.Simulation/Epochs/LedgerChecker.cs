@@ -74,8 +74,9 @@ internal sealed class LedgerChecker(EpochChecker epochs, EpochReport report)
                 && (proven.Entry.Call is null || $"{proven.Entry.Call}" == $"{entry.Call}"),
             $"Ledger: the receipt of entry {entry.Index} proves another call."
         );
+        var isErasure = entry.Call is { Service: ILedger.ServiceName, Result.Status: OperationStatus.Done };
         epochs.Require(
-            proven.Entry.Call is null || entry.Client == client,
+            proven.Entry.Call is null || entry.Client == client || isErasure,
             $"Access: the body of entry {entry.Index} has reached another client."
         );
         report.Count(proven.Entry.Call is null ? EpochWitness.ReceiptsWithoutBody : EpochWitness.ReceiptsWithBody);

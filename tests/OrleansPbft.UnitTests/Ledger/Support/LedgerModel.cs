@@ -28,7 +28,7 @@ internal sealed class LedgerModel
             service ??= "";
             byte[] body =
             [
-                .. SHA256.HashData([.. SHA256.HashData(request.Envelope.Span), .. LittleEndian(Count, 8)])[..16],
+                .. SaltOf(request, Count),
                 (byte)result.Status,
                 .. LittleEndian(service.Length, 2),
                 .. Encoding.UTF8.GetBytes(service),
@@ -45,6 +45,13 @@ internal sealed class LedgerModel
                 .. SHA256.HashData(body),
             ]);
         }
+    }
+
+    private static byte[] SaltOf(Request request, long index)
+    {
+        using var aes = Aes.Create();
+        aes.Key = SHA256.HashData([.. request.Envelope.ToArray().TakeLast(4096)]);
+        return aes.EncryptEcb([.. LittleEndian(index, 8), .. new byte[8]], PaddingMode.None);
     }
 
     private static IEnumerable<byte> LittleEndian(long number, int bytes) =>
