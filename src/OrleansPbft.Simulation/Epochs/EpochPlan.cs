@@ -71,6 +71,11 @@ internal sealed record EpochPlan(ulong Seed, IReadOnlyList<EpochChange> Changes)
     /// <summary>True if the cluster keeps a ledger, with a retention of a few tiles.</summary>
     public bool HasLedger { get; init; }
 
+    /// <summary>K; null if the seed decides it.</summary>
+    public int? CheckpointInterval { get; init; }
+
+    public IEpochObserver? Observer { get; init; }
+
     public static EpochPlan Draw(ulong seed)
     {
         var random = new Prng(~seed);

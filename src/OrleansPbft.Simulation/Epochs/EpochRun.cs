@@ -46,7 +46,7 @@ internal sealed class EpochRun : Observer, IDisposable
             DrawNonce = Random.Fork().Next,
             Owner = "a simulated member",
         };
-        _options = OptionsWith(interval: Random.Pick(1, 4, 8, 16), plan.Founders) with
+        _options = OptionsWith(plan.CheckpointInterval ?? Random.Pick(1, 4, 8, 16), plan.Founders) with
         {
             LedgerMiB = plan.HasLedger ? 1 : 0,
         };
