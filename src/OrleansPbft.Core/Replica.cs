@@ -93,6 +93,9 @@ internal sealed class Replica : IReplicaState
     /// <inheritdoc cref="IReplicaState.HasEnded"/>
     public bool HasEnded => _executor.HasEnded;
 
+    /// <inheritdoc cref="Executor.HasBatchLeft"/>
+    public bool HasBatchLeft => _executor.HasBatchLeft;
+
     /// <summary>The certificate of <see cref="StableCheckpoint"/>.</summary>
     public CheckpointCertificate Stable => _checkpointer.Stable;
 

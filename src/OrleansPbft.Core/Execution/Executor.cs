@@ -22,8 +22,11 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
     /// <inheritdoc cref="ReplicatedState.Size"/>
     public long StateSize => state.Size;
 
-    /// <summary>A batch is left only if the storage is backlogged. The host writes the pages before the next step.</summary>
-    public override Instant NextDue => NextBatch is null ? Instant.Never : Now;
+    /// <summary>True if a step has left a committed batch unexecuted, because the storage is backlogged.</summary>
+    public bool HasBatchLeft => NextBatch is not null;
+
+    /// <summary>The host writes the pages before the next step.</summary>
+    public override Instant NextDue => HasBatchLeft ? Now : Instant.Never;
 
     private Batch? NextBatch =>
         Replica.IsDiverged || HasEnded || IsStateLost ? null : Replica.FindSlot(LastExecuted.Next)?.Committed;

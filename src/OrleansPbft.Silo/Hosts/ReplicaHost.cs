@@ -188,7 +188,7 @@ internal sealed class ReplicaHost : MachineHost
     /// <summary>Is called, perhaps often, once the replica has certified the end of its epoch.</summary>
     public Action? OnEnded { get; init; }
 
-    /// <summary>True once the machine has taken its first step, in which it executes what its journal has.</summary>
+    /// <summary>True once the machine has executed all that its journal has. That may take more than its first step.</summary>
     public bool HasStarted => _hasStarted;
 
     /// <summary>Reads the machine, or the state of a service, between two steps.</summary>
@@ -305,7 +305,7 @@ internal sealed class ReplicaHost : MachineHost
         );
         if (_health.OnProgress(progress) is { } health)
             _loop.Outbound.Add(Effect.Broadcast(health));
-        _hasStarted = true;
+        _hasStarted |= !_machine.HasBatchLeft;
         if (_machine.HasEnded && _machine.StableCheckpoint == _machine.LastExecuted)
             OnEnded?.Invoke();
         base.OnDrained();

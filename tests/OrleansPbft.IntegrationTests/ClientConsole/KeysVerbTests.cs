@@ -1,4 +1,5 @@
 using OrleansPbft.ClientConsole.Tests.Support;
+using OrleansPbft.ClientConsole.Verbs;
 using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.ClientConsole.Tests;
@@ -243,6 +244,20 @@ public sealed class KeysVerbTests : IDisposable
         Assert.Equal(ExitCode.Usage, run.ExitCode);
         Assert.Contains(reason, run.Errors, StringComparison.Ordinal);
         Assert.Empty(Directory.EnumerateFileSystemEntries(_directory));
+    }
+
+    [Fact]
+    public async Task A_client_is_given_as_its_folder_or_as_its_key_file()
+    {
+        var folder = Path.Combine(_directory, "bob");
+        await ConsoleRun.OfAsync("keys", "client", "--name", "bob", "--out", folder);
+        var file = Path.Combine(_directory, "shop.pem");
+        File.Copy(Path.Combine(folder, "client.pem"), file);
+
+        var key = KeyIn(folder, "client.pem");
+        Assert.Equal(new(key, "bob"), KeysVerb.ClientOf([folder]));
+        Assert.Equal(new(key, "shop"), KeysVerb.ClientOf([file]));
+        Assert.Throws<UsageException>(() => KeysVerb.ClientOf([$"{file}.missing"]));
     }
 
     [Fact]

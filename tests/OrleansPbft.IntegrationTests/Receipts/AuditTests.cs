@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Security.Cryptography;
 using OrleansPbft.Client;
 using OrleansPbft.ClientConsole;
+using OrleansPbft.ClientConsole.Ledger;
 using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Silo.Tests.Support;
 
@@ -222,6 +223,25 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
             ConsoleRun.OfAsync("ledger", "compare", first, second, "--cluster", left.ClusterFile);
     }
 
+    [Fact]
+    public async Task A_rewrite_fails_the_audit_also_if_the_liars_do_not_sign_the_pinned_size_again()
+    {
+        await using var audited = await LedgerSilo.StartAsync(keys: "rewritten");
+        await using var rewritten = await LedgerSilo.StartAsync(keys: "rewritten");
+        await audited.PutAsync("owner", "ann");
+        var size = await AuditAsync(audited);
+        await rewritten.FillAsync(20);
+        var auditor = new Auditor(
+            new SilentAbout(size - 1, rewritten.Client),
+            await AuditFolder.OpenAsync(_folder, cluster: null, Cancelled),
+            new(TextReader.Null, TextWriter.Null, TextWriter.Null)
+        );
+
+        var failure = await Assert.ThrowsAsync<AuditFailedException>(() => auditor.CatchUpAsync(Cancelled));
+
+        Assert.Contains($"does not sign the {size} entries before them", failure.Message, StringComparison.Ordinal);
+    }
+
     private long PinnedSize() =>
         File.Exists(Checkpoint) ? long.Parse(File.ReadLines(Checkpoint).ElementAt(1), CultureInfo.InvariantCulture) : 0;
 
@@ -235,5 +255,26 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
         var entry = (await of.VerifyAsync(made.GetProperty("receipt").GetString()!)).Entry;
         Assert.Equal(index, entry.Index);
         return entry;
+    }
+
+    /// <summary>A cluster that gives no receipt for one entry.</summary>
+    private sealed class SilentAbout(long index, IPbftClient cluster) : IPbftClient
+    {
+        public IPbftClient For(string service) => cluster.For(service);
+
+        public Task<BundleOutcome> SubmitAsync(
+            IReadOnlyList<ReadOnlyMemory<byte>> operations,
+            CancellationToken cancellationToken = default
+        ) => cluster.SubmitAsync(operations, cancellationToken);
+
+        public Task<BundleOutcome> QueryAsync(
+            IReadOnlyList<ReadOnlyMemory<byte>> operations,
+            CancellationToken cancellationToken = default
+        ) => cluster.QueryAsync(operations, cancellationToken);
+
+        public Task<Receipt> GetReceiptAsync(long ledgerIndex, CancellationToken cancellationToken = default) =>
+            ledgerIndex == index
+                ? throw new PbftTimeoutException("No quorum has answered.", mayHaveExecuted: false)
+                : cluster.GetReceiptAsync(ledgerIndex, cancellationToken);
     }
 }

@@ -1,5 +1,6 @@
 using OrleansPbft.Core;
 using OrleansPbft.Journal;
+using OrleansPbft.Journal.Pages;
 using OrleansPbft.Simulation.Storage;
 using OrleansPbft.Tests;
 
@@ -44,6 +45,42 @@ internal static class JournalScenarios
         foreach (var (sequence, crashed) in confirmed)
             Assert(Read(crashed).Contains(sequence), "{0} was confirmed, but is not durable.", sequence);
         return string.Join(' ', confirmed.Select(static one => one.Sequence));
+    }
+
+    /// <summary>
+    /// The core writes pages, while the journal's thread empties their buffer and a snapshot flushes it. Each page can
+    /// always be read, and a flush makes those before it durable.
+    /// </summary>
+    public static string Pages()
+    {
+        var disk = new SimulatedStorage();
+        using var pages = new BufferedPageStorage(disk.CreateEngine()) { HasWriter = true };
+        List<PageId> written = [];
+        var flushed = 0;
+
+        Start(() =>
+        {
+            for (var sequence = 1; sequence <= 3; sequence++)
+            {
+                var page = new PageId(new(sequence), default);
+                pages.Write(page, [1]);
+                written.Add(page);
+                Assert(written.TrueForAll(one => pages.Read(one) is [1]), "A page cannot be read after it was written.");
+            }
+        });
+        Start(pages.WriteOut);
+        Start(() =>
+        {
+            PageId[] before = [.. written];
+            pages.Flush();
+            using var crashed = disk.CopyDurable().CreateEngine();
+            Assert(Array.TrueForAll(before, one => crashed.Read(one) is [1]), "A flushed page is not durable.");
+            flushed = before.Length;
+        });
+        JoinAll();
+
+        Assert(written.TrueForAll(one => pages.Read(one) is [1]), "A page was lost.");
+        return $"{flushed}";
     }
 
     /// <summary>The journal is opened again while the old opening is in use.</summary>
@@ -102,7 +139,7 @@ internal static class JournalScenarios
 
     private static long[] Read(SimulatedStorage disk)
     {
-        using var pages = new Journal.Pages.BufferedPageStorage(disk.CreateEngine());
+        using var pages = new BufferedPageStorage(disk.CreateEngine());
         JournalRecord[] records = [.. JournalDirectory.ReadOnly(disk, pages)!.Value.Records];
         (records.FirstOrDefault().Subject as StateSnapshot)?.Verify();
         return [.. records.Select(static one => one.Sequence.Value)];

@@ -10,6 +10,7 @@ Func<string> scenario = args[0] switch
     "host-takeover" => HostScenarios.TakeOver,
     "host-halt" => HostScenarios.Halt,
     "journal-commit" => JournalScenarios.Commit,
+    "journal-pages" => JournalScenarios.Pages,
     "journal-fence" => JournalScenarios.Fence,
     "journal-close" => JournalScenarios.Close,
     "links-close" => LinkScenarios.Close,

@@ -189,6 +189,23 @@ public sealed class DamagedPageTests
         cluster.Replicas.AssertAllAt(5, 0, 1, 3);
     }
 
+    /// <summary>Its host must not leave the epoch meanwhile, because the journal may lead to the next one's state.</summary>
+    [Fact]
+    public void A_restarted_replica_says_so_while_a_backlog_keeps_it_from_executing_its_journal()
+    {
+        var cluster = new StoreCluster().Fill(Keys);
+        cluster.Submit(Put(1));
+        cluster.Disks[3].IsBacklogged = true;
+
+        cluster.Replicas.Restart(3);
+
+        var replica = cluster.Replicas[3].Replica;
+        Assert.Equal((4, true), (replica.LastExecuted.Value, replica.HasBatchLeft));
+        cluster.Disks[3].IsBacklogged = false;
+        cluster.Replicas.Give(3, Input.Tick);
+        Assert.Equal((5, false), (replica.LastExecuted.Value, replica.HasBatchLeft));
+    }
+
     /// <summary>Answers "none" when anything goes wrong.</summary>
     private sealed class CatchingStore : IStateMachine
     {
