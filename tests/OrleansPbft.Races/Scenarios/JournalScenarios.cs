@@ -65,7 +65,10 @@ internal static class JournalScenarios
                 var page = new PageId(new(sequence), default);
                 pages.Write(page, [1]);
                 written.Add(page);
-                Assert(written.TrueForAll(one => pages.Read(one) is [1]), "A page cannot be read after it was written.");
+                Assert(
+                    written.TrueForAll(one => pages.Read(one) is [1]),
+                    "A page cannot be read after it was written."
+                );
             }
         });
         Start(pages.WriteOut);
