@@ -10,6 +10,7 @@ internal sealed class ReplicaLoop : MachineLoop
     private readonly ClusterSize _cluster;
     private readonly SessionKeys? _sessions;
     private readonly ILeaderLink _leader;
+    private volatile EpochEnd? _end;
 
     /// <summary>Makes the loop.</summary>
     /// <param name="machine">The replica.</param>
@@ -25,6 +26,10 @@ internal sealed class ReplicaLoop : MachineLoop
         _leader = leader;
         context.Journal.OnStateSaved = kept => Post(Input.StateSaved(kept));
     }
+
+    /// <summary>The stable checkpoint with which the epoch has ended; null until the journal leads to it.</summary>
+    /// <remarks>The machine knows it a flush earlier. A certificate made then could name a state that a crash loses.</remarks>
+    public EpochEnd? End => _end;
 
     /// <summary>Returns true when there is room for more from a peer.</summary>
     public bool HasRoom(ReplicaId from) => Inbound.HasRoom(from.Index);
@@ -73,7 +78,14 @@ internal sealed class ReplicaLoop : MachineLoop
             _leader.Inform(effect.LeaderUpdate);
     }
 
-    protected override void OnDrained() => Inbound.Primary = _cluster.PrimaryOf(_machine.View).Index;
+    protected override void OnDrained()
+    {
+        Inbound.Primary = _cluster.PrimaryOf(_machine.View).Index;
+        _end =
+            _machine.FinalState is { } state && _machine.Stable.Sequence == state.Sequence
+                ? new(state, _machine.Stable)
+                : null;
+    }
 
     private static LaneBounds[] BoundLanes(ReplicaId self, ProtocolOptions options, WireLimits limits)
     {
@@ -99,3 +111,6 @@ internal sealed class ReplicaLoop : MachineLoop
         return lanes;
     }
 }
+
+/// <summary>The last state of an epoch, and the certificate of its checkpoint.</summary>
+internal sealed record EpochEnd(StateSnapshot State, CheckpointCertificate Certificate);

@@ -233,7 +233,7 @@ internal static partial class Log
         1314,
         LogLevel.Warning,
         "This silo waits to enter epoch {Epoch}, where {Working} of the {Needed} replicas work that it needs. "
-            + "If this lasts after an upgrade, start it once with the previous build"
+            + "If its replica has halted, restart it. If this lasts after an upgrade, start it once with the previous build"
     )]
     public static partial void WaitsForEpoch(this ILogger log, long epoch, int working, int needed);
 

@@ -326,10 +326,7 @@ internal sealed class MemberHost(
         // After a restart it first executes its journal, which may lead to the state that the next epoch needs.
         if (replica is { HasStarted: false, Halted: null })
             return;
-        if (
-            replica?.Inspect(static machine => (machine.FinalState, machine.Stable)) is ({ } final, var stable)
-            && stable.Sequence == final.Sequence
-        )
+        if (replica?.End is var (final, stable))
             Learn(current.With(ConfigurationService.Certify(current.Current, stable, final, _votingKey!)));
         if (_shared is not null)
             Learn(_shared.Exchange(_newest));
@@ -346,15 +343,18 @@ internal sealed class MemberHost(
         var newest = _newest;
         if (newest.Current.Epoch == current.Current.Epoch)
             return;
-        // A journal that this process cannot execute, such as after an early upgrade, may be among the last that lead to
-        // the next epoch's state. There is no way back to it, so this waits until a correct replica has that state.
-        if (replica is null && Standing == MemberStanding.Voting && !await HasWeakQuorumAsync(newest))
+        if (replica is not null)
+            await replica.StopAsync().WaitAsync(_stopping.Token); // first, because its last flush may halt it
+        var working = replica is { Halted: null } ? replica : null;
+        // A journal that this process cannot execute, after a halt or an early upgrade, may be among the last that lead
+        // to the next epoch's state. There is no way back to it, so this waits until a correct replica has that state.
+        if (working is null && Standing == MemberStanding.Voting && !await HasWeakQuorumAsync(newest))
         {
             await Task.Delay(Pause, time, _stopping.Token);
             return;
         }
 
-        await RestartAsync(newest);
+        await RestartAsync(newest, working?.Inspect(static machine => machine.FinalState));
         if (
             replica is not null
             && Standing == MemberStanding.Voting
@@ -388,11 +388,11 @@ internal sealed class MemberHost(
     }
 
     /// <summary>Stops the replica, and starts that of a later epoch, or the same one from its journal.</summary>
-    private async Task RestartAsync(ClusterFile? next)
+    /// <param name="next">The cluster up to that later epoch; null for the same one.</param>
+    /// <param name="state">The state with which the replica has ended its epoch, if it has.</param>
+    private async Task RestartAsync(ClusterFile? next, StateSnapshot? state = null)
     {
-        var replica = machines.Own;
         await machines.StopAsync().WaitAsync(_stopping.Token);
-        var state = replica is { Halted: null } ? replica.Inspect(static machine => machine.FinalState) : null;
         await journals.DisposeAsync();
         var retired = _votingKey;
         if (next is null)

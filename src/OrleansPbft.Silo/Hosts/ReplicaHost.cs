@@ -185,6 +185,9 @@ internal sealed class ReplicaHost : MachineHost
         }
     }
 
+    /// <inheritdoc cref="ReplicaLoop.End"/>
+    public EpochEnd? End => _loop.End;
+
     /// <summary>Is called, perhaps often, once the replica has certified the end of its epoch.</summary>
     public Action? OnEnded { get; init; }
 
@@ -306,7 +309,7 @@ internal sealed class ReplicaHost : MachineHost
         if (_health.OnProgress(progress) is { } health)
             _loop.Outbound.Add(Effect.Broadcast(health));
         _hasStarted |= !_machine.HasBatchLeft;
-        if (_machine.HasEnded && _machine.StableCheckpoint == _machine.LastExecuted)
+        if (End is not null)
             OnEnded?.Invoke();
         base.OnDrained();
     }

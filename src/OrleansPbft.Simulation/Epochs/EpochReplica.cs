@@ -75,6 +75,9 @@ internal sealed class EpochReplica : IEnvelopeSink, ILeaderLink, ILoopObserver
 
     public ConfigurationService Configuration { get; }
 
+    /// <inheritdoc cref="ReplicaLoop.End"/>
+    public EpochEnd? End => _replicaLoop.End;
+
     /// <summary>The value of its counter.</summary>
     public long Value => Counter.TryRead(_counter.State.Header, out var value) ? value : -1;
 
@@ -157,7 +160,7 @@ internal sealed class EpochReplica : IEnvelopeSink, ILeaderLink, ILoopObserver
 
     void ILoopObserver.OnDrained()
     {
-        if (Machine.HasEnded && Machine.StableCheckpoint == Machine.LastExecuted)
+        if (End is not null)
             _member.Wake();
     }
 

@@ -211,11 +211,7 @@ internal sealed class SimulatedMember
     private void Step()
     {
         var current = _directory!.Cluster;
-        if (
-            _newest.Current.Epoch == current.Current.Epoch
-            && Replica is { Machine: { FinalState: { } final, Stable: var stable } }
-            && stable.Sequence == final.Sequence
-        )
+        if (_newest.Current.Epoch == current.Current.Epoch && Replica?.End is var (final, stable))
         {
             _newest = current.With(ConfigurationService.Certify(current.Current, stable, final, Replica.Key));
             _run.OnCertified(this, _newest);

@@ -1,6 +1,8 @@
 using OrleansPbft.Core;
+using OrleansPbft.Core.Tests;
 using OrleansPbft.EventLoop.Tests.Support;
 using OrleansPbft.Services;
+using OrleansPbft.Spec.Tests;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.EventLoop.Tests;
@@ -48,6 +50,27 @@ public sealed class ReplicaLoopTests : ILeaderLink
             .Select(static step => step.Input.Saved.Value)
             .ToArray();
         Assert.Equal(_journal.Flushes == 0 ? [8, 24] : [8, 16, 24], kept);
+    }
+
+    [Fact]
+    public async Task The_end_of_an_epoch_is_told_only_when_the_journal_leads_to_it()
+    {
+        var context = Loops.MakeContext(_watch, new RequestVerifier(), new ManualTime(), _journal) with
+        {
+            Options = new() { Cluster = new(1) },
+        };
+        var machine = new Replica(new(0), context.Options, new(context.Options, new(7), new EpochCounter(0)));
+        var loop = new ReplicaLoop(machine, context, sessions: null, this);
+        loop.Advance();
+
+        loop.Deliver(new(default, 0, Verified: Make.PrePrepare(1, Make.Request(1))));
+
+        Assert.Equal(WaitReason.Flush, loop.Advance());
+        Assert.Equal(machine.FinalState!.Sequence, machine.StableCheckpoint);
+        Assert.Null(loop.End);
+        await loop.FlushAsync(CancellationToken.None);
+        loop.Advance();
+        Assert.Equal(new(machine.FinalState, machine.Stable), loop.End);
     }
 
     [Fact]
