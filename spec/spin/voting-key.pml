@@ -120,14 +120,14 @@ crashed:                                        /* and while it is down, any of 
     od
 }
 
-/* The next epoch keeps the member's key, removes the member, or installs a key that was never used. */
+/* The next epoch removes the member, or has any key that it has ever made. */
 active proctype cluster() {
     byte k;
     do
     :: atomic {
            newest < EPOCHS - 1 ->
            select (k : NONE .. keys_made);
-           key_of[newest + 1] = (k != NONE && was_installed(k, newest) -> key_of[newest] : k);
+           key_of[newest + 1] = k;
            newest++;
            k = 0
        }
