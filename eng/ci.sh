@@ -2,6 +2,7 @@
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1
 export DOTNET_TieredPGO=0 # the compiler and the tests do not live long enough to gain from profiles
+export DOTNET_ThreadPool_UnfairSemaphoreSpinLimit=0 # a thread that spins takes a core from another process
 export PBFT_REQUIRE_BROWSER=1 PBFT_REQUIRE_NODE=1 PBFT_REQUIRE_REDIS=1 PBFT_REQUIRE_PROMETHEUS=1 PBFT_REQUIRE_OPENSSL=1 # tests fail without these, instead of being skipped
 
 results=$(mktemp -d)

@@ -28,7 +28,7 @@ public sealed class ReadRaceTests
     [InlineData(FaultMode.Lie)]
     [InlineData(FaultMode.Equivocate)]
     [InlineData(FaultMode.Slow)]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     internal void No_read_returns_less_than_was_known_when_it_began(FaultMode mode)
     {
         var counted = new Counted();

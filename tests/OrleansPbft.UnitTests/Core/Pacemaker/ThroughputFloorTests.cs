@@ -32,7 +32,15 @@ public sealed class ThroughputFloorTests
         Censoring,
     }
 
-    public static MatrixTheoryData<int, Attack> Attacks => new([4, 7], Enum.GetValues<Attack>());
+    public static IEnumerable<TheoryDataRow<int, Attack>> Attacks =>
+        Enum.GetValues<Attack>()
+            .SelectMany(static attack =>
+                new TheoryDataRow<int, Attack>[]
+                {
+                    new(4, attack),
+                    new(7, attack) { Traits = { ["Category"] = ["Nightly"] } },
+                }
+            );
 
     [Theory]
     [MemberData(nameof(Attacks))]

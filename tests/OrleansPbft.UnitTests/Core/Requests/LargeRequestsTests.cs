@@ -36,7 +36,7 @@ public sealed class LargeRequestsTests
     /// <summary>The client sends bursts of any size to any replicas at any time.</summary>
     /// <remarks>Sometimes a backup is down or hides its votes from another, or the links are wide at first.</remarks>
     [Fact]
-    [Trait("Category", "Long")]
+    [Trait("Category", "Nightly")]
     public void On_links_of_20_megabits_no_burst_has_anybody_suspected()
     {
         byte[][] envelopes =
