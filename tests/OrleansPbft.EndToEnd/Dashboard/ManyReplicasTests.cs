@@ -1,3 +1,4 @@
+using OrleansPbft.Tests;
 using static Microsoft.Playwright.Assertions;
 
 namespace OrleansPbft.EndToEnd.Dashboard;
@@ -10,7 +11,13 @@ public sealed class ManyReplicasTests(BrowserFixture browser)
     [Fact]
     public async Task Thirty_one_replicas_are_shown_and_their_protocol_drawn()
     {
-        await using var silo = await SiloProcess.StartAsync("--Pbft:Replicas=31", "--Pbft:FaultInjection:Enabled=true");
+        await using var silo = await SiloProcess.StartAsync(
+            "--Pbft:Replicas=31",
+            "--Pbft:FaultInjection:Enabled=true",
+            $"--Pbft:RequestTimeout={SafetyNet.Limit}", // so many replicas on a busy machine may need seconds for a request
+            $"--Pbft:SilenceTimeout={SafetyNet.Limit}",
+            $"--Pbft:ClientTimeout={SafetyNet.Limit}"
+        );
         await using var page = await browser.OpenAsync(silo.Address);
         await Expect(page.Page.Locator("#quorum-left")).ToHaveTextAsync("10");
         await Expect(page.Page.Locator("#pips li[data-works=true]")).ToHaveCountAsync(31);
