@@ -141,7 +141,7 @@ internal sealed record PlanChanges
     /// <summary>True if all correct clocks show the same time.</summary>
     public bool? HasEqualClocks { get; init; }
 
-    /// <summary>True if nothing is signed.</summary>
+    /// <summary>True if nothing is signed, unless a replica forges or damages messages.</summary>
     public bool? IsPlain { get; init; }
 
     /// <summary>

@@ -138,7 +138,7 @@ internal static class PlanGenerator
             }
         )
         {
-            IsSigned = isAuthenticated && changes.IsPlain != true,
+            IsSigned = (isAuthenticated && changes.IsPlain != true) || faults.Values.Any(Cluster.Faults.NeedsTags),
             Clients = clients,
             FaultyClients = changes.FaultyClients ?? drawnFaultyClients,
             RequestsPerClient = changes.Requests ?? RequestsFor(changes, clients, bundle) ?? drawnRequests,

@@ -54,6 +54,9 @@ internal static class Faults
                 or FaultKind.Drop
                 or FaultKind.DamagedDisk;
 
+    /// <summary>Returns true for a fault that only real signatures and MACs reveal.</summary>
+    public static bool NeedsTags(FaultKind kind) => kind is FaultKind.Forge or FaultKind.Corrupt;
+
     /// <summary>
     /// Draws a fault of a replica. Forgery and damage are drawn only if real signatures and MACs reveal them.
     /// </summary>

@@ -36,6 +36,13 @@ public sealed class PlanTests
     }
 
     [Theory]
+    [InlineData("Forge", true)]
+    [InlineData("Corrupt", true)]
+    [InlineData("Silent", false)]
+    public void A_plan_is_signed_if_only_that_reveals_its_fault(string fault, bool isSigned) =>
+        Assert.Equal(isSigned, SimulationPlan.Parse($"seed=1,replicas=4,plain=1,faults=3:{fault}").IsSigned);
+
+    [Theory]
     [InlineData("clients=2", "begins with seed=")]
     [InlineData("seed=x", "begins with seed=")]
     [InlineData("seed=1,colour=2", "'colour=2' is not part of a plan")]
