@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Clusters;
 using OrleansPbft.ClientConsole.Ledger;
+using OrleansPbft.Journal;
 
 namespace OrleansPbft.ClientConsole;
 
@@ -42,6 +43,7 @@ internal static class Failures
             UsageException usage => VerbResult.Error(ExitCode.Usage, "usage", usage.Message),
             ArgumentException refused => VerbResult.Error(ExitCode.Usage, "usage", WithoutParameter(refused)),
             FileNotFoundException missing => VerbResult.Error(ExitCode.Failure, "file", missing.Message),
+            JournalException journal => VerbResult.Error(ExitCode.Failure, "file", journal.Message),
             IOException file => VerbResult.Error(ExitCode.Failure, "file", file.Message),
             InvalidDataException content => VerbResult.Error(ExitCode.Failure, "file", content.Message),
             CryptographicException key => VerbResult.Error(ExitCode.Failure, "key", key.Message),

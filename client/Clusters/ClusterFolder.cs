@@ -65,7 +65,7 @@ internal sealed class ClusterFolder(DirectoryInfo directory)
                 .Select(static silo => Path.Combine(silo.FullName, ConfigFolder.Cluster))
                 .Where(File.Exists)
                 .DistinctBy(File.ReadAllText) // verifying takes long, and most are equal
-                .Select(static path => ClusterFile.Load(path)),
+                .Select(ClusterFile.LoadOwn),
         ];
         return files is []
             ? throw new UsageException(

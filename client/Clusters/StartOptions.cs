@@ -57,7 +57,7 @@ internal sealed class StartOptions
         {
             var words when Array.Find(words, static word => word.StartsWith('-')) is { } unknown =>
                 throw new UsageException(
-                    $"There is no option {unknown}. Write a setting of the silos as --setting Pbft:Durability=None."
+                    $"There is no option {unknown}. Write a setting of the silos as --setting Pbft:StateCacheMiB=256."
                 ),
             [] => new(new(ClusterFolder.DefaultName)),
             [var folder] => new(new(folder)),
@@ -127,7 +127,7 @@ internal sealed class StartOptions
                 "Every user of this machine could read the token in the silos' command lines. Put it into a private file 'token' in each member's folder, or into the variable Pbft__Http__Token."
             )
         : setting.IndexOf('=', StringComparison.Ordinal) > 0 && !setting.StartsWith('-') ? setting
-        : throw new UsageException($"'{setting}' is not a setting. Write --setting Pbft:Durability=None.");
+        : throw new UsageException($"'{setting}' is not a setting. Write --setting Pbft:StateCacheMiB=256.");
 
     // The parser does not care where -- stands, and would take the command's first word for the folder.
     private static string[] CommandOf(ParseResult parse) =>

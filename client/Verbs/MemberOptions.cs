@@ -11,7 +11,7 @@ namespace OrleansPbft.ClientConsole.Verbs;
 internal sealed class MemberOptions(VerbContext context)
 {
     // Silos say within a moment that they are ready, so the last approver usually sees the outcome.
-    private const int Looks = 10;
+    private const int Looks = 25;
     private static readonly TimeSpan LookAfter = TimeSpan.FromMilliseconds(200);
 
     private readonly Option<string?> _folder = new("--folder")
@@ -46,7 +46,7 @@ internal sealed class MemberOptions(VerbContext context)
             throw new UsageException(
                 "A local cluster has no members. Give --config and a folder of a federation, or the --endpoint of an Orleans cluster."
             );
-        var service = new ConfigurationClient(client);
+        var service = new ConfigurationClient(client, () => client.Cluster.Configuration!);
         await service.ReadAsync(known.Members[0].Name, cancelled); // only the current epoch answers
         return (service, client.Cluster.Configuration);
     }
@@ -86,13 +86,42 @@ internal sealed class MemberOptions(VerbContext context)
         );
 
     /// <summary>Reads the address of the HTTP API from the settings in a member's folder; null if they have none.</summary>
-    public static Uri? EndpointIn(string folder)
-    {
-        var settings = Path.GetFullPath(Path.Combine(folder, ConfigFolder.Settings));
-        return
-            new ConfigurationBuilder().AddJsonFile(settings, optional: true).Build()["Urls"]?.Split(';')[0] is { } url
+    public static Uri? EndpointIn(string folder) =>
+        SettingsIn(folder)["Urls"]?.Split(';')[0] is { } url
             ? GlobalOptions.AddressOf(url.Replace("0.0.0.0", "127.0.0.1", StringComparison.Ordinal))
             : null;
+
+    /// <summary>Gets the journal directory that the settings in the member's folder name.</summary>
+    public string JournalDirectoryOf(ParseResult parse) =>
+        Path.Combine(FolderOf(parse), SettingsIn(FolderOf(parse))["Pbft:JournalDirectory"] ?? ConfigFolder.Journals);
+
+    /// <summary>Has an epoch replace the member's voting key, on the word of its administrator.</summary>
+    /// <returns>The fingerprint of the new key.</returns>
+    public async Task<string> RenewVotingKeyAsync(
+        ParseResult parse,
+        Func<Member, Task<ProvenKey>> createKey,
+        CancellationToken cancelled
+    )
+    {
+        var (service, current) = await ConnectAsync(context, parse, cancelled);
+        var self = SelfIn(current, parse);
+        using var admin = KeyFile.LoadCurrent(AdminKeyOf(parse), self.AdminKey);
+        if (admin.PublicKey != self.AdminKey)
+            throw new UsageException($"{AdminKeyOf(parse)} is not the administrator's key of {self.Name}.");
+        ProvenKey? next = null;
+        try
+        {
+            await service.RenewVotingKeyAsync(self.Name, admin, async () => next = await createKey(self), cancelled);
+        }
+        catch (PbftTimeoutException timeout) when (next is not null)
+        {
+            throw new PbftTimeoutException(
+                $"{timeout.Message} The new key can still take effect for {RenewVotingKey.Lifetime.TotalMinutes} minutes, so keep it. Run this again.",
+                mayHaveExecuted: true
+            );
+        }
+
+        return PublicKey.TryParse(next!.Key, out var key) ? key.Fingerprint : next.Key;
     }
 
     /// <summary>Opens a proposal, which its proposer thereby approves.</summary>
@@ -132,7 +161,7 @@ internal sealed class MemberOptions(VerbContext context)
         var (self, proposal) = (SelfIn(current, parse), await FindAsync(service, id, cancelled));
         using var admin = KeyFile.LoadCurrent(AdminKeyOf(parse), self.AdminKey);
         var record = await service.SubmitAsync(Respond.Of(current, self.Name, proposal, response, admin), cancelled);
-        for (var i = 0; i < Looks && record.Open?.Approvals.Length >= current.Membership.Cluster.Quorum; i++)
+        for (var i = 0; i < Looks && record.Open?.Round is not null; i++)
         {
             await Task.Delay(LookAfter, context.Io.Time, cancelled);
             record = await service.ReadAsync(record.Name, cancelled);
@@ -154,6 +183,11 @@ internal sealed class MemberOptions(VerbContext context)
                 $"{MemberRecord.WhyNotOpen(record, id)} 'proposals' lists the open ones."
             );
     }
+
+    private static IConfigurationRoot SettingsIn(string folder) =>
+        new ConfigurationBuilder()
+            .AddJsonFile(Path.GetFullPath(Path.Combine(folder, ConfigFolder.Settings)), optional: true)
+            .Build();
 
     private static VerbResult Describe(
         ClusterConfiguration current,

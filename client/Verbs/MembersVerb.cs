@@ -1,9 +1,11 @@
 using System.CommandLine;
-using System.Text;
 using System.Text.Json;
 using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Keys;
+using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
+using OrleansPbft.Journal;
+using OrleansPbft.Journal.Storage;
 
 namespace OrleansPbft.ClientConsole.Verbs;
 
@@ -46,6 +48,7 @@ internal static class MembersVerb
                 )
             ),
             CreateRotate(context, member),
+            CreateDeclareLost(context, member),
             CreateHistory(context),
         };
         context.SetAction(verb, async (parse, cancelled) =>
@@ -87,14 +90,17 @@ internal static class MembersVerb
         {
             if (parse.GetValue(kind) != KeyKind.Voting)
                 return await member.ProposeAsync(parse, draft => Rotate(draft, parse), cancelled);
-            var answer = await SiloHttp.AskAsync(
-                HttpMethod.Post,
-                member.SiloOf(parse),
-                MemberPaths.VotingKey,
-                null,
+            var silo = member.SiloOf(parse);
+            var key = await member.RenewVotingKeyAsync(
+                parse,
+                async self =>
+                {
+                    var path = $"{MemberPaths.VotingKey}?replaces={self.VotingKey.Fingerprint}";
+                    var answer = await SiloHttp.AskAsync(HttpMethod.Post, silo, path, null, cancelled);
+                    return SiloHttp.Read(answer, EpochJson.Default.ProvenKey, silo, path);
+                },
                 cancelled
             );
-            var key = Encoding.UTF8.GetString(answer);
             return VerbResult.Done(
                 [$"The voting key is {key} from the next epoch on, which begins now. The silo erases the old one."],
                 new() { ["votingKey"] = key }
@@ -114,6 +120,60 @@ internal static class MembersVerb
         }
     }
 
+    private static Command CreateDeclareLost(VerbContext context, MemberOptions member)
+    {
+        var journal = new Option<string?>("--journal")
+        {
+            Description = "Where to make the new journal directory. By default where your folder's settings say.",
+            HelpName = "directory",
+        };
+        var verb = new Command(
+            "declare-lost",
+            "Give up your member's journal for good, and make a new journal directory with a new voting key."
+        )
+        {
+            journal,
+        };
+        member.AddTo(verb);
+        context.SetAction(verb, async (parse, cancelled) =>
+        {
+            var storage = new DirectoryStorage(parse.GetValue(journal) ?? member.JournalDirectoryOf(parse));
+            MemberDirectory.RequireUnused(storage);
+            var key = await member.RenewVotingKeyAsync(parse, CreateAsync, cancelled);
+            return VerbResult.Done(
+                [
+                    $"The voting key is {key} from the next epoch on, which begins now. The old journal can never vote again.",
+                    $"Start the silo with {storage.Name}, and it fetches the state. If it runs elsewhere, move that directory there, and keep no copy.",
+                ],
+                new() { ["votingKey"] = key, ["journal"] = storage.Name }
+            );
+
+            // Always a new key, because a copy of one that is there may have voted.
+            async Task<ProvenKey> CreateAsync(Member self)
+            {
+                await RequireStoppedAsync(context.Options.TargetOf(parse), self.Name, cancelled);
+                using var created = KeyPair.Create();
+                MemberDirectory.Create(storage, created);
+                return ProvenKey.Of(self.Name, created);
+            }
+        });
+        return verb;
+    }
+
+    /// <summary>Refuses to take the key from a replica that works. In a federation, nobody else can answer for it.</summary>
+    private static async Task RequireStoppedAsync(ClusterTarget target, string member, CancellationToken cancelled)
+    {
+        if (target.Folder is null)
+            return;
+        using var keys = target.CreateKeys();
+        var own = (await target.FetchStatusAsync(keys, cancelled)).Replicas.Single(one => one.Member == member);
+        if (own.State is nameof(ReplicaCondition.Normal) or nameof(ReplicaCondition.ViewChanging))
+            throw new UsageException(
+                $"The replica of {member} is running, so it has its journal. Nothing was changed. To give that up anyway, stop its silo first. "
+                    + "For a new key only, run 'members rotate voting'."
+            );
+    }
+
     private static Command CreateHistory(VerbContext context)
     {
         var verb = new Command("history", "Show what began each of the last epochs.");
@@ -127,12 +187,7 @@ internal static class MembersVerb
                     silo,
                     MembersDocument.Path
                 )
-                : Describe(
-                    await EpochSources.FollowMembersAsync(
-                        ClusterFile.Load(Path.Combine(target.Folder!, ConfigFolder.Cluster)),
-                        cancelled
-                    )
-                );
+                : Describe(await target.FetchHistoryAsync(cancelled));
             var history = document.History.Reverse().ToArray();
             return VerbResult.Done(
                 history

@@ -33,7 +33,7 @@ internal static class ProposalsVerb
         context.SetAction(verb, async (parse, cancelled) =>
         {
             var (service, current) = await MemberOptions.ConnectAsync(context, parse, cancelled);
-            return Describe(current, await service.ReadProposalsAsync(current, cancelled));
+            return Describe(current, await service.ReadProposalsAsync(cancelled));
         });
         return verb;
 

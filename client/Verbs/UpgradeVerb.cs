@@ -56,7 +56,7 @@ internal static class UpgradeVerb
             if (parse.GetValue(backup) is null)
                 await BackupFiles.FetchAsync(member.SiloOf(parse), path, context.Io, cancelled);
             var data = BackupFiles.Verify(path, context.Io);
-            var current = ClusterFile.Load(Path.Combine(folder, ConfigFolder.Cluster)).Newest(data.Cluster).Current;
+            var current = ClusterFile.LoadOwn(Path.Combine(folder, ConfigFolder.Cluster)).Newest(data.Cluster).Current;
             var program = (
                 await silo.RunAsync(
                     parse.GetRequiredValue(command),

@@ -47,7 +47,11 @@ public sealed class ClusterInfo
     /// <summary>Describes one epoch of a cluster of several processes.</summary>
     internal ClusterInfo(ClusterConfiguration configuration)
         : this(configuration.Membership, configuration.Options, configuration.AllServices) =>
-        Configuration = configuration;
+        (Configuration, Founding) = (configuration, configuration.Epoch == 0 ? configuration : null);
+
+    /// <summary>Describes the last epoch of a cluster file.</summary>
+    internal ClusterInfo(ClusterFile file)
+        : this(file.Current) => (History, Founding) = (file, file.Founding);
 
     /// <summary>The public keys of the replicas.</summary>
     internal Membership Membership { get; }
@@ -55,8 +59,11 @@ public sealed class ClusterInfo
     /// <summary>The epoch's configuration; null for a local cluster, which has only one epoch.</summary>
     internal ClusterConfiguration? Configuration { get; }
 
-    /// <summary>The earlier epochs, if this was loaded from a cluster file.</summary>
-    internal ClusterFile? History { get; init; }
+    /// <summary>All epochs up to this one, if it comes from a cluster file.</summary>
+    internal ClusterFile? History { get; }
+
+    /// <summary>The configuration of epoch 0, from which the certificates of all epochs can be verified.</summary>
+    internal ClusterConfiguration? Founding { get; init; }
 
     /// <summary>True if the cluster keeps a ledger, and so gives receipts.</summary>
     public bool HasLedger => _services.Contains(ILedger.ServiceName);
@@ -95,6 +102,12 @@ public sealed class ClusterInfo
                 $"This cluster has no service '{service}', but {string.Join(" and ", _services)}.",
                 nameof(service)
             );
+
+    /// <summary>Describes the epoch that some certificates lead to from this one, up to the first false one.</summary>
+    internal ClusterInfo Follow(EpochCertificate[] page) =>
+        History is not null ? new(History.WithProven(page))
+        : EpochCertificate.Verify(Configuration!, page) is [.., var newest] ? new(newest) { Founding = Founding }
+        : this;
 
     /// <summary>Describes the epoch that follows the certificates of all epochs before it.</summary>
     /// <exception cref="InvalidDataException">One of them is false, or the epoch is older than what this knows.</exception>
@@ -136,6 +149,7 @@ public sealed class ClusterInfo
             Authentication = Options.Authentication.ToString(),
             Parameters = Membership.Parameters.ToHex(),
             Configuration = Configuration?.Settings,
+            Founding = Epoch > 0 ? Founding?.Settings : null,
             Replicas =
             [
                 .. Membership.Replicas.Select(
@@ -158,7 +172,7 @@ public sealed class ClusterInfo
         cluster = null;
         problem = null;
         if (document.Configuration is { } settings)
-            return TryCreate(settings, document.ClusterId, out cluster, out problem);
+            return TryCreate(settings, document, out cluster, out problem);
         if (document.N != document.Replicas.Length)
         {
             problem = $"It says that n is {document.N}, but names {document.Replicas.Length} replicas.";
@@ -265,10 +279,7 @@ public sealed class ClusterInfo
     {
         var json = await File.ReadAllBytesAsync(path, cancellationToken);
         if (json.AsSpan().IndexOf("\"clusterId\""u8) < 0)
-        {
-            var file = ClusterFile.Load(path);
-            return new(file.Current) { History = file };
-        }
+            return new(ClusterFile.Load(path));
 
         return TryParse(json, out var cluster, out var problem)
             ? cluster
@@ -294,18 +305,21 @@ public sealed class ClusterInfo
 
     private static bool TryCreate(
         IReadOnlyDictionary<string, string> settings,
-        string id,
+        ClusterDocument document,
         [NotNullWhen(true)] out ClusterInfo? cluster,
         [NotNullWhen(false)] out string? problem
     )
     {
         try
         {
-            var read = new ClusterInfo(new ClusterConfiguration(ConfigurationChanges.Of(settings)));
+            var current = new ClusterConfiguration(ConfigurationChanges.Of(settings));
+            var founding = document.Founding is { } first ? new(ConfigurationChanges.Of(first)) : current;
+            var read = new ClusterInfo(current) { Founding = founding };
             problem =
-                read.Id.ToString() == id
-                    ? null
-                    : $"It claims to describe the cluster {id}, but its configuration belongs to {read.Id}.";
+                $"{read.Id}" != document.ClusterId
+                    ? $"It claims to describe the cluster {document.ClusterId}, but its configuration belongs to {read.Id}."
+                : founding.Membership.Id != read.Id ? "It lacks the settings with which this cluster was founded."
+                : null;
             cluster = problem is null ? read : null;
         }
         catch (InvalidDataException wrong)

@@ -65,7 +65,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         _context = new(_route, keyPair, options, new(time ?? TimeProvider.System));
         _requests = new(_context);
         _reads = new(_context);
-        _receipts = new(this, () => _context);
+        _receipts = new(this, () => _context, follower.Sources);
         follower.Add(Enter);
     }
 

@@ -1,5 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
+using System.Net;
+using System.Net.Sockets;
 
 namespace OrleansPbft.Cryptography;
 
@@ -8,30 +10,30 @@ namespace OrleansPbft.Cryptography;
 /// <param name="Port">1 to 65535.</param>
 internal readonly record struct ReplicaAddress(string Host, int Port)
 {
-    /// <summary>The longest host name.</summary>
     private const int MaxHostLength = 253;
+    private const int MaxLabelLength = 63;
 
     /// <summary>
     /// Reads what <see cref="ToString"/> writes, for example <c>host:port</c>, <c>192.0.2.1:7000</c> or
     /// <c>[2001:db8::1]:7000</c>.
     /// </summary>
+    /// <remarks>
+    /// Every silo and client makes a <see cref="Uri"/> of each agreed address. So this accepts only plain spellings, which
+    /// <see cref="Uri"/> reads as the same host: no IPv6 zone, no short or octal IPv4 address, and only ASCII.
+    /// </remarks>
     public static bool TryParse([NotNullWhen(true)] string? text, out ReplicaAddress address)
     {
         address = default;
         var colon = text?.LastIndexOf(':') ?? -1;
-        if (colon < 1 || colon > MaxHostLength + 2)
-            return false;
-        var host = text![..colon];
         if (
-            !int.TryParse(text.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out var port)
-            || port is < 1 or > 65_535
+            colon < 1
+            || !ushort.TryParse(text.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out var port)
+            || port == 0
         )
             return false;
-        var isBracketed = host.StartsWith('[') && host.EndsWith(']');
-        if (isBracketed)
-            host = host[1..^1];
-        var kind = Uri.CheckHostName(host);
-        if (kind == UriHostNameType.Unknown || isBracketed != (kind == UriHostNameType.IPv6))
+        var isBracketed = text![..colon] is ['[', .., ']'];
+        var host = isBracketed ? text[1..(colon - 1)] : text[..colon];
+        if (isBracketed ? !IsIPv6(host) : !IsIPv4(host) && !IsHostName(host))
             return false;
         address = new(host, port);
         return true;
@@ -43,4 +45,27 @@ internal readonly record struct ReplicaAddress(string Host, int Port)
             CultureInfo.InvariantCulture,
             $"{(Host.Contains(':', StringComparison.Ordinal) ? $"[{Host}]" : Host)}:{Port}"
         );
+
+    private static bool IsIPv6(string host) =>
+        host.All(static letter => char.IsAsciiHexDigit(letter) || letter == ':')
+        && IPAddress.TryParse(host, out var ip)
+        && ip.AddressFamily == AddressFamily.InterNetworkV6;
+
+    private static bool IsIPv4(string host) =>
+        IPAddress.TryParse(host, out var ip) && ip.AddressFamily == AddressFamily.InterNetwork && $"{ip}" == host;
+
+    /// <summary>As in RFC 1123, section 2.1, with underscores and an optional final dot.</summary>
+    private static bool IsHostName(string host)
+    {
+        var labels = (host.EndsWith('.') ? host[..^1] : host).Split('.');
+        return host.Length <= MaxHostLength
+            && labels.All(IsLabel)
+            && !labels[^1].All(char.IsAsciiDigit)
+            && !IPAddress.TryParse(host, out _);
+    }
+
+    private static bool IsLabel(string label) =>
+        label.Length is > 0 and <= MaxLabelLength
+        && char.IsAsciiLetterOrDigit(label[0])
+        && label.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_');
 }

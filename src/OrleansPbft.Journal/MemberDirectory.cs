@@ -15,10 +15,10 @@ internal enum MemberStanding
     /// <summary>It is no member yet.</summary>
     Joining,
 
-    /// <summary>It is a member that has lost its journal. It waits for an epoch with its new voting key.</summary>
+    /// <summary>Its journal was declared lost. It waits for an epoch with its new voting key.</summary>
     Renewing,
 
-    /// <summary>Another process with its identity has replaced its voting key.</summary>
+    /// <summary>Its journal was declared lost, and another directory has its voting key.</summary>
     Superseded,
 
     /// <summary>It is no member any more.</summary>
@@ -31,13 +31,13 @@ internal enum MemberStanding
 /// <remarks>
 /// <para>The promise: a voting key signs in an epoch only beside the one journal of that epoch. The key is here, so it is
 /// lost with the journal. The cluster file is the pointer to that journal. It moves forward only, and only after the
-/// journal exists. So a journal that the pointer has not reached has no votes, and one that is missing was lost.</para>
+/// journal exists. So a journal that the pointer has not reached has no votes, and one that is missing may have some.</para>
+/// <para>A missing journal may only be elsewhere. So this refuses to open, and an operator decides.</para>
 /// <para>One caller at a time. After an exception, dispose of it and open it again.</para>
 /// </remarks>
 internal sealed class MemberDirectory : IDisposable
 {
     private const string RetiredFile = "retired";
-    private const string UnrecordedFile = "unrecorded";
 
     private static readonly string NextKeyFile = ConfigFolder.NextOf(ConfigFolder.VotingKey);
 
@@ -72,9 +72,6 @@ internal sealed class MemberDirectory : IDisposable
 
     public MemberStanding Standing { get; private set; }
 
-    /// <summary>True if this opening found the journal lost, and made a new voting key.</summary>
-    public bool WasLost { get; private set; }
-
     /// <summary>The directory of the current epoch's journal.</summary>
     public IJournalStorage Journal => JournalOf(_storage, Cluster.Current.Epoch);
 
@@ -84,11 +81,14 @@ internal sealed class MemberDirectory : IDisposable
 
     /// <summary>Reads the cluster file of a member's directory; null if it has none.</summary>
     /// <exception cref="JournalDamagedException">The file is damaged.</exception>
-    public static ClusterFile? ReadCluster(IJournalStorage storage)
+    public static ClusterFile? ReadCluster(IJournalStorage storage) =>
+        ReadCluster(storage, static text => ClusterFile.Parse(text));
+
+    private static ClusterFile? ReadCluster(IJournalStorage storage, Func<string, ClusterFile> parse)
     {
         try
         {
-            return storage.ReadText(ConfigFolder.Cluster) is { } text ? ClusterFile.Parse(text) : null;
+            return storage.ReadText(ConfigFolder.Cluster) is { } text ? parse(text) : null;
         }
         catch (InvalidDataException damaged)
         {
@@ -115,6 +115,19 @@ internal sealed class MemberDirectory : IDisposable
         storage.WriteText(ConfigFolder.VotingKey, votingKey.ToPem());
     }
 
+    /// <summary>Checks that a directory can take the place of a lost one: it is empty, or its key has never signed.</summary>
+    /// <exception cref="JournalException">It is in use, or has what is left of a journal.</exception>
+    public static void RequireUnused(DirectoryStorage storage)
+    {
+        using var unlocked = LockForReading(storage);
+        var files = storage.List().Except([FileNames.Lock, FileNames.Owner]).ToArray();
+        if (files.Contains(RetiredFile) || (files.Length > 0 && !new BootstrapMarker(storage).Exists))
+            throw new JournalMismatchException(
+                $"{storage.Name} has a journal, or a part of one. Nothing was changed. If that is damaged or out of date, rename the directory, "
+                    + "and keep it until the replica works again. Then run this again."
+            );
+    }
+
     /// <summary>Takes ownership of the directory, and finishes what a crash has interrupted.</summary>
     /// <param name="storage">The directory.</param>
     /// <param name="name">The member.</param>
@@ -122,6 +135,7 @@ internal sealed class MemberDirectory : IDisposable
     /// <param name="options">How journals are kept.</param>
     /// <param name="loadStart">Copies the state at which a recovered cluster starts into the pages; null if it is not there.</param>
     /// <param name="createKey">Makes a voting key; a random one by default.</param>
+    /// <exception cref="JournalLostException">The voting key or its journal is missing. Nothing was changed.</exception>
     /// <exception cref="JournalException">It is in use, damaged, or of another cluster.</exception>
     /// <exception cref="IOException">The storage cannot be used.</exception>
     public static MemberDirectory Open(
@@ -133,12 +147,16 @@ internal sealed class MemberDirectory : IDisposable
         Func<KeyPair>? createKey = null
     )
     {
+        // Before the lock, which would make the directory, and so be in the way of the real one.
+        var isRetired = storage.List().Contains(RetiredFile);
+        if (!isRetired && !storage.List().Contains(ConfigFolder.VotingKey))
+            throw Lost(storage, name, ConfigFolder.VotingKey);
         var held = storage.TryLock(FileNames.Lock)
             ?? throw new JournalInUseException(storage.Name, JournalDirectory.ReadOwner(storage));
         MemberDirectory? directory = null;
         try
         {
-            var own = ReadCluster(storage);
+            var own = ReadCluster(storage, ClusterFile.ParseVerified);
             if (own is not null && own.Id != known.Id)
             {
                 throw new JournalMismatchException(
@@ -148,9 +166,11 @@ internal sealed class MemberDirectory : IDisposable
 
             directory = new MemberDirectory(storage, name, own ?? known, options, createKey ?? KeyPair.Create, held);
             directory.RequireOwnKey();
+            if (isRetired)
+                directory.EraseKeys(); // a crash may have left them, and an older cluster file would let them vote again
+            else
+                directory.RequireJournal(hasPointer: own is not null);
             storage.WriteText(FileNames.Owner, options.Owner + "\n");
-            if (own is null || !directory.IsIntact)
-                directory.RenewIfLost(hasPointer: own is not null);
             if (own is null)
                 directory.Enter(known, directory.Holds(known) ? loadStart?.Invoke(directory.Pages) : null);
             else
@@ -167,16 +187,6 @@ internal sealed class MemberDirectory : IDisposable
     /// <summary>Loads the voting key: the epoch's, or the one that waits to be installed. The caller disposes of it.</summary>
     public KeyPair LoadVotingKey() =>
         Load(ConfigFolder.VotingKey) ?? throw new InvalidOperationException($"{Name} is {Standing}.");
-
-    /// <summary>True if the member has voted in its current epoch without its journal.</summary>
-    public static bool IsUnrecorded(IJournalStorage storage) => storage.ReadText(UnrecordedFile) is not null;
-
-    /// <summary>Must be called before a replica votes without its journal. An opening in the same epoch then takes that for lost.</summary>
-    public void MarkUnrecorded() =>
-        _storage.WriteText(
-            UnrecordedFile,
-            "The replica has voted with Durability None, so it needs a new voting key.\n"
-        );
 
     /// <summary>Makes the key that is to replace the voting key, unless it is there. The caller disposes of it.</summary>
     public KeyPair PrepareNextKey()
@@ -220,11 +230,8 @@ internal sealed class MemberDirectory : IDisposable
         _lock.Dispose();
     }
 
-    /// <summary>True if the voting key is there, and a journal that has all of its votes.</summary>
-    private bool IsIntact =>
-        Journal.List().Any(static name => FileNames.IsSegment(name, out _))
-        && KeyIn(ConfigFolder.VotingKey) is not null
-        && !IsUnrecorded(_storage);
+    private static JournalLostException Lost(IJournalStorage storage, string name, string missing) =>
+        new($"The journal of {name} is not in {storage.Name}: {missing} is missing. Nothing was changed.");
 
     private void Enter(ClusterFile cluster, StateSnapshot? state)
     {
@@ -246,8 +253,6 @@ internal sealed class MemberDirectory : IDisposable
 
         _storage.WriteText(ConfigFolder.Cluster, cluster.ToJson());
         Cluster = cluster;
-        // Those votes were of an earlier epoch. Otherwise the restart for an upgrade would cost all such members their keys.
-        _storage.Delete(UnrecordedFile);
         Settle();
     }
 
@@ -261,24 +266,15 @@ internal sealed class MemberDirectory : IDisposable
             );
     }
 
-    /// <summary>Replaces a voting key that may have signed something which no journal records.</summary>
-    private void RenewIfLost(bool hasPointer)
+    /// <summary>Refuses a voting key that may have signed something which no journal records.</summary>
+    private void RequireJournal(bool hasPointer)
     {
-        if (_storage.ReadText(RetiredFile) is not null)
-        {
-            EraseKeys(); // a crash may have left them, and an older cluster file would let them vote again
+        if (_isUnused.Exists)
             return;
-        }
-
-        var isWaiting = hasPointer && !Holds(Cluster); // so there is no journal to miss
-        var hasKey = KeyIn(ConfigFolder.VotingKey) is not null;
-        if (hasKey && (_isUnused.Exists || isWaiting))
-            return;
-        EraseKeys(); // first, so that the marker never stands beside the old key
-        _storage.Delete(UnrecordedFile);
-        using var key = _createKey();
-        Create(_storage, key);
-        WasLost = true;
+        if (!hasPointer)
+            throw Lost(_storage, Name, ConfigFolder.Cluster);
+        if (Holds(Cluster) && !Journal.List().Any(static name => FileNames.IsSegment(name, out _)))
+            throw Lost(_storage, Name, $"epoch-{Cluster.Current.Epoch}");
     }
 
     /// <summary>Makes the keys fit the epoch, and erases those that are retired. It can be repeated.</summary>
@@ -297,13 +293,13 @@ internal sealed class MemberDirectory : IDisposable
             _isUnused.Delete();
             Standing = MemberStanding.Voting;
         }
-        else if (key is { } waiting && !Cluster.Configurations.Any(one => one.Find(Name)?.VotingKey == waiting))
+        else if (key is { } waiting && !Cluster.ValuesOf(Setting.VotingKeyOf(Name)).Contains($"{waiting}"))
         {
             Standing = member is null ? MemberStanding.Joining : MemberStanding.Renewing;
         }
         else
         {
-            // Without this file the next start would take it for a lost disk, and take the identity back.
+            // Without this file the next start would take it for a lost disk.
             _storage.WriteText(
                 RetiredFile,
                 "The voting key of this directory was retired, and is erased. No replica runs from here again.\n"

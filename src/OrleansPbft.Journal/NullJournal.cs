@@ -6,7 +6,7 @@ namespace OrleansPbft.Journal;
 /// <c>Durability = None</c>: keeps nothing. After each start of its process, the replica is a new one.
 /// </summary>
 /// <remarks>
-/// Use it only if all replicas start and end together (shape S1). Every start is then a new cluster with new keys, so
+/// Use it only if all replicas start and end together, as in a local cluster. Every start is then a new cluster with new keys, so
 /// no earlier vote can be contradicted.
 /// </remarks>
 internal sealed class NullJournal : IReplicaJournal

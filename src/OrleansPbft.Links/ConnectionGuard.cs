@@ -79,10 +79,14 @@ internal sealed class ConnectionGuard
         connection =>
         {
             connection.Features.Get<ConnectionIdentity>()?.Place?.Dispose();
+            // A silo without a replica has no links, but members still ask it for certificates.
+            var gateway = _services.GetService<IClientGateway>()?.Current;
             var connected = ConnectionIdentity.OfTls(
                 connection,
-                _services.GetService<ReplicaLinks>()?.Identity?.Membership,
-                _services.GetService<IClientGateway>()?.Current.Verifier
+                _services.GetService<ReplicaLinks>() is { } links
+                    ? links.Identity?.Membership ?? gateway?.Membership
+                    : null,
+                gateway?.Verifier
             );
             if (connected.Replica is not { } peer)
                 return ServeAsync(_others, connected, connected.Kind == CallerKind.Client, connection, next);

@@ -28,8 +28,8 @@ internal sealed class ConnectionIdentity
     public CallerKind Kind { get; private init; }
 
     /// <summary>
-    /// The owner whose share of the places this connection takes: the client if it is listed, because nobody else has
-    /// its key, else the address. A whole IPv6 network counts as one address.
+    /// The owner whose share of the places this connection takes: the key of a member or a listed client, because
+    /// nobody else has it, else the address. A whole IPv6 network counts as one address.
     /// </summary>
     public object Owner { get; private init; } = IPAddress.None;
 
@@ -79,7 +79,7 @@ internal sealed class ConnectionIdentity
                 replica is not null ? CallerKind.Replica
                 : verifier?.Allows(client) == true ? CallerKind.Client
                 : CallerKind.Stranger,
-            Owner = verifier?.Lists(client) == true ? client : NetworkOf(address),
+            Owner = replica is not null || verifier?.Lists(client) == true ? client : NetworkOf(address),
         };
     }
 

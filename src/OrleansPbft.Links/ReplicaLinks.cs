@@ -60,13 +60,13 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     /// <summary>Lists why the links cannot carry a cluster's envelopes, as sentences for whoever set their options.</summary>
     public IReadOnlyList<string> FindProblems(WireLimits limits) => _options.Problems(limits);
 
-    /// <summary>Replaces the links by those of an epoch. They connect once the host has started.</summary>
+    /// <summary>Makes the links of an epoch. They do nothing before <see cref="Connect"/>.</summary>
     /// <param name="self">This silo's replica, and its peers.</param>
     /// <param name="inbox">Takes the peers' envelopes.</param>
     /// <exception cref="OptionsValidationException">
     /// The queues are too small for the cluster's envelopes, or another option is invalid.
     /// </exception>
-    public void Connect(LinkIdentity self, IPeerInbox inbox)
+    public OfEpoch Create(LinkIdentity self, IPeerInbox inbox)
     {
         if (FindProblems(self.Limits) is { Count: > 0 } problems)
             throw new OptionsValidationException(nameof(ReplicaLinkOptions), typeof(ReplicaLinkOptions), problems);
@@ -80,17 +80,23 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
                         : new ReplicaLink(self, new(i), _options, _metrics, _time, _log, inbox.OnGone)
                 ),
         ];
+        return new(
+            self,
+            links,
+            new(self, inbox, _options, _metrics, _time, _log, onOpened: peer => links[peer.Index]!.DialNow())
+        );
+    }
+
+    /// <summary>Replaces the links by those of another epoch. They connect once the host has started.</summary>
+    public void Connect(OfEpoch epoch)
+    {
         lock (_gate)
         {
             var last = _current;
             Disconnect();
             if (_isStopping)
                 return;
-            _current = new(
-                self,
-                links,
-                new(self, inbox, _options, _metrics, _time, _log, onOpened: peer => links[peer.Index]!.DialNow())
-            );
+            _current = epoch;
             last?.Replaced.SetResult();
             if (_hasStarted)
                 Dial(_current);
@@ -228,7 +234,7 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     }
 
     /// <summary>The links of one epoch, indexed by the peers' ids; null for this replica.</summary>
-    private sealed record OfEpoch(LinkIdentity Self, ImmutableArray<ReplicaLink?> Links, ReplicaPort Port)
+    internal sealed record OfEpoch(LinkIdentity Self, ImmutableArray<ReplicaLink?> Links, ReplicaPort Port)
     {
         public CancellationTokenSource Stop { get; } = new(); // it holds nothing once its timer has fired
 

@@ -167,14 +167,6 @@ internal static partial class Log
     [LoggerMessage(EventId = 1302, Message = "This silo runs no replica in epoch {Epoch}. {Reason}")]
     public static partial void NoReplica(this ILogger log, LogLevel level, long epoch, string reason);
 
-    [LoggerMessage(
-        1303,
-        LogLevel.Warning,
-        "There is no journal in {Directory}, so its voting key is lost. This silo has made a new one, and asks the others to install it. "
-            + "If the journal is only elsewhere, it cannot be used again"
-    )]
-    public static partial void VotingKeyLost(this ILogger log, string directory);
-
     [LoggerMessage(1304, LogLevel.Error, "This silo cannot enter the next epoch, and tries again")]
     public static partial void EpochNotEntered(this ILogger log, Exception reason);
 
@@ -190,7 +182,7 @@ internal static partial class Log
 
     [LoggerMessage(
         EventId = 1307,
-        Message = "This silo could not tell the cluster of its key, its program or its readiness, and tries again. {Reason}"
+        Message = "This silo could not tell the cluster of its program or its readiness, and tries again. {Reason}"
     )]
     public static partial void NotSaid(this ILogger log, LogLevel level, string reason);
 
@@ -228,6 +220,13 @@ internal static partial class Log
         "The program of epoch {Epoch} cannot read all that was stored after 'upgrade check'. Upgrade to one that can. {Loss}"
     )]
     public static partial void UpgradeCannotRead(this ILogger log, long epoch, string loss);
+
+    [LoggerMessage(
+        1303,
+        LogLevel.Information,
+        "This silo has not finished checking that the new program reads the whole state. {Reason}"
+    )]
+    public static partial void UpgradeNotChecked(this ILogger log, string reason);
 
     [LoggerMessage(
         1314,

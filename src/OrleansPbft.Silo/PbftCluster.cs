@@ -32,11 +32,7 @@ internal sealed class PbftCluster
         (Info, File, Hosted, _keys, Options) = (info, file, hosted, keys, options);
         Callable = isOneOrleansCluster ? [.. Membership.Cluster.All] : Hosted;
         Elsewhere = [.. Callable.Except(Hosted)];
-        _everybody =
-        [
-            .. file?.Configurations.SelectMany(static one => one.Members).Select(static one => one.Name).Distinct()
-                ?? [],
-        ];
+        _everybody = [.. file?.ValuesOf(Setting.Members).SelectMany(static one => one.Split(',')).Distinct() ?? []];
         _access = Configuration is { Access: AccessMode.Listed }
             ? ClientAccess.Listed(Configuration.Clients.Select(static client => client.Key.ClientId))
             : ClientAccess.Open;
@@ -52,7 +48,7 @@ internal sealed class PbftCluster
     public ClusterFile? File { get; }
 
     /// <summary>The configuration of this epoch; null for a local cluster.</summary>
-    public ClusterConfiguration? Configuration => File?.Current;
+    public ClusterConfiguration? Configuration => Info.Configuration;
 
     /// <summary>The id of the cluster, which is the same in all epochs.</summary>
     public ClusterId Id => Membership.ClusterId;
@@ -134,29 +130,32 @@ internal sealed class PbftCluster
     /// <param name="isOneOrleansCluster">True if the other members' silos are in the same Orleans cluster as this one.</param>
     /// <param name="votingKey">The key of its replica, which the caller disposes; null if none runs.</param>
     /// <param name="inactive">Why none runs; null if one does.</param>
+    /// <param name="proposed">A configuration to try in place of the file's. Nothing may run with the result then.</param>
     public static PbftCluster CreateMember(
         ClusterFile file,
         string member,
         ProtocolOptions own,
         bool isOneOrleansCluster,
         KeyPair? votingKey,
-        string? inactive
+        string? inactive,
+        ClusterConfiguration? proposed = null
     )
     {
-        var self = file.Current.ReplicaOf(member);
+        var configuration = proposed ?? file.Current;
+        var self = configuration.ReplicaOf(member);
         return new(
-            new(file.Current),
+            proposed is null ? new(file) : new(proposed),
             file,
             self is { } id ? [id] : [],
-            [.. file.Current.Members.Select(one => one.Name == member ? votingKey : null)],
-            ClusterParameters.Merge(own, file.Current.Options) with
+            [.. configuration.Members.Select(one => one.Name == member ? votingKey : null)],
+            ClusterParameters.Merge(own, configuration.Options) with
             {
                 Start = file.Start,
             },
             isOneOrleansCluster
         )
         {
-            RoleAuthority = file.Current.RoleAuthority,
+            RoleAuthority = configuration.RoleAuthority,
             Inactive = inactive,
         };
     }

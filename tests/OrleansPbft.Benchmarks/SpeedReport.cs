@@ -36,12 +36,11 @@ internal static class SpeedReport
         }
     }
 
-    /// <summary>Runs 256 clients that each have a key of their own, in turns with the baseline. Nothing goes to disk.</summary>
+    /// <summary>Runs 256 clients that each have a key of their own, in turns with the baseline.</summary>
     public static async Task CompareSeparateClientsAsync()
     {
-        string[] settings = ["--Pbft:Durability=None"];
-        using MeasuredFederation now = new(".", 4, 7600, "random") { Settings = settings },
-            then = new("artifacts/baseline", 4, 7620, "random") { Settings = settings };
+        using MeasuredFederation now = new(".", 4, 7600, "random"),
+            then = new("artifacts/baseline", 4, 7620, "random");
         List<(double Now, double Then)> rounds = [];
         foreach (var federation in (MeasuredFederation[])[now, then])
         {

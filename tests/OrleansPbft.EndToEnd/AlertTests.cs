@@ -1,3 +1,7 @@
+using OrleansPbft.Cryptography;
+using OrleansPbft.Journal;
+using OrleansPbft.Journal.Storage;
+
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>A real Prometheus watches real silos with the alert rules that we ship.</summary>
@@ -44,11 +48,16 @@ public sealed class AlertTests
         await prometheus.FiresAsync("PbftNoQuorum");
         await prometheus.FiresAsync("PbftReplicaNotReady", "pbft_member='replica-0'");
 
-        // Without a quorum, it cannot get a new voting key.
+        // As after a 'declare-lost' that has failed: no epoch has this key.
+        using (var key = KeyPair.Create())
+            MemberDirectory.Create(new DirectoryStorage(federation.JournalOf(2)), key);
         await StartAsync(2);
         await prometheus.FiresAsync("PbftSiloInactive", "pbft_member='replica-2'");
 
         await StartAsync(1);
+        await federation.KillAsync(2);
+        await federation.AdministerAsync(2, "members", "declare-lost");
+        await StartAsync(2);
         await prometheus.SeesAsync("count(pbft_replica_state{pbft_state='Normal'}) == 4");
         await prometheus.IsQuietAsync("PbftSilo.*|PbftNo.*|PbftReplica.*");
         await prometheus.EvaluatesAsync();

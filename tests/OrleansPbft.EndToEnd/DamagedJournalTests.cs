@@ -140,7 +140,7 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture)
 
     /// <summary>When it later starts with the journal again, it could contradict what it said without it.</summary>
     [Fact]
-    public async Task A_silo_without_durability_does_not_start_with_an_existing_journal()
+    public async Task A_member_does_not_start_without_durability()
     {
         using var journal = fixture.Copy();
         await using var silo = fixture.Federation.BeginAnother(
@@ -149,12 +149,8 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture)
             "--Pbft:Durability=None"
         );
 
-        Assert.Equal(1, await silo.ExitAsync());
-        Assert.Contains(
-            "Durability is None",
-            Assert.Single(silo.Errors.Split('\n', StringSplitOptions.RemoveEmptyEntries)),
-            StringComparison.Ordinal
-        );
+        Assert.Equal(2, await silo.ExitAsync());
+        Assert.Contains("Durability must be Sync for a member", silo.Errors, StringComparison.Ordinal);
     }
 
     private ProgramProcess Begin(JournalCopy journal) =>

@@ -2,7 +2,7 @@ using System.Diagnostics;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>A silo whose disk was wiped has forgotten what it said, so it votes again only under a new key.</summary>
+/// <summary>A silo without its journal has forgotten what it said. It waits for the journal, or for its operator's word.</summary>
 [Trait("Category", "Nightly")]
 public sealed class LostDiskTests(ITestOutputHelper output)
 {
@@ -15,44 +15,30 @@ public sealed class LostDiskTests(ITestOutputHelper output)
         LoseDisksAsync(isOneOrleansCluster: true);
 
     [Fact]
-    public async Task Three_empty_disks_begin_no_second_history()
+    public async Task A_volume_that_was_not_mounted_costs_nothing()
     {
         await using var federation = await Federation.CreateAsync(settings: Federation.Quick);
-        await federation.StartAllAsync();
+        await federation.StartAllAsync(without: 3); // so there is no quorum without replica 2
         Assert.Equal(0, (await federation.AskAsync("put", "deed", "mine")).ExitCode);
-        await federation.SettledAsync();
-        await federation.KillAllAsync();
+        var (folder, empty) = (federation.PathOf("replica-2"), federation.PathOf("not-mounted"));
+        string[] declare = ["--config", folder, "members", "declare-lost", "--journal", empty];
+        Assert.Contains("is running, so it has its journal", (await Federation.RunAsync(declare)).Output);
+        await federation.KillAsync(2);
 
-        await Task.WhenAll(
-            federation.StartAsync(0),
-            StartElsewhereAsync(1),
-            StartElsewhereAsync(2),
-            StartElsewhereAsync(3)
-        );
+        await using (var mistaken = federation.BeginAnother(2, $"--Pbft:JournalDirectory={empty}"))
+        {
+            Assert.Equal(1, await mistaken.ExitAsync());
+            Assert.Contains("Bring the journal back", mistaken.Errors, StringComparison.Ordinal);
+            Assert.Contains(string.Join(' ', declare), mistaken.Errors, StringComparison.Ordinal);
+        }
 
-        await federation[3].SaidAsync("so its voting key is lost");
-        // Another key: the outcome of a request that timed out is unknown, and it may execute once the disks are back.
-        var (exitCode, _) = await Federation.RunAsync(
-            "put",
-            "claim",
-            "theirs",
-            "--config",
-            federation.PathOf("client"),
-            "--timeout",
-            "3"
-        );
-        Assert.NotEqual(0, exitCode);
-        Assert.Equal(
-            ["Inactive", "Inactive", "Inactive"],
-            (await federation.StatusAsync()).Replicas.Skip(1).Select(static replica => replica.State)
-        );
+        // The operator takes the wrong remedy, but nothing is signed without a quorum.
+        Assert.NotEqual(0, (await Federation.RunAsync([.. declare, "--timeout", "3"])).ExitCode);
+        Assert.False(Directory.Exists(empty));
+        await federation.StartAsync(2);
 
-        await federation.KillAllAsync();
-        await federation.StartAllAsync();
-        Assert.StartsWith("deed = mine", (await federation.AskAsync("get", "deed")).Output, StringComparison.Ordinal);
         Assert.Equal(0, (await federation.AskAsync("put", "deed", "still mine")).ExitCode);
-
-        Task StartElsewhereAsync(int replica) => federation.StartAsync(replica, "--Pbft:JournalDirectory=not-mounted");
+        Assert.Equal(0, (await federation.StatusAsync()).Epoch);
     }
 
     private async Task LoseDisksAsync(bool isOneOrleansCluster)
@@ -64,6 +50,7 @@ public sealed class LostDiskTests(ITestOutputHelper output)
         foreach (var (epoch, member) in new[] { (1, 2), (2, 0) })
         {
             await cluster.LoseDiskAsync(member);
+            await cluster.AdministerAsync(member, "members", "declare-lost");
             var waited = Stopwatch.StartNew();
             await cluster.StartAsync(member);
             await cluster[member].SaidAsync($"This silo runs r{member} of epoch {epoch}");

@@ -63,10 +63,70 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public async Task A_silo_without_durability_never_votes_twice_with_one_key_and_survives_a_raised_limit()
+    public async Task A_change_waits_for_a_silo_that_went_down_while_it_was_being_approved()
     {
-        await using var federation = await Federation.CreateAsync(settings: ["--Pbft:Durability=None"]);
+        await using var federation = await Federation.CreateAsync(settings: Federation.Quick);
         await federation.StartAllAsync();
+        await federation.AdministerAsync(0, "members", "add", await federation.PrepareMemberAsync(4));
+        await federation.KillAsync(3);
+
+        await federation.AdministerAsync(1, "proposals", "approve", "replica-0-1");
+        var approved = await federation.AdministerAsync(2, "proposals", "approve", "replica-0-1");
+
+        Assert.EndsWith("replica-3", approved.GetProperty("needs").GetString(), StringComparison.Ordinal);
+        Assert.Equal(0, (await federation.AskAsync("put", "a", "1")).ExitCode);
+        await federation.StartAsync(3);
+        await federation[3].SaidAsync("This silo runs r3 of epoch 1");
+        Assert.Equal(0, (await federation.AskAsync("put", "a", "2")).ExitCode);
+    }
+
+    [Fact]
+    [Trait("Category", "Nightly")]
+    public async Task An_address_that_nobody_can_dial_costs_only_its_member()
+    {
+        await using var federation = await Federation.CreateAsync(settings: Federation.Quick);
+        await federation.StartAllAsync();
+
+        foreach (var address in new[] { "0.0.0.0:1", "xn--a.invalid:7000" })
+        {
+            await federation.DecideAsync([0, 1, 2], "members", "move", "replica-3", address);
+            Assert.Equal(0, (await federation.AskAsync("put", "a", address)).ExitCode);
+        }
+
+        await federation.DecideAsync(
+            [0, 1, 2],
+            "members",
+            "move",
+            "replica-3",
+            $"{federation.File.Current.Members[3].Address}"
+        );
+        await federation.SettledAsync();
+    }
+
+    [Fact]
+    [Trait("Category", "Nightly")]
+    public async Task A_lost_identity_key_is_replaced()
+    {
+        await using var federation = await Federation.CreateAsync(settings: Federation.Quick);
+        await federation.StartAllAsync(without: 3);
+        File.Delete(federation.PathOf("replica-3", ConfigFolder.IdentityKey));
+        await federation.AdministerAsync(3, "members", "rotate", "identity");
+        foreach (var member in new[] { 0, 1 })
+            await federation.AdministerAsync(member, "proposals", "approve", "replica-3-1");
+
+        await federation.StartAsync(3);
+
+        await federation[3].SaidAsync("This silo runs r3 of epoch 1");
+        await federation.SettledAsync();
+    }
+
+    [Fact]
+    [Trait("Category", "Nightly")]
+    public async Task A_raised_limit_takes_effect()
+    {
+        await using var federation = await Federation.CreateAsync();
+        await federation.StartAllAsync();
+
         await federation.DecideAsync(
             [0, 1, 2],
             "proposals",
@@ -76,14 +136,8 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
             "--option",
             "MaxSessionReplyBytes=3000000"
         );
+
         await federation.SettledAsync();
-        var before = KeysOf(federation, 3);
-
-        await federation.KillAsync(3);
-        await federation.StartAsync(3);
-
-        await federation[3].SaidAsync("This silo runs r3 of epoch 2");
-        Assert.Single(KeysOf(federation, 3).Except(before));
     }
 
     /// <summary>It prints how long each change has made a caller wait, beside a frozen primary in the same run.</summary>

@@ -27,7 +27,7 @@ internal sealed class ReceiptTarget : ITarget
 
     public ReceiptTarget()
     {
-        _trusted = [new(_file.Founding), new(_file.Current) { History = _file }];
+        _trusted = [new(_file.Founding), new(_file)];
         _parts = PartsOf(epochs: []);
 
         var options = new ProtocolOptions { Cluster = new(1), LedgerMiB = 1 };
@@ -35,7 +35,6 @@ internal sealed class ReceiptTarget : ITarget
         var ledger = new LedgerService(options, [nameof(KeyValueStore), ILedger.ServiceName], [store], [Authority])
         {
             Signer = (_file.Id, Key("a/voting")),
-            File = _file,
         };
         _state = new(options, _file.Id, store, ledger);
         var puts = Enumerable
@@ -79,7 +78,6 @@ internal sealed class ReceiptTarget : ITarget
             new ReadHistory(nameof(KeyValueStore), "1", 100, 5),
             new EraseBody(12),
             new SignCheckpoint(270),
-            new ReadEpochs(0),
         ];
         var store = new ReplicatedState(new() { Cluster = new(1) }, default, new KeyValueStore());
         byte[][] operations =

@@ -49,7 +49,11 @@ public sealed class EpochTests : IAsyncDisposable
         var padding = Changes(
             (Setting.RoleAuthority, string.Join(',', Enumerable.Range(1, 200).Select(static i => $"{i:x32}")))
         );
-        var record = new MemberRecord("a", 1, new("a-1", padding, ["a"], []), null, [], null);
+        var now = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() * 1000;
+        var record = new MemberRecord("a", 1, new("a-1", padding, ["a", "b", "c"], [], now), null, [], null, 0)
+        {
+            Time = now,
+        };
         await DeployAsync(
             Found(
                 options: new()
@@ -60,6 +64,10 @@ public sealed class EpochTests : IAsyncDisposable
             )
         );
         var faulty = await ProposeAsync("a", padding);
+        foreach (var member in Founders[1..3])
+            faulty = (
+                await SubmitAsync(Respond.Of(Current, member, faulty, ProposalResponse.Approve, Key($"{member}/admin")))
+            ).Open!;
         var refusal = await Assert.ThrowsAsync<PbftOperationException>(() =>
             SubmitAsync(Respond.Of(Current, "b", faulty, ProposalResponse.Ready, Key("b/identity")))
         );
@@ -165,7 +173,7 @@ public sealed class EpochTests : IAsyncDisposable
     private async Task<MemberRecord> SubmitAsync(ConfigurationCommand command)
     {
         await using var client = SiloClient.Create(SiloOf("b").ServiceProvider);
-        return await new ConfigurationClient(client).SubmitAsync(command, Cancelled);
+        return await new ConfigurationClient(client, () => Current).SubmitAsync(command, Cancelled);
     }
 
     private string FolderOf(string member) => Path.Combine(_folders.FullName, member);

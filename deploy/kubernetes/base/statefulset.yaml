@@ -30,8 +30,7 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       initContainers:
-        # On an empty volume the silo would make a new voting key, which a quorum must install.
-        # If all founders did that, there would be no quorum.
+        # The silo refuses to start on an empty volume, so this keeps the pod running until move-journal has filled it.
         - name: wait-for-journal
           image: orleanspbft:dev
           workingDir: /var/lib/pbft

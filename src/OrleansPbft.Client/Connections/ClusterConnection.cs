@@ -36,7 +36,10 @@ public sealed class ClusterConnection : IAsyncDisposable
             (follower, epoch) => new WebSocketClusterTransport(endpoint, epoch, options, time) { Follower = follower },
             verifier ?? new(new()),
             time
-        );
+        )
+        {
+            Sources = [.. (options?.OtherSilos ?? []).Prepend(endpoint).Select(EpochSources.OfSilo)],
+        };
     }
 
     /// <summary>
@@ -65,7 +68,7 @@ public sealed class ClusterConnection : IAsyncDisposable
         _provenKey = keyPair.PublicKey;
         _time = time;
         _follower = new(
-            new(file.Current),
+            new(file),
             (follower, epoch) =>
                 new FederationTransport(follower, epoch, keyPair, options ?? new(), time ?? TimeProvider.System),
             verifier ?? new(new()),
@@ -73,7 +76,7 @@ public sealed class ClusterConnection : IAsyncDisposable
         )
         {
             // If the folder is read-only, each start follows again.
-            OnFollowed = path is null ? null : page => (file = file.WithProven(page)).TryUpdate(path),
+            OnFollowed = path is null ? null : epoch => epoch.History!.TryUpdate(path),
         };
     }
 

@@ -62,7 +62,7 @@ internal sealed record ClusterTarget
     {
         if (Endpoint is not null)
             return await AskAnyAsync(ClusterInfo.FetchAsync, cancellationToken);
-        return new(LoadFile().Current);
+        return new(LoadFile());
     }
 
     /// <summary>Gets the status that the replicas report.</summary>
@@ -74,6 +74,13 @@ internal sealed record ClusterTarget
         Endpoint is not null
             ? AskAnyAsync(StatusDocument.FetchAsync, cancellationToken)
             : FetchNewestStatusAsync(keys, cancellationToken);
+
+    /// <summary>Gets all epochs of a federation that a member can prove. That needs no quorum.</summary>
+    public async Task<ClusterFile> FetchHistoryAsync(CancellationToken cancellationToken)
+    {
+        using var keys = CreateKeys();
+        return await FollowAsync(LoadFile(), keys, cancellationToken);
+    }
 
     /// <summary>
     /// Gets the client's key: the one in <see cref="KeyPath"/>, else the one in the folder, else a new one.
@@ -93,7 +100,7 @@ internal sealed record ClusterTarget
     public ClusterConnection Connect(ClusterInfo cluster, KeyPair? keys, SignatureVerifier? verifier = null) =>
         Endpoint is not null
             ? new(Endpoint, cluster, new() { OtherSilos = Silos[1..] }, verifier)
-            : new(LoadFile(), keys!, verifier: verifier, path: ClusterPath);
+            : new(cluster.History ?? LoadFile(), keys!, verifier: verifier, path: ClusterPath);
 
     private async Task<T> AskAnyAsync<T>(Func<Uri, CancellationToken, Task<T>> ask, CancellationToken cancellationToken)
     {
@@ -117,15 +124,22 @@ internal sealed record ClusterTarget
     {
         var file = LoadFile();
         var status = FederationStatus.FetchAsync(file.Current, keys, cancellationToken);
-        var newest = await EpochSources.FollowMembersAsync(file, cancellationToken);
+        var newest = await FollowAsync(file, keys, cancellationToken);
         if (newest == file)
             return await status;
         await ((Task)status).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        newest.TryUpdate(ClusterPath); // if the folder is read-only, each start follows again
         return await FederationStatus.FetchAsync(newest.Current, keys, cancellationToken);
+    }
+
+    private async Task<ClusterFile> FollowAsync(ClusterFile file, KeyPair? keys, CancellationToken cancellationToken)
+    {
+        var newest = await EpochSources.FollowMembersAsync(file, keys, cancellationToken);
+        if (newest != file)
+            newest.TryUpdate(ClusterPath); // if the folder is read-only, each start follows again
+        return newest;
     }
 
     private string ClusterPath => Path.Combine(Folder!, ConfigFolder.Cluster);
 
-    private ClusterFile LoadFile() => ClusterFile.Load(ClusterPath);
+    private ClusterFile LoadFile() => ClusterFile.LoadOwn(ClusterPath);
 }

@@ -43,8 +43,11 @@ internal sealed class EpochFollower : IAsyncDisposable
 
     public EpochRoute Current => _current;
 
-    /// <summary>Is told each certificate that has ended the current epoch, in order. It must not throw.</summary>
-    public Action<EpochCertificate[]>? OnFollowed { get; init; }
+    /// <summary>Is told of each epoch that it has verified, before it enters it. It must not throw.</summary>
+    public Action<ClusterInfo>? OnFollowed { get; init; }
+
+    /// <summary>Where a connection that began without a cluster file gets the earlier epochs, which receipts need.</summary>
+    public IReadOnlyList<EpochSource> Sources { get; init; } = [];
 
     /// <summary>Calls <paramref name="listener"/> with the current epoch, and with each later one.</summary>
     public void Add(Action<EpochRoute> listener)
@@ -65,20 +68,20 @@ internal sealed class EpochFollower : IAsyncDisposable
     /// <summary>Follows as far as a source can prove. A false certificate ends that like a missing one.</summary>
     public async Task FollowAsync(EpochSource source, CancellationToken cancellationToken)
     {
-        while (_current.Cluster.Configuration is { } known)
+        while (_current.Cluster is { Configuration: not null } known)
         {
             var page = await source(known.Epoch, cancellationToken);
-            var proven = EpochCertificate.Verify(known, page);
+            if (_current.Cluster.Epoch >= known.Epoch + page.Length)
+                return; // it has nothing, or another source was faster
+            var proven = known.Follow(page);
             lock (_gate)
             {
-                if (proven is not [.., var newest])
-                    return;
-                if (newest.Epoch > _current.Cluster.Epoch)
-                    OnFollowed?.Invoke(page[(int)(_current.Cluster.Epoch - known.Epoch)..proven.Length]);
-                Enter(new(newest));
+                if (proven.Epoch > _current.Cluster.Epoch)
+                    OnFollowed?.Invoke(proven);
+                Enter(proven);
             }
 
-            if (proven.Length < ClusterFile.PageSize)
+            if (proven.Epoch - known.Epoch < ClusterFile.PageSize)
                 return;
         }
     }

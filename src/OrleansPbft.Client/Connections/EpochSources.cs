@@ -1,18 +1,21 @@
+using System.Security.Cryptography.X509Certificates;
 using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Client;
 
-/// <summary>The places that serve the certificates of past epochs.</summary>
+/// <summary>Fetches the certificates of past epochs with <c>GET /v1/epochs</c>.</summary>
 internal static class EpochSources
 {
     private const int MaxPageBytes = 4 << 20;
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
     /// <summary>A member of a federation. Its key is not checked, because it may be newer than the caller knows.</summary>
-    public static EpochSource OfMember(ReplicaAddress address) =>
+    /// <param name="address">Where it listens.</param>
+    /// <param name="own">Proves who asks. So a member or a listed client does not compete with strangers.</param>
+    public static EpochSource OfMember(ReplicaAddress address, X509Certificate2? own) =>
         (from, cancelled) =>
             FetchAsync(
-                new PinnedTls(pin: null, $"{address}").CreateHandler(Timeout),
+                new PinnedTls(pin: null, $"{address}", own).CreateHandler(Timeout),
                 new($"https://{address}"),
                 from,
                 cancelled
@@ -23,30 +26,52 @@ internal static class EpochSources
         (from, cancelled) =>
             FetchAsync(new SocketsHttpHandler { UseProxy = !endpoint.IsLoopback }, endpoint, from, cancelled);
 
-    /// <summary>Adds to a file what one source can prove.</summary>
+    /// <summary>Adds to a file what any of the sources can prove. All are asked at once, so a slow one holds up no page.</summary>
     public static async Task<ClusterFile> FollowAsync(
-        this EpochSource source,
         ClusterFile file,
+        IEnumerable<EpochSource> sources,
         CancellationToken cancellationToken
     )
     {
-        while (true)
+        var gate = new Lock(); // guards the file
+        await Task.WhenAll(sources.Select(AskAsync));
+        return file;
+
+        async Task AskAsync(EpochSource source)
         {
-            var before = file.Current.Epoch;
-            file = file.WithProven(await source(before, cancellationToken));
-            if (file.Current.Epoch - before < ClusterFile.PageSize)
-                return file;
+            var (from, hasMore) = (file.Current.Epoch, true);
+            while (hasMore)
+            {
+                var page = await source(from, cancellationToken);
+                lock (gate)
+                {
+                    file = file.WithProven([.. page.Skip((int)(file.Current.Epoch - from))]);
+                    hasMore = page.Length >= ClusterFile.PageSize && file.Current.Epoch > from;
+                    from = file.Current.Epoch;
+                }
+            }
         }
     }
 
     /// <summary>Adds to a file what any of its members can prove, and then what the members that it has learned of can.</summary>
-    public static async Task<ClusterFile> FollowMembersAsync(ClusterFile file, CancellationToken cancellationToken)
+    public static async Task<ClusterFile> FollowMembersAsync(
+        ClusterFile file,
+        KeyPair? keys,
+        CancellationToken cancellationToken
+    )
     {
-        var answers = await Task.WhenAll(
-            file.Current.Members.Select(one => OfMember(one.Address).FollowAsync(file, cancellationToken))
-        );
-        var newest = answers.Aggregate(file, static (newest, one) => newest.Newest(one));
-        return newest.Current.Epoch == file.Current.Epoch ? file : await FollowMembersAsync(newest, cancellationToken);
+        using var own = keys is null ? null : TlsCertificate.Create(keys);
+        for (ClusterFile? asked = null; asked != file; )
+        {
+            asked = file;
+            file = await FollowAsync(
+                file,
+                file.Current.Members.Select(one => OfMember(one.Address, own)),
+                cancellationToken
+            );
+        }
+
+        return file;
     }
 
     private static async Task<EpochCertificate[]> FetchAsync(

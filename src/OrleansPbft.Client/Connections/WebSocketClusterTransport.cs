@@ -25,7 +25,7 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
 
     private readonly (string Name, Uri Address)[] _silos; // one, but for an Orleans cluster of several silos
     private readonly PinnedTls? _tls;
-    private readonly ReplicaAddress _replica; // only with _tls
+    private readonly EpochSource? _member; // only with _tls
     private readonly Membership _membership;
     private readonly int _replicas;
     private readonly ReplicaSet _reached;
@@ -94,7 +94,7 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
     {
         _silos = [($"replica {replica.Index} at {address}", AddressOf(Uri.UriSchemeWss, address.ToString(), cluster))];
         _membership = cluster.Membership;
-        _replica = address;
+        _member = EpochSources.OfMember(address, certificate);
         _replicas = cluster.Cluster.Replicas;
         _reached = ReplicaSet.Empty.With(replica);
         _limits = new(cluster.Options);
@@ -188,10 +188,7 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
                 if (isOpen && await ServeAsync(socket))
                     wait = _options.ReconnectAfter;
                 if (Follower is not null && _state != TransportState.Closed && IsOutdated(socket))
-                    await Follower.FollowAsync(
-                        _tls is null ? EpochSources.OfSilo(new(Name)) : EpochSources.OfMember(_replica),
-                        _stop.Token
-                    );
+                    await Follower.FollowAsync(_member ?? EpochSources.OfSilo(new(Name)), _stop.Token);
 
                 // A connection that ends soon may only be slow: its ping waits behind a large request.
                 if (isOpen && _time.GetElapsedTime(began) > _options.MaxReconnectAfter + connectTimeout)

@@ -51,6 +51,10 @@ public sealed record ClusterDocument
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public IReadOnlyDictionary<string, string>? Configuration { get; init; }
 
+    /// <summary>The settings of epoch 0, from which the cluster's id follows. Left out in epoch 0.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public IReadOnlyDictionary<string, string>? Founding { get; init; }
+
     /// <summary>The n replicas in the order of their ids.</summary>
     public required ReplicaDocument[] Replicas { get; init; }
 }

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using System.Text;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Services;
@@ -8,7 +7,11 @@ namespace OrleansPbft.Client;
 
 /// <summary>Asks all replicas to sign the checkpoint that ends with an entry, and makes a receipt of a quorum's answers.</summary>
 /// <remarks>No part of a replica's answer gets into the receipt unverified. Thread-safe.</remarks>
-internal sealed class ReceiptCollector(PbftClient client, Func<ClientContext> current) : IAsyncDisposable
+internal sealed class ReceiptCollector(
+    PbftClient client,
+    Func<ClientContext> current,
+    IReadOnlyList<EpochSource> sources
+) : IAsyncDisposable
 {
     /// <summary>Replicas refuse more than their share of reads anyway.</summary>
     private const int MaxConcurrent = 16;
@@ -67,14 +70,13 @@ internal sealed class ReceiptCollector(PbftClient client, Func<ClientContext> cu
         while (true)
         {
             var (context, answers) = (current(), new Answers(index));
-            var receipt = await GetEpochsAsync(context, cancellationToken) is { } epochs
-                ? await PollAsync(
-                    context,
-                    answers.Commands,
-                    (replica, results) => answers.Add(context.Info, epochs, replica, results),
-                    cancellationToken
-                )
-                : null;
+            var epochs = await GetEpochsAsync(context, cancellationToken);
+            var receipt = await PollAsync(
+                context,
+                answers.Commands,
+                (replica, results) => answers.Add(context.Info, epochs, replica, results),
+                cancellationToken
+            );
             if (receipt is { Body.IsEmpty: false })
                 return receipt;
             // f + 1 replicas agree on a body that is long or missing, or on the reason for a refusal.
@@ -84,54 +86,34 @@ internal sealed class ReceiptCollector(PbftClient client, Func<ClientContext> cu
         }
     }
 
-    /// <summary>Gets the certificates that lead from the founding document to an epoch; null if that must be tried again.</summary>
-    private async Task<EpochCertificate[]?> GetEpochsAsync(ClientContext context, CancellationToken cancellationToken)
+    /// <summary>Gets the certificates that lead from the founding document to an epoch.</summary>
+    private async Task<EpochCertificate[]> GetEpochsAsync(ClientContext context, CancellationToken cancellationToken)
     {
-        var (cluster, file) = (context.Info, _history);
-        while (cluster.Epoch > (file?.Current.Epoch ?? 0))
+        var cluster = context.Info;
+        if (cluster.Epoch == 0)
+            return [];
+        var file = cluster.History ?? _history ?? ClusterFile.Of(cluster.Founding!);
+        while (file.Current.Epoch < cluster.Epoch)
         {
-            var known = file;
-            file = await PollAsync(
-                context,
-                [new ReadEpochs(known?.Current.Epoch)],
-                (_, results) => Extend(known, cluster.Id, results[0].Data.Span),
-                cancellationToken
-            );
-            if (file is null)
-                return null;
-            _history = file;
+            _history = file = await EpochSources.FollowAsync(file, sources, cancellationToken);
+            if (file.Current.Epoch < cluster.Epoch)
+                await Task.Delay(context.Options.RetransmitAfter, context.Time, cancellationToken);
         }
 
-        if (cluster.Epoch > 0 && file!.Configurations[(int)cluster.Epoch].Digest != cluster.Configuration!.Digest)
+        if (file.Configurations[(int)cluster.Epoch].Digest != cluster.Configuration!.Digest)
             throw new PbftFaultyClusterException(
                 $"The cluster has two histories up to epoch {cluster.Epoch}. More than f keys of an earlier epoch have signed both."
             );
-        return [.. file?.Certificates.Take((int)cluster.Epoch) ?? []];
-    }
-
-    /// <summary>Returns what a replica's answer proves beyond the known file; null if nothing.</summary>
-    private static ClusterFile? Extend(ClusterFile? known, ClusterId cluster, ReadOnlySpan<byte> answer)
-    {
-        try
-        {
-            var file = known?.WithProven(EpochCertificate.DecodePage(answer))
-                ?? ClusterFile.Parse(Encoding.UTF8.GetString(answer), allowsUnsigned: true);
-            return file != known && file.Id == cluster ? file : null;
-        }
-        catch (InvalidDataException)
-        {
-            return null; // a faulty replica's answer is as good as none
-        }
+        return [.. file.Certificates.Take((int)cluster.Epoch)];
     }
 
     /// <summary>Returns null if the replicas refuse, or their epoch has ended.</summary>
-    private async Task<T?> PollAsync<T>(
+    private async Task<Receipt?> PollAsync(
         ClientContext context,
         LedgerCommand[] commands,
-        Func<ReplicaId, ImmutableArray<OperationResult>, T?> take,
+        Func<ReplicaId, ImmutableArray<OperationResult>, Receipt?> take,
         CancellationToken cancellationToken
     )
-        where T : class
     {
         try
         {

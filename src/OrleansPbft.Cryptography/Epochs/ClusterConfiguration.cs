@@ -34,7 +34,7 @@ internal sealed class ClusterConfiguration
         Require(settings.Length <= MaxLength, $"A configuration has at most {MaxLength} characters.");
         Require(!settings.Values.ContainsValue(null), "A setting has no value.");
         Settings = settings.Values!;
-        Digest = settings.Digest;
+        (Digest, Length) = (settings.Digest, settings.Length);
         Epoch = Number(Setting.Epoch);
         Members = ReadMembers();
         Service = Text(Setting.Service);
@@ -69,6 +69,9 @@ internal sealed class ClusterConfiguration
     public ImmutableSortedDictionary<string, string> Settings { get; }
 
     public Digest Digest { get; }
+
+    /// <inheritdoc cref="ConfigurationChanges.Length"/>
+    public int Length { get; }
 
     /// <summary>The number of its epoch; 0 for the founding document.</summary>
     public long Epoch { get; }
@@ -154,16 +157,22 @@ internal sealed class ClusterConfiguration
     /// <inheritdoc cref="ClusterConfiguration(ConfigurationChanges)"/>
     public ClusterConfiguration Next(ConfigurationChanges changes) =>
         new(
-            new(
-                changes
-                    .Values.Aggregate(Settings, static (all, one) =>
-                        one.Value is null ? all.Remove(one.Key) : all.SetItem(one.Key, one.Value)
-                    )
-                    .SetItem(Setting.Epoch, Format(Epoch + 1))
-                    .SetItem(Setting.Previous, Digest.ToHex())
-                    .SetItem(Setting.Cluster, Membership.ClusterId.ToString())!
-            ),
+            Linked(changes.ApplyTo(Settings), Epoch + 1, Digest, Membership.ClusterId),
             [.. Members.SelectMany(static one => one.Keys), .. Clients.Select(static one => one.Key)]
+        );
+
+    /// <summary>Adds the settings that give a configuration its place in the cluster's history.</summary>
+    public static ConfigurationChanges Linked(
+        ImmutableSortedDictionary<string, string> settings,
+        long epoch,
+        Digest previous,
+        ClusterId cluster
+    ) =>
+        ConfigurationChanges.Of(
+            settings
+                .SetItem(Setting.Epoch, Format(epoch))
+                .SetItem(Setting.Previous, previous.ToHex())
+                .SetItem(Setting.Cluster, cluster.ToString())
         );
 
     /// <summary>Finds a setting in <paramref name="changes"/> that has no effect on <see cref="Next"/>; null if there is none.</summary>

@@ -1,3 +1,4 @@
+using System.Collections;
 using System.Collections.Immutable;
 using System.Text;
 using System.Text.Json;
@@ -11,6 +12,7 @@ namespace OrleansPbft.Cryptography;
 /// </summary>
 /// <remarks>
 /// That assumes that at most f voting keys of each past epoch are ever stolen (docs/reference/cluster-file.md).
+/// Verifying takes milliseconds for each epoch, so a program verifies only the epochs that are new to it.
 /// </remarks>
 internal sealed class ClusterFile
 {
@@ -23,14 +25,17 @@ internal sealed class ClusterFile
     private const int Version = 2;
     private const int MaxFileBytes = 256 << 20;
 
+    // Those of old epochs are made when somebody asks for them.
+    private readonly ImmutableList<Lazy<ClusterConfiguration>> _configurations;
+
     private ClusterFile(
-        ImmutableList<ClusterConfiguration> configurations,
+        ImmutableList<Lazy<ClusterConfiguration>> configurations,
         ImmutableSortedDictionary<string, byte[]> signatures,
         ImmutableList<EpochCertificate> certificates
-    ) => (Configurations, Signatures, Certificates) = (configurations, signatures, certificates);
+    ) => (_configurations, Signatures, Certificates) = (configurations, signatures, certificates);
 
     /// <summary>The configuration of each epoch.</summary>
-    public ImmutableList<ClusterConfiguration> Configurations { get; }
+    public IReadOnlyList<ClusterConfiguration> Configurations => new LazyList(_configurations);
 
     /// <summary>The founders' signatures of the founding document, by their names.</summary>
     public ImmutableSortedDictionary<string, byte[]> Signatures { get; }
@@ -38,10 +43,10 @@ internal sealed class ClusterFile
     /// <summary>The certificate of each epoch but the current one.</summary>
     public ImmutableList<EpochCertificate> Certificates { get; }
 
-    public ClusterConfiguration Founding => Configurations[0];
+    public ClusterConfiguration Founding => _configurations[0].Value;
 
     /// <summary>The newest configuration that this file knows.</summary>
-    public ClusterConfiguration Current => Configurations[^1];
+    public ClusterConfiguration Current => _configurations[^1].Value;
 
     public ClusterId Id => Founding.Membership.Id;
 
@@ -54,14 +59,14 @@ internal sealed class ClusterFile
     /// <summary>Makes the file of a new cluster, which nobody has signed yet.</summary>
     public static ClusterFile Of(ClusterConfiguration founding) =>
         founding.Epoch == 0
-            ? new([founding], ImmutableSortedDictionary.Create<string, byte[]>(StringComparer.Ordinal), [])
+            ? new([new(founding)], ImmutableSortedDictionary.Create<string, byte[]>(StringComparer.Ordinal), [])
             : throw new InvalidDataException("The founding document must have the epoch 0.");
 
     /// <summary>Adds a founder's signature.</summary>
     /// <exception cref="InvalidDataException">It is not that founder's signature of this document.</exception>
     public ClusterFile WithSignature(string founder, byte[] signature) =>
         Founding.Find(founder) is { } member && SigningInput.Founding(Founding).IsSignedBy(member.AdminKey, signature)
-            ? new(Configurations, Signatures.SetItem(founder, signature), Certificates)
+            ? new(_configurations, Signatures.SetItem(founder, signature), Certificates)
             : throw new InvalidDataException(
                 "The founding document is not the one that its founders signed. Get it again."
             );
@@ -69,7 +74,7 @@ internal sealed class ClusterFile
     /// <summary>Adds the certificate that ends the current epoch.</summary>
     /// <exception cref="InvalidDataException">It does not.</exception>
     public ClusterFile With(EpochCertificate certificate) =>
-        new(Configurations.Add(certificate.Verify(Current)), Signatures, Certificates.Add(certificate));
+        new(_configurations.Add(new(certificate.Verify(Current))), Signatures, Certificates.Add(certificate));
 
     /// <summary>Adds the certificates that somebody has sent for the epochs from the current one on, up to the first false one.</summary>
     public ClusterFile WithProven(EpochCertificate[] page)
@@ -77,29 +82,34 @@ internal sealed class ClusterFile
         var proven = EpochCertificate.Verify(Current, page);
         return proven.Length == 0
             ? this
-            : new(Configurations.AddRange(proven), Signatures, Certificates.AddRange(page[..proven.Length]));
+            : new(
+                _configurations.AddRange(proven.Select(static one => new Lazy<ClusterConfiguration>(one))),
+                Signatures,
+                Certificates.AddRange(page[..proven.Length])
+            );
     }
 
     /// <summary>The file as it was in an earlier epoch.</summary>
     public ClusterFile UpTo(long epoch) =>
-        new(Configurations.GetRange(0, (int)epoch + 1), Signatures, Certificates.GetRange(0, (int)epoch));
+        new(_configurations.GetRange(0, (int)epoch + 1), Signatures, Certificates.GetRange(0, (int)epoch));
 
     /// <summary>The certificates that one answer has for somebody who is in an epoch.</summary>
     public EpochCertificate[] PageFrom(long epoch) =>
         [.. Certificates.Skip((int)Math.Clamp(epoch, 0, Certificates.Count)).Take(PageSize)];
 
+    /// <summary>All values that a setting has had, the oldest first.</summary>
+    public IEnumerable<string> ValuesOf(string setting) =>
+        Certificates
+            .Select(one => one.Changes.Values.GetValueOrDefault(setting))
+            .Prepend(Founding.Settings.GetValueOrDefault(setting))
+            .OfType<string>();
+
     /// <summary>Returns whichever file knows more.</summary>
     /// <exception cref="InvalidDataException">The two are not of one history.</exception>
     public ClusterFile Newest(ClusterFile other)
     {
-        var (older, newer) = other.Certificates.Count > Certificates.Count ? (this, other) : (other, this);
-        if (other.Id != Id)
-            throw new InvalidDataException($"One file is of the cluster {Id}, and the other of {other.Id}.");
-        return newer.Configurations[older.Certificates.Count].Digest == older.Current.Digest
-            ? newer
-            : throw new InvalidDataException(
-                $"Two files of the cluster {Id} differ in epoch {older.Current.Epoch}. More than f keys of an earlier epoch have signed both."
-            );
+        RequireSameHistory($"{other.Id}", other.Certificates);
+        return other.Certificates.Count > Certificates.Count ? other : this;
     }
 
     public ClusterFileContent ToContent() =>
@@ -112,14 +122,29 @@ internal sealed class ClusterFile
     /// <exception cref="IOException">It cannot be written.</exception>
     public void Save(string path) => FileSync.Replace(path, file => file.Write(Encoding.UTF8.GetBytes(ToJson())));
 
+    /// <summary>Brings this and a copy that need not be trusted up to date with each other.</summary>
+    /// <returns>The newer of the two.</returns>
+    /// <exception cref="InvalidDataException">The copy is not valid, or of another history.</exception>
+    /// <exception cref="IOException">It cannot be read or written.</exception>
+    public ClusterFile Exchange(string path)
+    {
+        var copy = File.Exists(path) ? Read(path, Decode) : UpTo(0).ToContent();
+        RequireSameHistory(copy.Id, copy.Epochs);
+        if (copy.Epochs.Length >= Certificates.Count)
+            return WithAll(copy.Epochs[Certificates.Count..]);
+        var json = ToJson();
+        FileSync.Replace(path, file => file.Write(Encoding.UTF8.GetBytes(json)));
+        MarkVerified(path, json);
+        return this;
+    }
+
     /// <summary>Replaces an older copy, so that the next start need not follow again.</summary>
     /// <returns>Why it was not replaced, such as a read-only folder; null if the file is up to date.</returns>
     public string? TryUpdate(string path)
     {
         try
         {
-            if (Load(path) is var saved && saved.Current.Epoch < Current.Epoch)
-                saved.Newest(this).Save(path);
+            Exchange(path);
             return null;
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or InvalidDataException)
@@ -133,45 +158,52 @@ internal sealed class ClusterFile
     /// <param name="allowsUnsigned">True to accept a founding document that not all founders have signed.</param>
     /// <exception cref="InvalidDataException">The file is not valid. The message names it and says why.</exception>
     /// <exception cref="IOException">The file cannot be read.</exception>
-    public static ClusterFile Load(string path, bool allowsUnsigned = false)
-    {
-        if (new FileInfo(path) is { Exists: true, Length: > MaxFileBytes })
-            throw new InvalidDataException($"The file {path} is too long to be a cluster file.");
-        try
+    public static ClusterFile Load(string path, bool allowsUnsigned = false) =>
+        Read(path, json => Parse(json, allowsUnsigned));
+
+    /// <summary>
+    /// Reads the file in a member's or client's own folder. A long history is verified once, and a digest beside the file says
+    /// so from then on. Whoever can forge that digest can also replace the founding document.
+    /// </summary>
+    /// <inheritdoc cref="Load" path="/exception"/>
+    public static ClusterFile LoadOwn(string path) => Read(path, json =>
         {
-            return Parse(File.ReadAllText(path), allowsUnsigned);
-        }
-        catch (InvalidDataException wrong)
-        {
-            throw new InvalidDataException($"{path}: {wrong.Message}", wrong);
-        }
-    }
+            if (File.Exists(MarkOf(path)) && File.ReadAllText(MarkOf(path)) == DigestOf(json))
+                return ParseVerified(json);
+            var file = Parse(json);
+            file.MarkVerified(path, json);
+            return file;
+        });
 
     /// <summary>Reads and verifies the text that <see cref="ToJson"/> writes.</summary>
     /// <exception cref="InvalidDataException">It is not valid. The message says why.</exception>
-    public static ClusterFile Parse(string json, bool allowsUnsigned = false)
+    public static ClusterFile Parse(string json, bool allowsUnsigned = false) => Of(Decode(json), allowsUnsigned);
+
+    /// <summary>Reads a text that this program has verified before. It verifies the founding and the last epoch, against damage.</summary>
+    /// <inheritdoc cref="Parse" path="/exception"/>
+    public static ClusterFile ParseVerified(string json)
     {
-        try
+        var content = Decode(json);
+        var (founded, epochs) = (Of(content with { Epochs = [] }), content.Epochs);
+        if (epochs.Length == 0)
+            return founded;
+        var (configurations, settings) = (founded._configurations.ToBuilder(), founded.Founding.Settings);
+        for (var i = 1; i < epochs.Length; i++)
         {
-            // First, because other versions have other members.
-            if (
-                JsonElement.Parse(json) is { ValueKind: JsonValueKind.Object } all
-                && all.TryGetProperty("version", out var version)
-                && $"{version}" != $"{Version}"
-            )
-                throw new InvalidDataException(
-                    $"The cluster file has version {version}; this program reads version {Version}."
-                );
-            return Of(
-                JsonSerializer.Deserialize(json, EpochJson.Default.ClusterFileContent)
-                    ?? throw new JsonException("It is null."),
-                allowsUnsigned
+            var (epoch, own) = (i, settings = epochs[i - 1].Changes.ApplyTo(settings));
+            configurations.Add(
+                new(() =>
+                {
+                    var previous = epoch == 1 ? founded.Founding.Digest : epochs[epoch - 2].ReadNextDigest();
+                    var linked = ClusterConfiguration.Linked(own, epoch, previous, founded.Id);
+                    return linked.Digest == epochs[epoch - 1].ReadNextDigest()
+                        ? new ClusterConfiguration(linked)
+                        : throw new InvalidDataException($"The cluster file is damaged in or before epoch {epoch}.");
+                })
             );
         }
-        catch (Exception wrong) when (wrong is JsonException or InvalidOperationException) // half a surrogate pair
-        {
-            throw new InvalidDataException($"The cluster file is not valid: {wrong.Message}", wrong);
-        }
+
+        return new ClusterFile(configurations.ToImmutable(), founded.Signatures, [.. epochs[..^1]]).With(epochs[^1]);
     }
 
     /// <inheritdoc cref="Parse"/>
@@ -188,9 +220,90 @@ internal sealed class ClusterFile
             throw new InvalidDataException(
                 $"The founding document is not signed by {string.Join(", ", unsigned)}. Each founder runs 'pbft keys sign'."
             );
-        return content.Epochs.Aggregate(file, static (file, one) =>
+        return file.WithAll(content.Epochs);
+    }
+
+    private static T Read<T>(string path, Func<string, T> parse)
+    {
+        if (new FileInfo(path) is { Exists: true, Length: > MaxFileBytes })
+            throw new InvalidDataException($"The file {path} is too long to be a cluster file.");
+        try
+        {
+            return parse(File.ReadAllText(path));
+        }
+        catch (InvalidDataException wrong)
+        {
+            throw new InvalidDataException($"{path}: {wrong.Message}", wrong);
+        }
+    }
+
+    private static ClusterFileContent Decode(string json)
+    {
+        try
+        {
+            // First, because other versions have other members.
+            if (
+                JsonElement.Parse(json) is { ValueKind: JsonValueKind.Object } all
+                && all.TryGetProperty("version", out var version)
+                && $"{version}" != $"{Version}"
+            )
+                throw new InvalidDataException(
+                    $"The cluster file has version {version}; this program reads version {Version}."
+                );
+            var content = JsonSerializer.Deserialize(json, EpochJson.Default.ClusterFileContent);
+            return content is null ? throw new JsonException("It is null.")
+                : content.Epochs.Contains(null) ? throw new JsonException("An epoch is null.")
+                : content;
+        }
+        catch (Exception wrong) when (wrong is JsonException or InvalidOperationException) // half a surrogate pair
+        {
+            throw new InvalidDataException($"The cluster file is not valid: {wrong.Message}", wrong);
+        }
+    }
+
+    private static string MarkOf(string path) => Path.ChangeExtension(path, ".verified");
+
+    private static string DigestOf(string json) => Digest.Of(Encoding.UTF8.GetBytes(json)).ToHex();
+
+    private void MarkVerified(string path, string json)
+    {
+        try
+        {
+            if (Certificates.Count > PageSize)
+                File.WriteAllText(MarkOf(path), DigestOf(json));
+        }
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
+        {
+            // In a read-only folder, each start verifies the file.
+        }
+    }
+
+    private ClusterFile WithAll(EpochCertificate[] certificates) =>
+        certificates.Aggregate(this, static (file, one) =>
             file.With(one ?? throw new InvalidDataException("An epoch is null."))
         );
+
+    private void RequireSameHistory(string id, IReadOnlyList<EpochCertificate> others)
+    {
+        if (id != $"{Id}")
+            throw new InvalidDataException($"One file is of the cluster {Id}, and the other of {id}.");
+        var common = Math.Min(Certificates.Count, others.Count);
+        if (common > 0 && others[common - 1].ReadNextDigest() != Certificates[common - 1].ReadNextDigest())
+            throw new InvalidDataException(
+                $"Two files of the cluster {Id} differ in epoch {common}. If both are valid, more than f keys of an earlier epoch have signed both."
+            );
+    }
+
+    private sealed class LazyList(ImmutableList<Lazy<ClusterConfiguration>> items) : IReadOnlyList<ClusterConfiguration>
+    {
+        public int Count => items.Count;
+
+        public ClusterConfiguration this[int index] => items[index].Value;
+
+        public IEnumerator<ClusterConfiguration> GetEnumerator() =>
+            items.Select(static one => one.Value).GetEnumerator();
+
+        IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
     }
 }
 

@@ -28,16 +28,21 @@ internal sealed class ConfigurationChanges
         }
 
         Values = sorted.ToImmutable();
-        var text = string.Concat(
-            Values.Select(static one => one.Value is null ? $"{one.Key}\n" : $"{one.Key}\0{one.Value}\n")
-        );
-        (Digest, Length) = (Digest.Of(Encoding.ASCII.GetBytes($"OrleansPbft/1 settings\0{text}")), text.Length);
+        Length = Values.Sum(static one => one.Key.Length + (one.Value?.Length + 1 ?? 0) + 1);
     }
 
     /// <summary>By name, in ordinal order.</summary>
     public ImmutableSortedDictionary<string, string?> Values { get; }
 
-    public Digest Digest { get; }
+    /// <summary>It is computed each time.</summary>
+    public Digest Digest
+    {
+        get
+        {
+            var lines = Values.Select(static one => one.Value is null ? $"{one.Key}\n" : $"{one.Key}\0{one.Value}\n");
+            return Digest.Of(Encoding.ASCII.GetBytes($"OrleansPbft/1 settings\0{string.Concat(lines)}"));
+        }
+    }
 
     /// <summary>About how many characters all names and values have.</summary>
     public int Length { get; }
@@ -60,6 +65,12 @@ internal sealed class ConfigurationChanges
     /// <summary>Makes the changes that give these settings to an empty configuration.</summary>
     public static ConfigurationChanges Of(IEnumerable<KeyValuePair<string, string>> settings) =>
         new(settings.Select(static one => KeyValuePair.Create(one.Key, (string?)one.Value)));
+
+    /// <summary>Returns the settings that these changes make of others.</summary>
+    public ImmutableSortedDictionary<string, string> ApplyTo(ImmutableSortedDictionary<string, string> settings) =>
+        Values.Aggregate(settings, static (all, one) =>
+            one.Value is null ? all.Remove(one.Key) : all.SetItem(one.Key, one.Value)
+        );
 
     /// <summary>Says what changes, in a line for each setting. A key is shown by its fingerprint.</summary>
     public IEnumerable<string> Describe(IReadOnlyDictionary<string, string> before) =>

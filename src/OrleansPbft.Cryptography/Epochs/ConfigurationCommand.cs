@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
@@ -63,11 +64,11 @@ internal enum ProposalResponse
     /// <summary>The proposer's administrator takes it back.</summary>
     Withdraw,
 
-    /// <summary>Its silo is running, and can run the proposed configuration. The identity key signs this.</summary>
+    /// <summary>Its silo is running, and has built what the proposed epoch needs. The identity key of that epoch signs this.</summary>
     Ready,
 }
 
-/// <summary>Answers an open proposal, with a signed <see cref="SigningInput.Response"/>.</summary>
+/// <summary>Answers an open proposal, with a signature of its <see cref="Statement"/>.</summary>
 internal sealed record Respond(string Member, string Id, ProposalResponse Response, byte[] Signature)
     : ConfigurationCommand(Member)
 {
@@ -77,29 +78,50 @@ internal sealed record Respond(string Member, string Id, ProposalResponse Respon
         Proposal proposal,
         ProposalResponse response,
         KeyPair key
+    ) => new(member, proposal.Id, response, Statement(current, proposal, response).Sign(key));
+
+    public static SigningInput Statement(ClusterConfiguration current, Proposal proposal, ProposalResponse response) =>
+        response == ProposalResponse.Ready
+            ? SigningInput.Ready(current, proposal)
+            : SigningInput.Response(current.Membership.ClusterId, response, proposal.Id, proposal.Changes);
+}
+
+/// <summary>A new key of a member.</summary>
+/// <param name="Key">The public key, in 128 hexadecimal digits.</param>
+/// <param name="Proof">Its <see cref="SigningInput.Possession"/>.</param>
+internal sealed record ProvenKey(string Key, byte[] Proof)
+{
+    public static ProvenKey Of(string member, KeyPair key) => new($"{key}", SigningInput.Possession(member).Sign(key));
+}
+
+/// <summary>Replaces a member's voting key. That needs its administrator, and nobody's approval.</summary>
+/// <param name="Member">The member.</param>
+/// <param name="Epoch">The only epoch in which this is valid.</param>
+/// <param name="Time">The agreed time, in microseconds, from which it is valid for <see cref="Lifetime"/>.</param>
+/// <param name="Next">The new key.</param>
+/// <param name="Signature">The administrator's <see cref="SigningInput.Renewal"/>.</param>
+internal sealed record RenewVotingKey(string Member, long Epoch, long Time, ProvenKey Next, byte[] Signature)
+    : ConfigurationCommand(Member)
+{
+    /// <summary>How often a member may replace its voting key within a day. Each time is an epoch.</summary>
+    public const int MaxPerDay = 3;
+
+    /// <summary>After this time the request cannot take effect any more, whoever has kept it.</summary>
+    public static readonly TimeSpan Lifetime = TimeSpan.FromMinutes(2);
+
+    public static RenewVotingKey Of(
+        ClusterConfiguration current,
+        string member,
+        ProvenKey next,
+        Instant now,
+        KeyPair admin
     ) =>
         new(
             member,
-            proposal.Id,
-            response,
-            SigningInput.Response(current.Membership.ClusterId, response, proposal.Id, proposal.Changes).Sign(key)
-        );
-}
-
-/// <summary>Replaces a member's voting key, which needs nobody's approval.</summary>
-/// <param name="Member">The member.</param>
-/// <param name="Key">The new key, in 128 hexadecimal digits.</param>
-/// <param name="Proof">The new key's <see cref="SigningInput.Possession"/>.</param>
-/// <param name="Signature">The identity key's <see cref="SigningInput.Renewal"/>.</param>
-internal sealed record RenewVotingKey(string Member, string Key, byte[] Proof, byte[] Signature)
-    : ConfigurationCommand(Member)
-{
-    public static RenewVotingKey Of(ClusterConfiguration current, Member member, KeyPair next, KeyPair identity) =>
-        new(
-            member.Name,
-            next.ToString(),
-            SigningInput.Possession(member.Name).Sign(next),
-            SigningInput.Renewal(current.Membership.ClusterId, member.VotingKey, next.PublicKey).Sign(identity)
+            current.Epoch,
+            now.Microseconds,
+            next,
+            SigningInput.Renewal(current, next.Key, now.Microseconds).Sign(admin)
         );
 }
 
@@ -109,10 +131,15 @@ internal sealed record DeclareProgram(string Member, ConfigurationChanges Progra
 {
     public static DeclareProgram Of(
         ClusterConfiguration current,
-        string member,
+        MemberRecord member,
         ConfigurationChanges program,
         KeyPair identity
-    ) => new(member, program, SigningInput.Program(current.Membership.ClusterId, program).Sign(identity));
+    ) =>
+        new(
+            member.Name,
+            program,
+            SigningInput.Program(current.Membership.ClusterId, program, member.Declarations).Sign(identity)
+        );
 }
 
 /// <summary>What the replicated state has about one member.</summary>
@@ -122,15 +149,21 @@ internal sealed record DeclareProgram(string Member, ConfigurationChanges Progra
 /// <param name="Outcome">How its last proposal ended, such as "took effect in epoch 3".</param>
 /// <param name="Renewals">When it last replaced its voting key, in microseconds of agreed time, the oldest first.</param>
 /// <param name="Program">The digest of the program that it has declared.</param>
+/// <param name="Declarations">How many programs it has declared.</param>
 internal sealed record MemberRecord(
     string Name,
     long Proposals,
     Proposal? Open,
     string? Outcome,
     long[] Renewals,
-    string? Program
+    string? Program,
+    long Declarations
 )
 {
+    /// <summary>The agreed time in microseconds. Only the result of an ordered command has it.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public long? Time { get; init; }
+
     /// <summary>The id of its next proposal, such as "alice-3".</summary>
     [JsonIgnore]
     public string NextProposal => $"{Name}-{Proposals + 1}";
@@ -146,35 +179,66 @@ internal sealed record MemberRecord(
         JsonSerializer.Deserialize(json, EpochJson.Default.MemberRecord)!;
 
     public byte[] Encode() => JsonSerializer.SerializeToUtf8Bytes(this, EpochJson.Default.MemberRecord);
+
+    /// <summary>Says why the member cannot replace its voting key now; null if it can.</summary>
+    public string? FindRenewalObstacle(Instant now)
+    {
+        if (Renewals.Length < RenewVotingKey.MaxPerDay)
+            return null;
+        var free = new Instant(Renewals[0]).Plus(TimeSpan.FromDays(1));
+        return now < free
+            ? $"{Name} has replaced its voting key {RenewVotingKey.MaxPerDay} times within a day, and can do so again at {free.ToDateTimeOffset():u}."
+            : null;
+    }
 }
 
 /// <summary>An open proposal.</summary>
 /// <param name="Id">Its proposer's name and a number.</param>
 /// <param name="Changes">What it changes.</param>
 /// <param name="Approvals">The members whose administrators have approved it.</param>
-/// <param name="Ready">The members whose silos are ready for it.</param>
-internal sealed record Proposal(string Id, ConfigurationChanges Changes, string[] Approvals, string[] Ready)
+/// <param name="Ready">The members whose silos have said in this round that they are ready for it.</param>
+/// <param name="Round">The agreed time, in microseconds, at which that round began. Null until a quorum has approved.</param>
+internal sealed record Proposal(
+    string Id,
+    ConfigurationChanges Changes,
+    string[] Approvals,
+    string[] Ready,
+    long? Round
+)
 {
+    /// <summary>How long a silo's word counts. One that is ready later begins a new round, in which all must answer again.</summary>
+    public static readonly TimeSpan RoundLength = TimeSpan.FromSeconds(30);
+
     /// <summary>The name of the member that made the proposal with this id.</summary>
     public static string ProposerOf(string id) => id[..Math.Max(0, id.LastIndexOf('-'))];
 
-    /// <summary>Says what it still needs, such as "1 more approval"; null if it can take effect.</summary>
+    /// <summary>Begins a new round if a quorum has approved.</summary>
+    public Proposal AskSilos(ClusterConfiguration current, Instant now) =>
+        Approvals.Length < current.Membership.Cluster.Quorum
+            ? this
+            : this with
+            {
+                Ready = [],
+                Round = now.Microseconds,
+            };
+
+    /// <summary>Says what it needs next, such as "1 more approval"; null if it can take effect.</summary>
     public string? FindObstacle(ClusterConfiguration current)
     {
+        var approvals = current.Membership.Cluster.Quorum - Approvals.Length;
+        if (approvals > 0)
+            return More(approvals, "approval");
         var next = current.Next(Changes);
         var staying = ConfigurationRules.Staying(current, next);
-        var approvals = current.Membership.Cluster.Quorum - Approvals.Length;
-        // With new code, a replica that is not ready would drop out at once.
-        var silos =
-            (Changes.Touches(Setting.Program) ? staying.Length : next.Membership.Cluster.Quorum)
-            - staying.Count(Ready.Contains);
-        string[] needs =
-        [
-            .. approvals > 0 ? [$"{approvals} more approval{(approvals == 1 ? "" : "s")}"] : Array.Empty<string>(),
-            .. silos > 0
-                ? [$"{silos} more ready silo{(silos == 1 ? "" : "s")}, of {string.Join(", ", staying.Except(Ready))}"]
-                : Array.Empty<string>(),
-        ];
-        return needs.Length == 0 ? null : string.Join(" and ", needs);
+        string[] waiting = [.. staying.Except(Ready)];
+        // Without its new code or its new identity key, a silo would drop out at once.
+        var required = Array.FindAll(waiting, name =>
+            Changes.Touches(Setting.Program) || Changes.Values.ContainsKey(Setting.IdentityKeyOf(name))
+        );
+        var forQuorum = next.Membership.Cluster.Quorum - (staying.Length - waiting.Length);
+        var (silos, of) = forQuorum > required.Length ? (forQuorum, waiting) : (required.Length, required);
+        return silos > 0 ? $"{More(silos, "ready silo")}, of {string.Join(", ", of)}" : null;
+
+        static string More(int count, string noun) => $"{count} more {noun}{(count == 1 ? "" : "s")}";
     }
 }

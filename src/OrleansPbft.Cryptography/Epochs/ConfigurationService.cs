@@ -14,12 +14,16 @@ namespace OrleansPbft.Cryptography;
 /// <param name="clients">The list of clients, which follows the configuration; null if all are served.</param>
 internal sealed class ConfigurationService(ClusterConfiguration current, IClientList? clients)
     : IStateMachine,
-        IConfigurationService
+        IConfigurationService,
+        ICountedService
 {
-    /// <summary>How often a member may replace its voting key within <see cref="RenewalPeriod"/>. Each time is an epoch.</summary>
-    public const int MaxRenewals = 3;
+    /// <summary>The <see cref="Work"/> after which a request or read gets no more answers.</summary>
+    private const int MaxSteps = 1 << 20;
 
-    public static readonly TimeSpan RenewalPeriod = TimeSpan.FromDays(1);
+    private const int StepsOfJsonByte = 4;
+    private const int StepsOfSignature = 64 << 10; // the key is imported first
+    private const int StepsOfSettingByte = 16;
+    private const int StepsOfKey = 16 << 10;
 
     public string Name => IConfigurationService.TreeName;
 
@@ -31,6 +35,8 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     bool IStateMachine.ChecksQuota => true;
 
     public bool IsProgramAgreed => !current.Program.IsEmpty;
+
+    public int Steps { get; private set; }
 
     /// <summary>The open proposals, in the order of their members.</summary>
     public IEnumerable<Proposal> Proposals => current.Members.Select(one => RecordOf(one.Name).Open).OfType<Proposal>();
@@ -56,11 +62,13 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     public MemberRecord RecordOf(string member) =>
         State.Find(KeyOf("member", member)) is { } entry
             ? MemberRecord.Decode(entry.Value.AsSpan())
-            : new(member, 0, null, null, [], null);
+            : new(member, 0, null, null, [], null, 0);
+
+    public void BeginRequest() => Steps = 0;
 
     public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
         result.Write(
-            RecordOf(
+            Load(
                     (
                         Read(operation) as ReadMember
                         ?? throw new OperationRejectedException("Only reading is a query.")
@@ -76,7 +84,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         {
             ClusterConfiguration? next = null;
             var name = command is ReadMember ? command.Member : Execute(command, context.Timestamp, out next);
-            result.Write(RecordOf(name).Encode());
+            result.Write((Load(name) with { Time = context.Timestamp.Microseconds }).Encode());
             // Last, because it cannot be taken back.
             if (next is not null)
                 clients?.SetPermanent(next.Clients.Select(static one => (one.Key.ClientId, one.Name)));
@@ -96,8 +104,11 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         return true;
     }
 
-    private static ConfigurationCommand Read(ReadOnlySpan<byte> operation)
+    private ConfigurationCommand Read(ReadOnlySpan<byte> operation)
     {
+        if (Steps >= MaxSteps)
+            throw new ResultTooLargeException(); // clients send it again, in another request
+        Steps += StepsOfJsonByte * operation.Length;
         try
         {
             var command = JsonSerializer.Deserialize(operation, EpochJson.Default.ConfigurationCommand);
@@ -130,17 +141,17 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         );
         next = command switch
         {
-            Propose propose => Open(member, propose),
-            Respond respond => Count(member, respond),
+            Propose propose => Open(member, propose, now),
+            Respond respond => Count(member, respond, now),
             RenewVotingKey renew => Renew(member, renew, now),
             _ => Declare(member, (DeclareProgram)command),
         };
         return command is Respond { Id: var id } ? Proposal.ProposerOf(id) : member.Name;
     }
 
-    private ClusterConfiguration? Open(Member member, Propose propose)
+    private ClusterConfiguration? Open(Member member, Propose propose, Instant now)
     {
-        var record = RecordOf(member.Name);
+        var record = Load(member.Name);
         Require(
             propose.Id == record.NextProposal,
             $"The proposal is a replay or out of turn: the next one of {member.Name} is {record.NextProposal}."
@@ -149,123 +160,138 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
             propose.Epoch == current.Epoch,
             $"The proposal is stale: it was made for epoch {propose.Epoch}, and this is epoch {current.Epoch}. Make it again."
         );
-        RequireSignature(
-            SigningInput.Proposal(current, propose.Id, propose.Changes),
-            member,
-            isOfAdmin: true,
-            propose.Signature
-        );
+        RequireAdmin(SigningInput.Proposal(current, propose.Id, propose.Changes), member, propose.Signature);
         Require(record.Open is null, $"{member.Name} has an open proposal already. Withdraw {record.Open?.Id} first.");
-        RequireNewKeys(ConfigurationRules.Check(current, propose.Changes), propose.Proofs);
-        return Keep(
-            record with
-            {
-                Proposals = record.Proposals + 1,
-            },
-            new(propose.Id, propose.Changes, [member.Name], [])
-        );
+        RequireNewKeys(Check(current, propose.Changes), propose.Proofs);
+        var proposal = new Proposal(propose.Id, propose.Changes, [member.Name], Ready: [], Round: null);
+        return Keep(record with { Proposals = record.Proposals + 1 }, proposal.AskSilos(current, now));
     }
 
-    private ClusterConfiguration? Count(Member member, Respond respond)
+    private ClusterConfiguration? Count(Member member, Respond respond, Instant now)
     {
-        var record = RecordOf(Proposal.ProposerOf(respond.Id));
+        var record = Load(Proposal.ProposerOf(respond.Id));
         if (record.Open is not { } proposal || proposal.Id != respond.Id)
             throw new OperationRejectedException(MemberRecord.WhyNotOpen(record, respond.Id));
-        RequireSignature(
-            SigningInput.Response(current.Membership.ClusterId, respond.Response, proposal.Id, proposal.Changes),
-            member,
-            isOfAdmin: respond.Response != ProposalResponse.Ready,
-            respond.Signature
-        );
-        switch (respond.Response)
+        if (respond.Response == ProposalResponse.Ready)
+            return Keep(record, CountReady(member, proposal, respond.Signature, now));
+        RequireAdmin(Respond.Statement(current, proposal, respond.Response), member, respond.Signature);
+        if (respond.Response == ProposalResponse.Approve)
         {
-            case ProposalResponse.Approve:
-                Require(
-                    !proposal.Approvals.Contains(member.Name),
-                    $"{member.Name} has approved {proposal.Id} already."
-                );
-                return Keep(record, proposal with { Approvals = [.. proposal.Approvals, member.Name] });
-            case ProposalResponse.Ready:
-                return Keep(record, proposal with { Ready = [.. proposal.Ready.Union([member.Name])] });
-            default:
-                Require(member.Name == record.Name, $"Only {record.Name} can withdraw {proposal.Id}.");
-                Close(record, "was withdrawn");
-                return null;
+            Require(!proposal.Approvals.Contains(member.Name), $"{member.Name} has approved {proposal.Id} already.");
+            var approved = proposal with { Approvals = [.. proposal.Approvals, member.Name] };
+            return Keep(record, approved.AskSilos(current, now));
         }
+
+        Require(member.Name == record.Name, $"Only {record.Name} can withdraw {proposal.Id}.");
+        Close(record, "was withdrawn");
+        return null;
+    }
+
+    /// <summary>An epoch needs silos that run when it begins. So their words count only after the last approval, and together.</summary>
+    private Proposal CountReady(Member member, Proposal proposal, byte[] signature, Instant now)
+    {
+        if (proposal.Round is not { } round)
+            throw new OperationRejectedException($"A silo can be ready for {proposal.Id} only once it is approved.");
+        Require(!proposal.Ready.Contains(member.Name), $"The silo of {member.Name} is ready already.");
+        var identity = PublicKey.TryParse(
+            proposal.Changes.Values.GetValueOrDefault(Setting.IdentityKeyOf(member.Name)),
+            out var key
+        )
+            ? key
+            : member.IdentityKey;
+        Require(
+            IsSigned(SigningInput.Ready(current, proposal), identity, signature),
+            $"This is not signed for this round with the identity key that {member.Name} is to have."
+        );
+        return now > new Instant(round).Plus(Proposal.RoundLength)
+            ? proposal.AskSilos(current, now)
+            : proposal with
+            {
+                Ready = [.. proposal.Ready, member.Name],
+            };
     }
 
     /// <summary>Stores a proposal, or lets it take effect if nothing is missing.</summary>
     private ClusterConfiguration? Keep(MemberRecord record, Proposal proposal)
     {
         Write(record with { Open = proposal, Outcome = null });
+        ChargeConfiguration(proposal.Changes);
         if (proposal.FindObstacle(current) is not null)
             return null;
 
         // Each was approved for the configuration that goes now.
-        foreach (
-            var open in current.Members.Select(one => RecordOf(one.Name)).Where(static one => one.Open is not null)
-        )
+        foreach (var open in WithOpenProposals())
             Close(
                 open,
                 $"{(open.Name == record.Name ? "took effect in" : "became stale with")} epoch {current.Epoch + 1}"
             );
-        return End(proposal.Changes, ConfigurationRules.Check(current, proposal.Changes));
+        return End(proposal.Changes, Check(current, proposal.Changes));
     }
 
-    /// <remarks>
-    /// Open proposals stay open. Otherwise a faulty member could prevent its own removal, because people approve slowly.
-    /// </remarks>
+    /// <summary>Nothing that another member has done can make this fail.</summary>
     private ClusterConfiguration Renew(Member member, RenewVotingKey renew, Instant now)
     {
-        Require(PublicKey.TryParse(renew.Key, out var key), "The key is malformed.");
-        Require(key != member.VotingKey, $"{member.Name} has this voting key already.");
-        RequireSignature(
-            SigningInput.Renewal(current.Membership.ClusterId, member.VotingKey, key),
-            member,
-            isOfAdmin: false,
-            renew.Signature
-        );
-        var record = RecordOf(member.Name);
-        if (
-            record.Renewals is [var oldest, ..]
-            && record.Renewals.Length == MaxRenewals
-            && new Instant(oldest).Plus(RenewalPeriod) is var free
-            && now < free
-        )
-        {
-            throw new OperationRejectedException(
-                $"{member.Name} has replaced its voting key {MaxRenewals} times within a day, and can do so again at {free.ToDateTimeOffset():u}."
-            );
-        }
-
-        // Otherwise it could make that proposal unworkable, with a key that it has put there itself.
         Require(
-            !Proposals.Any(one => one.Changes.Values.ContainsValue(key.ToString())),
-            "An open proposal has this key."
+            renew.Epoch == current.Epoch,
+            $"The request was made for epoch {renew.Epoch}, and this is epoch {current.Epoch}. Make it again."
         );
+        Require(
+            renew.Time <= now.Microseconds && renew.Time >= now.Plus(-RenewVotingKey.Lifetime).Microseconds,
+            "The request has expired. Make it again."
+        );
+        RequireAdmin(SigningInput.Renewal(current, renew.Next.Key, renew.Time), member, renew.Signature);
+        Require(PublicKey.TryParse(renew.Next.Key, out var key), "The key is malformed.");
+        Require(key != member.VotingKey, $"{member.Name} has this voting key already.");
+        var record = Load(member.Name);
+        if (record.FindRenewalObstacle(now) is { } obstacle)
+            throw new OperationRejectedException(obstacle);
+
         var changes = ConfigurationChanges.Of([new(Setting.VotingKeyOf(member.Name), key.ToString())]);
+        ChargeConfiguration(changes);
         var next = current.Next(changes);
-        RequireNewKeys(next, new() { [key.Fingerprint] = renew.Proof });
-        Write(record with { Renewals = [.. record.Renewals.TakeLast(MaxRenewals - 1), now.Microseconds] });
+        RequireNewKeys(next, new() { [key.Fingerprint] = renew.Next.Proof });
+        Write(record with { Renewals = [.. record.Renewals.TakeLast(RenewVotingKey.MaxPerDay - 1), now.Microseconds] });
+        foreach (var open in WithOpenProposals())
+            CarryOver(open, next, now);
         return End(changes, next);
+    }
+
+    /// <summary>
+    /// Keeps a proposal open across a new voting key. Otherwise a faulty member could prevent its own removal, because people
+    /// approve slowly. Only a proposal that gives the same key a use becomes stale.
+    /// </summary>
+    private void CarryOver(MemberRecord record, ClusterConfiguration next, Instant now)
+    {
+        try
+        {
+            Check(next, record.Open!.Changes);
+            Write(record with { Open = record.Open.AskSilos(next, now) });
+        }
+        catch (InvalidDataException)
+        {
+            Close(record, $"became stale with epoch {next.Epoch}");
+        }
     }
 
     private ClusterConfiguration? Declare(Member member, DeclareProgram declare)
     {
         Require(!IsProgramAgreed, "The program is agreed already. 'pbft upgrade' changes it.");
-        RequireSignature(
-            SigningInput.Program(current.Membership.ClusterId, declare.Program),
-            member,
-            isOfAdmin: false,
-            declare.Signature
+        var record = Load(member.Name);
+        Require(
+            IsSigned(
+                SigningInput.Program(current.Membership.ClusterId, declare.Program, record.Declarations),
+                member.IdentityKey,
+                declare.Signature
+            ),
+            $"This is a replay, or not signed with the identity key of {member.Name}."
         );
         Require(
             declare.Program.Values.Keys.All(static name => name.StartsWith(Setting.Program, StringComparison.Ordinal)),
             "This is no program."
         );
-        var (next, digest) = (ConfigurationRules.Check(current, declare.Program), declare.Program.Digest.ToHex());
-        Write(RecordOf(member.Name) with { Program = digest });
-        return current.Members.Count(one => RecordOf(one.Name).Program == digest) >= current.Membership.Cluster.Quorum
+        var (next, digest) = (Check(current, declare.Program), declare.Program.Digest.ToHex());
+        Write(record with { Program = digest, Declarations = record.Declarations + 1 });
+        return current.Members.Count(one => Load(one.Name).Program == digest) >= current.Membership.Cluster.Quorum
             ? End(declare.Program, next)
             : null;
     }
@@ -297,18 +323,49 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
                     $"The key {key.Fingerprint} was used before. Make a new one."
                 );
                 Require(
-                    SigningInput.Possession(member.Name).IsSignedBy(key, proofs.GetValueOrDefault(key.Fingerprint)),
+                    IsSigned(SigningInput.Possession(member.Name), key, proofs.GetValueOrDefault(key.Fingerprint)),
                     $"Nothing proves that {member.Name} holds the key {key.Fingerprint}."
                 );
             }
         }
     }
 
-    private void RequireSignature(SigningInput statement, Member member, bool isOfAdmin, byte[] signature) =>
+    private void RequireAdmin(SigningInput statement, Member member, byte[] signature) =>
         Require(
-            statement.IsSignedBy(isOfAdmin ? member.AdminKey : member.IdentityKey, signature),
-            $"This is not signed with the {(isOfAdmin ? "administrator's" : "identity")} key that {member.Name} has in epoch {current.Epoch}."
+            IsSigned(statement, member.AdminKey, signature),
+            $"This is not signed with the administrator's key that {member.Name} has in epoch {current.Epoch}."
         );
+
+    private bool IsSigned(SigningInput statement, PublicKey key, byte[]? signature)
+    {
+        Steps += StepsOfSignature;
+        return statement.IsSignedBy(key, signature);
+    }
+
+    private ClusterConfiguration Check(ClusterConfiguration before, ConfigurationChanges changes)
+    {
+        ChargeConfiguration(changes);
+        return ConfigurationRules.Check(before, changes);
+    }
+
+    /// <summary>Charges for making the next configuration. That validates each voting key, and each change may be a key.</summary>
+    private void ChargeConfiguration(ConfigurationChanges changes) =>
+        Steps +=
+            (StepsOfSettingByte * (current.Length + changes.Length))
+            + (StepsOfKey * (current.Members.Length + changes.Values.Values.Count(IsKey)));
+
+    private static bool IsKey(string? value) => value?.Length == 2 * PublicKey.Bytes;
+
+    private MemberRecord[] WithOpenProposals() =>
+        [.. current.Members.Select(one => Load(one.Name)).Where(static one => one.Open is not null)];
+
+    /// <summary>Reads a record for a command, which pays for it.</summary>
+    private MemberRecord Load(string member)
+    {
+        var record = RecordOf(member);
+        Steps += StepsOfSettingByte * (record.Open?.Changes.Length ?? 0);
+        return record;
+    }
 
     private void Close(MemberRecord record, string outcome) => Write(record with { Open = null, Outcome = outcome });
 

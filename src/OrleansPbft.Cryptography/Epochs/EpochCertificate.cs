@@ -111,12 +111,16 @@ internal sealed record EpochCertificate(ConfigurationChanges Changes, CertifiedS
         State.Verify(current);
         var next = current.Next(Changes);
         // Only the result of the changes is signed. Without the first check anybody could pad them to any size.
-        return
-            current.FindRedundant(Changes) is null
-            && State.Read().Header.Trees[^1]
-                is { Name: IConfigurationService.TreeName, Header: { Length: Digest.Bytes } named }
-            && new Digest(named.AsSpan()) == next.Digest
+        return current.FindRedundant(Changes) is null && ReadNextDigest() == next.Digest
             ? next
             : throw new InvalidDataException($"The members of epoch {current.Epoch} have not signed these changes.");
     }
+
+    /// <summary>Reads the digest of the configuration that it claims to lead to; zero if it names none. Nothing is verified.</summary>
+    /// <exception cref="InvalidDataException">The header is malformed.</exception>
+    public Digest ReadNextDigest() =>
+        State.Read().Header.Trees[^1]
+            is { Name: IConfigurationService.TreeName, Header: { Length: Digest.Bytes } named }
+            ? new(named.AsSpan())
+            : Digest.Zero;
 }

@@ -23,6 +23,7 @@ namespace OrleansPbft.Cryptography;
 [JsonSerializable(typeof(BackupHead))]
 [JsonSerializable(typeof(ConfigurationCommand))]
 [JsonSerializable(typeof(MemberRecord))]
+[JsonSerializable(typeof(ProvenKey))]
 internal sealed partial class EpochJson : JsonSerializerContext
 {
     /// <summary>Writes a file that people read.</summary>

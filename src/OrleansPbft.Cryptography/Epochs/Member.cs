@@ -3,8 +3,8 @@ namespace OrleansPbft.Cryptography;
 /// <summary>One organisation of a cluster, with its replica.</summary>
 /// <param name="Name">Its name, which stays the same in all epochs.</param>
 /// <param name="Address">Where its silo listens for peers and clients.</param>
-/// <param name="AdminKey">Signs the founding document, and approves proposals.</param>
-/// <param name="IdentityKey">Proves its silo in TLS, and may replace the voting key.</param>
+/// <param name="AdminKey">Signs the founding document, approves proposals, and replaces the voting key.</param>
+/// <param name="IdentityKey">Proves its silo in TLS, and says that it is ready.</param>
 /// <param name="VotingKey">Signs what its replica says. It exists only beside the journal that records this.</param>
 internal sealed record Member(
     string Name,

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
 using OrleansPbft.Core;
@@ -21,7 +22,7 @@ internal readonly struct SigningInput
     public static SigningInput Proposal(ClusterConfiguration current, string id, ConfigurationChanges changes) =>
         Of("propose", current.Digest.ToHex(), id, changes.Digest.ToHex());
 
-    /// <summary>By a member: its answer to a proposal, whose id never comes again in this cluster.</summary>
+    /// <summary>By an administrator: the answer to a proposal, whose id never comes again in this cluster.</summary>
     public static SigningInput Response(
         ClusterId cluster,
         ProposalResponse response,
@@ -29,13 +30,17 @@ internal readonly struct SigningInput
         ConfigurationChanges changes
     ) => Of(response.ToString(), cluster.ToString(), id, changes.Digest.ToHex());
 
-    /// <summary>By an identity key: this voting key is to replace that one, which never comes again.</summary>
-    public static SigningInput Renewal(ClusterId cluster, PublicKey retired, PublicKey next) =>
-        Of("renew", cluster.ToString(), retired.ToString(), next.ToString());
+    /// <summary>By the identity key of the proposed epoch: our silo is ready, in this round of this epoch.</summary>
+    public static SigningInput Ready(ClusterConfiguration current, Proposal proposal) =>
+        Of("Ready", current.Digest.ToHex(), proposal.Id, proposal.Changes.Digest.ToHex(), Text(proposal.Round ?? 0));
 
-    /// <summary>By an identity key, in a new cluster: our silo has this program.</summary>
-    public static SigningInput Program(ClusterId cluster, ConfigurationChanges program) =>
-        Of("run", cluster.ToString(), program.Digest.ToHex());
+    /// <summary>By an administrator, in one epoch and at one agreed time: this is our next voting key.</summary>
+    public static SigningInput Renewal(ClusterConfiguration current, string key, long time) =>
+        Of("renew", current.Digest.ToHex(), key, Text(time));
+
+    /// <summary>By an identity key, in a new cluster: our silo has this program, after so many other declarations.</summary>
+    public static SigningInput Program(ClusterId cluster, ConfigurationChanges program, long earlier) =>
+        Of("run", cluster.ToString(), program.Digest.ToHex(), Text(earlier));
 
     /// <summary>What a replica signs with its CHECKPOINT.</summary>
     public static SigningInput Checkpoint(ClusterId epoch, ReplicaId signer, CheckpointId id)
@@ -64,6 +69,8 @@ internal readonly struct SigningInput
         return signature is { Length: EnvelopeEncoding.SignatureBytes }
             && verifier?.VerifyHash(hash, signature, DSASignatureFormat.IeeeP1363FixedFieldConcatenation) == true;
     }
+
+    private static string Text(long number) => number.ToString(CultureInfo.InvariantCulture);
 
     private static SigningInput Of(params string[] words) =>
         new(Digest.Of(Encoding.UTF8.GetBytes($"OrleansPbft/1 statement\0{string.Join('\0', words)}")));

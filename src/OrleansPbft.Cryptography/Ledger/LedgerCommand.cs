@@ -11,7 +11,6 @@ namespace OrleansPbft.Cryptography;
 [JsonDerivedType(typeof(ReadHistory), "history")]
 [JsonDerivedType(typeof(EraseBody), "erase")]
 [JsonDerivedType(typeof(SignCheckpoint), "sign")]
-[JsonDerivedType(typeof(ReadEpochs), "epochs")]
 internal abstract record LedgerCommand
 {
     /// <exception cref="OperationRejectedException">The bytes are no command.</exception>
@@ -57,9 +56,6 @@ internal sealed record EraseBody(long Index) : LedgerCommand;
 /// the entry's inclusion proof.
 /// </summary>
 internal sealed record SignCheckpoint(long Index) : LedgerCommand;
-
-/// <summary>Asks one replica for some certificates from an epoch on, or with null for the founding document.</summary>
-internal sealed record ReadEpochs(long? From) : LedgerCommand;
 
 /// <summary>Which entries the replicas retain.</summary>
 /// <param name="First">The index of the oldest one.</param>

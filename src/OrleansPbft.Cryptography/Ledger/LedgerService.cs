@@ -10,7 +10,7 @@ namespace OrleansPbft.Cryptography;
 
 /// <summary>Records every ordered operation, and answers questions about them (ADR 0055).</summary>
 /// <remarks>
-/// Everything is the same at all replicas, except the answers to <see cref="SignCheckpoint"/> and <see cref="ReadEpochs"/>.
+/// Everything is the same at all replicas, except the answers to <see cref="SignCheckpoint"/>.
 /// Those are never ordered, and a client asks each replica for its own.
 /// </remarks>
 /// <param name="options">Have the retention.</param>
@@ -32,7 +32,6 @@ internal sealed class LedgerService(
 
     private const int StepsOfSignature = 16 << 10;
     private const int StepsOfNode = 256;
-    private const int StepsOfJsonByte = 4;
 
     private readonly byte[][] _names = [.. names.Select(Encoding.UTF8.GetBytes)];
     private LedgerStore _store = LedgerStore.Open(new())!;
@@ -46,9 +45,6 @@ internal sealed class LedgerService(
 
     /// <summary>The cluster whose checkpoints this replica signs, and its key. Null for one that only executes.</summary>
     public (ClusterId Cluster, KeyPair Key)? Signer { get; set; }
-
-    /// <summary>The cluster's history up to this epoch; null in a local cluster.</summary>
-    public ClusterFile? File { get; init; }
 
     /// <summary>How many bytes it retains. Only the simulator lowers it, so that its short runs reach it.</summary>
     public long Retention { get; init; } = options.LedgerBytes;
@@ -146,8 +142,6 @@ internal sealed class LedgerService(
         var command = Decode(operation);
         if (command is SignCheckpoint sign)
             Sign(Retained(sign.Index), result);
-        else if (command is ReadEpochs epochs)
-            WriteEpochs(epochs.From, result);
         else
             Read(command, client, result);
     }
@@ -282,21 +276,5 @@ internal sealed class LedgerService(
         foreach (var hash in path)
             writer.WriteDigest(hash);
         result.Advance(writer.Position);
-    }
-
-    private void WriteEpochs(long? from, IBufferWriter<byte> result)
-    {
-        var file = File ?? throw new OperationRejectedException("A local cluster has no epochs.");
-        var page = from is { } first ? file.PageFrom(first) : [];
-        byte[] json;
-        do
-        {
-            json = from is null
-                ? JsonSerializer.SerializeToUtf8Bytes(file.UpTo(0).ToContent(), EpochJson.Default.ClusterFileContent)
-                : EpochCertificate.EncodePage(page);
-            _ownSteps += StepsOfJsonByte * json.Length;
-            page = page[..(page.Length / 2)];
-        } while (json.Length > RoomIn(result) && page.Length > 0);
-        result.Write(json);
     }
 }

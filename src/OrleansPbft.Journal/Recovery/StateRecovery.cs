@@ -137,8 +137,7 @@ internal sealed class StateRecovery
                 throw new InvalidDataException($"Its journal of epoch {configuration.Epoch} is of another cluster.");
             foreach (var record in records)
                 LogOf(configuration.Epoch).Add(record);
-            if (!MemberDirectory.IsUnrecorded(storage))
-                _epochOfJournal[storage.Name] = configuration.Epoch;
+            _epochOfJournal[storage.Name] = configuration.Epoch;
         }
 
         return cluster;

@@ -25,9 +25,9 @@ internal static class MembersApi
                 $"The certificates of up to {ClusterFile.PageSize} epochs, beginning with 'from'. They prove themselves, so anybody may ask."
             );
         group
-            .MapPost(MemberPaths.VotingKey, RenewAsync)
+            .MapPost(MemberPaths.VotingKey, PrepareVotingKey)
             .WithSummary(
-                "Has an epoch replace the voting key of this silo's member. The answer is the new key's fingerprint."
+                "Makes the key that is to follow the voting key with the fingerprint 'replaces'. The member's administrator has it installed."
             );
         group
             .MapPost(MemberPaths.Backup, BackUpAsync)
@@ -60,8 +60,14 @@ internal static class MembersApi
             MembersJson.Default.MembersDocument
         );
 
-    private static async Task<IResult> RenewAsync([FromServices] MemberAgent? agent, CancellationToken cancelled) =>
-        TypedResults.Text((await agent!.RenewVotingKeyAsync(cancelled)).Fingerprint);
+    private static IResult PrepareVotingKey([FromServices] MemberHost? host, string replaces) =>
+        host!.PrepareVotingKey(replaces) is { } next
+            ? TypedResults.Json(next, EpochJson.Default.ProvenKey)
+            : ProblemMapper.Answer(
+                StatusCodes.Status409Conflict,
+                "other-key",
+                $"This silo does not have the voting key {replaces}. It is behind, or of another member or cluster. If the journal is lost, run 'members declare-lost'."
+            );
 
     private static async Task<IResult> BackUpAsync(
         [FromServices] MemberAgent? agent,

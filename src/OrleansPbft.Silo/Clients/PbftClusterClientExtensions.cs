@@ -36,7 +36,11 @@ public static class PbftClusterClientExtensions
         ArgumentNullException.ThrowIfNull(orleans);
         if (
             cluster is null
-            && !ClusterInfo.TryParse(Encoding.UTF8.GetBytes(await DescribeAsync(orleans)), out cluster, out var problem)
+            && !ClusterInfo.TryParse(
+                Encoding.UTF8.GetBytes(await AskAnyAsync(orleans, static gateway => gateway.Describe())),
+                out cluster,
+                out var problem
+            )
         )
         {
             throw new PbftConnectionException(
@@ -50,17 +54,23 @@ public static class PbftClusterClientExtensions
             (follower, epoch) => new GatewayTransport(orleans, epoch.Cluster.All, TimeProvider.System, follower),
             new(new()),
             time: null
-        );
+        )
+        {
+            Sources = [(from, _) => GetEpochsAsync(orleans, from)],
+        };
         return new(follower, keyPair, options, time: null);
     }
 
-    private static async Task<string> DescribeAsync(IClusterClient orleans)
+    private static async Task<EpochCertificate[]> GetEpochsAsync(IClusterClient orleans, long from) =>
+        EpochCertificate.DecodePage(await AskAnyAsync(orleans, gateway => gateway.GetEpochs(from)));
+
+    private static async Task<T> AskAnyAsync<T>(IClusterClient orleans, Func<IGatewayGrain, Task<T>> ask)
     {
         for (var gateway = 0; ; gateway++)
         {
             try
             {
-                return await orleans.GetGrain<IGatewayGrain>(gateway).Describe().WaitAsync(DescribeTimeout);
+                return await ask(orleans.GetGrain<IGatewayGrain>(gateway)).WaitAsync(DescribeTimeout);
             }
             catch (Exception failure) when (failure is OrleansException or TimeoutException)
             {

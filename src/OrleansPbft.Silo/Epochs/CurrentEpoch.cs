@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.Options;
 using OrleansPbft.Client;
 using OrleansPbft.Instrumentation;
+using OrleansPbft.Journal;
 using OrleansPbft.Silo.Network;
 
 namespace OrleansPbft.Silo;
@@ -30,6 +31,9 @@ internal sealed class SiloEpoch(PbftCluster cluster, IServiceProvider services)
     );
 
     public PbftCluster Cluster => cluster;
+
+    /// <summary>What the member's voting key allows it in this epoch; null in a local cluster, and while the silo starts.</summary>
+    public MemberStanding? Standing { get; init; }
 
     public ProtocolHistory History => _history.Value;
 

@@ -41,7 +41,9 @@ internal sealed class EpochWatcher(
                 && _asking.GetValueOrDefault(member.Name)?.IsCompleted != false
             )
                 _asking[member.Name] = AskAsync(
-                    _links is null ? OfSilo(cluster, new(index)) : EpochSources.OfMember(member.Address),
+                    _links is null
+                        ? OfSilo(cluster, new(index))
+                        : EpochSources.OfMember(member.Address, folder.Certificate),
                     cluster.File!,
                     stop
                 );
@@ -55,7 +57,7 @@ internal sealed class EpochWatcher(
     {
         try
         {
-            host.Learn(await source.FollowAsync(known, stop));
+            host.Learn(await EpochSources.FollowAsync(known, [source], stop));
         }
         catch (InvalidDataException forked)
         {

@@ -10,8 +10,8 @@ using OrleansPbft.Silo.Silos;
 namespace OrleansPbft.Silo.Epochs;
 
 /// <summary>
-/// Says to the cluster what a member's silo says without its administrator: which program it has, that it is ready for a
-/// proposal, and that it has a new voting key. It also makes backups.
+/// Says to the cluster what a member's silo says without its administrator: which program it has, and that it is ready
+/// for a proposal. It also makes backups.
 /// </summary>
 internal sealed class MemberAgent(
     MemberHost host,
@@ -27,8 +27,11 @@ internal sealed class MemberAgent(
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan AfterRefusal = TimeSpan.FromSeconds(2);
 
-    private readonly Lazy<ConfigurationClient> _client = new(() => new(services.GetRequiredService<SiloClient>()));
+    private readonly Lazy<ConfigurationClient> _client = new(() =>
+        new(services.GetRequiredService<SiloClient>(), () => epochs.Cluster.Configuration!)
+    );
     private readonly Dictionary<string, string> _said = []; // the last sentence about each subject, so that the log does not repeat it
+    private readonly Dictionary<Digest, string?> _built = []; // why each approved configuration cannot be built
     private bool _isSafeToStop;
 
     /// <summary>The name of this silo's member.</summary>
@@ -39,22 +42,6 @@ internal sealed class MemberAgent(
         machines.TryInspect(
             static (ConfigurationService service) => service.HasEnded ? [] : service.Proposals.ToArray()
         ) ?? [];
-
-    /// <summary>Has an epoch install a new voting key, and erase the old one.</summary>
-    /// <returns>The new key.</returns>
-    /// <exception cref="PbftException">The cluster refuses, or does not answer.</exception>
-    public async Task<PublicKey> RenewVotingKeyAsync(CancellationToken cancellationToken)
-    {
-        var current = epochs.Cluster.Configuration!;
-        if (host.Standing is not (MemberStanding.Voting or MemberStanding.Renewing))
-            throw new PbftOperationException(OperationStatus.Rejected, epochs.Cluster.Inactive!);
-        using var key = host.PrepareVotingKey();
-        await _client.Value.SubmitAsync(
-            RenewVotingKey.Of(current, current.Find(Member)!, key, folder.Identity),
-            cancellationToken
-        );
-        return key.PublicKey;
-    }
 
     /// <summary>Makes a backup of the newest certified state. First it has the cluster reach a checkpoint, if that works.</summary>
     /// <returns>Its bytes, how many executed batches it lacks, and what to dispose of afterwards. Null if the replica has no certified state.</returns>
@@ -98,7 +85,7 @@ internal sealed class MemberAgent(
     {
         try
         {
-            await SpeakAsync(epochs.Cluster, stop);
+            await SpeakAsync(epochs.Value, stop);
         }
         catch (Exception failure)
             when (failure
@@ -111,22 +98,17 @@ internal sealed class MemberAgent(
             )
         {
             // Other refusals are usual, such as when the others have just decided without this silo.
-            var matters = host.Standing == MemberStanding.Renewing || failure is not PbftException;
+            var matters = failure is not PbftException;
             if (IsNews("", failure.Message))
                 log.NotSaid(matters ? LogLevel.Warning : LogLevel.Debug, failure.Message);
             await Task.Delay(AfterRefusal, Time, stop);
         }
     }
 
-    private async Task SpeakAsync(PbftCluster cluster, CancellationToken stop)
+    private async Task SpeakAsync(SiloEpoch epoch, CancellationToken stop)
     {
-        var current = cluster.Configuration!;
-        if (host.Standing == MemberStanding.Renewing)
-        {
-            await RenewVotingKeyAsync(stop);
-            await Task.Delay(AfterRefusal, Time, stop); // until this silo has heard of the epoch
-        }
-        else if (host.Standing == MemberStanding.Removed)
+        var (cluster, current) = (epoch.Cluster, epoch.Cluster.Configuration!);
+        if (epoch.Standing == MemberStanding.Removed)
         {
             await ReportSafeToStopAsync(cluster, stop);
         }
@@ -140,27 +122,29 @@ internal sealed class MemberAgent(
                     is { } record
                 && record.Program != host.ProgramDigest
             )
-                await _client.Value.SubmitAsync(DeclareProgram.Of(current, Member, program, folder.Identity), stop);
+                await _client.Value.SubmitAsync(DeclareProgram.Of(current, record, program, folder.Identity), stop);
         }
         else if (cluster.Inactive is null)
         {
             if (machines.Own?.Gauges.State == nameof(ReplicaCondition.Normal))
                 await SayReadyAsync(current, Proposals, stop);
         }
-        else if (host.Standing == MemberStanding.Voting && current.DescribeDifference(host.OwnProgram) is not null)
+        else if (epoch.Standing == MemberStanding.Voting)
         {
-            // It was restarted with the next program too early. The upgrade to that needs its word all the same.
-            var open = await _client.Value.ReadProposalsAsync(current, stop);
+            // It was restarted with the next program or identity key. The proposal of that needs its word all the same.
+            var open = await _client.Value.ReadProposalsAsync(stop);
             await SayReadyAsync(
                 current,
-                open.Where(one => current.Next(one.Changes).DescribeDifference(host.OwnProgram) is null),
+                open.Where(one =>
+                    one.Round is not null && current.Next(one.Changes).DescribeDifference(host.OwnProgram) is null
+                ),
                 stop
             );
             await Task.Delay(AfterRefusal, Time, stop);
         }
     }
 
-    /// <summary>Answers all at once, so that a faulty member's proposal which refuses the answer holds up no other.</summary>
+    /// <summary>Answers all at once, so that a proposal which refuses the answer holds up no other.</summary>
     private Task<MemberRecord[]> SayReadyAsync(
         ClusterConfiguration current,
         IEnumerable<Proposal> proposals,
@@ -168,31 +152,38 @@ internal sealed class MemberAgent(
     ) =>
         Task.WhenAll(
             proposals
-                .Where(one => !one.Ready.Contains(Member) && IsReady(current, one))
-                .Select(one =>
-                    _client.Value.SubmitAsync(
-                        Respond.Of(current, Member, one, ProposalResponse.Ready, folder.Identity),
-                        stop
-                    )
-                )
+                .Where(one => one.Round is not null && !one.Ready.Contains(Member))
+                .Select(one => TrySignReady(current, one))
+                .OfType<Respond>()
+                .Select(ready => _client.Value.SubmitAsync(ready, stop))
         );
 
-    private bool IsReady(ClusterConfiguration current, Proposal proposal)
+    private Respond? TrySignReady(ClusterConfiguration current, Proposal proposal)
     {
         var next = current.Next(proposal.Changes);
-        if (next.Find(Member) is not { } member)
-            return false;
-        var obstacle =
-            member.IdentityKey != folder.Identity.PublicKey && member.IdentityKey != folder.NextIdentity
-                ? $"The new identity key, {ConfigFolder.NextOf(ConfigFolder.IdentityKey)}, is not in {folder.Path}."
-            : next.DescribeDifference(host.OwnProgram) is not null
-            && next.DescribeDifference(NextProgram.Load(folder.Path) ?? host.OwnProgram) is { } difference
-                ? $"The proposed program is not installed here: {difference}. Install it, and run 'pbft upgrade check'. "
-                    + $"That writes {ConfigFolder.NextProgram}, which must be in {folder.Path}."
-            : host.FindProblemWithOptions(next);
-        if (obstacle is not null && IsNews(Proposal.ProposerOf(proposal.Id), proposal.Id + obstacle))
+        if (!ConfigurationRules.Staying(current, next).Contains(Member))
+            return null;
+        using var identity = folder.LoadIdentityOf(next);
+        if (FindObstacle(next, identity) is not { } obstacle)
+            return Respond.Of(current, Member, proposal, ProposalResponse.Ready, identity!);
+        if (IsNews(Proposal.ProposerOf(proposal.Id), proposal.Id + obstacle))
             log.NotReady(proposal.Id, obstacle);
-        return obstacle is null;
+        return null;
+    }
+
+    private string? FindObstacle(ClusterConfiguration next, KeyPair? identity)
+    {
+        if (identity is null)
+            return $"The identity key {next.Find(Member)!.IdentityKey.Fingerprint} is not in {folder.Path}. A new one belongs into {ConfigFolder.NextOf(ConfigFolder.IdentityKey)}.";
+        if (
+            next.DescribeDifference(host.OwnProgram) is not null
+            && next.DescribeDifference(NextProgram.Load(folder.Path) ?? host.OwnProgram) is { } difference
+        )
+            return $"The proposed program is not installed here: {difference}. Install it, and run 'pbft upgrade check'. "
+                + $"That writes {ConfigFolder.NextProgram}, which must be in {folder.Path}.";
+        if (!_built.TryGetValue(next.Digest, out var problem))
+            problem = _built[next.Digest] = host.TryBuild(next, identity);
+        return problem;
     }
 
     /// <summary>A removed member may be the only one with the certificate, until a quorum of the new members has it.</summary>

@@ -1,3 +1,4 @@
+using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Options;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
@@ -62,7 +63,7 @@ internal sealed class MemberHost(
     /// <summary>The digest of <see cref="OwnProgram"/>, in hexadecimal digits.</summary>
     public string ProgramDigest => field ??= ConfigurationChanges.Of(OwnProgram).Digest.ToHex();
 
-    public MemberStanding Standing { get; private set; }
+    private MemberStanding? Standing => epochs.Value.Standing;
 
     /// <summary>The cluster as far as this silo has heard of it. It may not have entered that epoch yet.</summary>
     public ClusterFile Newest => _newest;
@@ -110,24 +111,42 @@ internal sealed class MemberHost(
         _wake.Release();
     }
 
-    /// <summary>
-    /// Gets the key that is to become the member's voting key: the one made for a lost journal, or else a new one.
-    /// The caller disposes of it.
-    /// </summary>
-    public KeyPair PrepareVotingKey()
+    /// <summary>Makes the key that is to follow the voting key, unless it is there. Null if this silo has another voting key.</summary>
+    /// <param name="replaced">The fingerprint of the voting key.</param>
+    public ProvenKey? PrepareVotingKey(string replaced)
     {
         lock (_gate)
-            return Standing == MemberStanding.Renewing ? _directory!.LoadVotingKey() : _directory!.PrepareNextKey();
+        {
+            if (
+                _directory!.Standing != MemberStanding.Voting
+                || _directory.Cluster.Current.Find(folder.Member)!.VotingKey.Fingerprint != replaced
+            )
+                return null;
+            using var key = _directory.PrepareNextKey();
+            return ProvenKey.Of(folder.Member, key);
+        }
     }
 
-    /// <summary>Says why this silo's own settings do not allow it to run a configuration; null if they do.</summary>
-    public string? FindProblemWithOptions(ClusterConfiguration configuration)
+    /// <summary>Builds all that this silo would run in a proposed epoch, as a handover does, and starts none of it.</summary>
+    /// <returns>Why that fails; null if it works.</returns>
+    public string? TryBuild(ClusterConfiguration next, KeyPair identity)
     {
-        var merged = ClusterParameters.Merge(options.Value.Protocol, configuration.Options);
-        var problems = merged.Problems() is { Count: > 0 } found ? found : _links?.FindProblems(new(merged)) ?? [];
-        return problems.Count == 0
-            ? null
-            : $"Its own settings do not fit the agreed options. {string.Join(' ', problems)} Change them, and restart it.";
+        if (FindProblemWithOptions(next) is { } problem)
+            return problem;
+        try
+        {
+            using var votingKey = KeyPair.Create();
+            using var certificate = TlsCertificate.Create(identity);
+            var epoch = new SiloEpoch(CreateCluster(epochs.Cluster.File!, votingKey, inactive: null, next), provider);
+            var created = machines.CreateTrial(epoch, services.Create(epoch.Cluster, provider));
+            using (created.Sessions)
+                CreateLinks(epoch, created, certificate);
+            return null;
+        }
+        catch (Exception failure) // whatever it is, it would stop this silo in that epoch
+        {
+            return $"It cannot build what that epoch needs: {failure.GetType().Name}: {failure.Message}";
+        }
     }
 
     /// <summary>Counts the replicas that say that they work in an epoch, or a later one, and have its first state.</summary>
@@ -139,7 +158,7 @@ internal sealed class MemberHost(
         {
             status = _links is null
                 ? await ActivatorUtilities.CreateInstance<ClusterStatus>(provider).ReadAsync(cancellationToken)
-                : await StatusDocument.FetchAsync(file.Current, cancellationToken);
+                : await FederationStatus.FetchAsync(file.Current, folder.Identity, cancellationToken);
         }
         catch (PbftConnectionException)
         {
@@ -166,60 +185,63 @@ internal sealed class MemberHost(
         lock (_gate)
         {
             _directory?.Dispose();
-            _directory = MemberDirectory.Open(
-                new DirectoryStorage(options.Value.JournalDirectory),
-                folder.Member,
-                folder.File,
-                new(),
-                LoadRecoveredState
-            );
+            try
+            {
+                _directory = MemberDirectory.Open(
+                    new DirectoryStorage(options.Value.JournalDirectory),
+                    folder.Member,
+                    folder.File,
+                    new(),
+                    LoadRecoveredState
+                );
+            }
+            catch (JournalLostException lost)
+            {
+                throw new JournalLostException(
+                    $"{lost.Message} There are two remedies:\n"
+                        + "  * Bring the journal back: mount its volume, or correct Pbft:JournalDirectory. Never use a copy.\n"
+                        + $"  * If it is gone for good, declare it lost. That needs your administrator's key and a quorum of the others: {DeclareLost}"
+                );
+            }
+
             _newest = _directory.Cluster.Newest(_newest);
             _newest = _shared?.Exchange(_newest) ?? _newest;
         }
 
-        if (_directory.WasLost)
-            log.VotingKeyLost(options.Value.JournalDirectory);
         Start();
     }
 
+    /// <summary>The command that gives this member a new journal directory.</summary>
+    private string DeclareLost =>
+        (
+            _links is null
+                ? $"{Commands.Console} --endpoint ANOTHER-SILO members declare-lost --folder {folder.Path}"
+                : $"{Commands.Console} --config {folder.Path} members declare-lost"
+        )
+        + (
+            options.Value.JournalDirectory == folder.PathOf(ConfigFolder.Journals)
+                ? ""
+                : $" --journal {options.Value.JournalDirectory}"
+        );
+
     /// <summary>Starts the replica of the directory's epoch, or says why there is none.</summary>
-    /// <param name="unsavedStart">The state with which the epoch starts, if it is only in memory.</param>
-    private void Start(StateSnapshot? unsavedStart = null)
+    private void Start()
     {
         var (file, directory) = (_directory!.Cluster, _directory);
-        Standing = directory.Standing;
         if (file.TryUpdate(folder.PathOf(ConfigFolder.Cluster)) is { } unsaved)
             log.ClusterFileNotUpdated(folder.Path, options.Value.JournalDirectory, unsaved);
         folder.UseIdentityOf(_newest.Current);
         if (folder.RetiredIdentityProblem is { } unerased)
             log.RetiredIdentityNotErased(folder.Path, unerased);
-        var inactive = FindObstacle(file.Current);
+        var inactive = FindObstacle(directory.Standing, file.Current);
         _votingKey = inactive is null ? directory.LoadVotingKey() : null;
-        var cluster = PbftCluster.CreateMember(
-            file,
-            folder.Member,
-            options.Value.Protocol,
-            isOneOrleansCluster: _links is null,
-            _votingKey,
-            inactive
-        );
-        var epoch = new SiloEpoch(cluster, provider);
+        var cluster = CreateCluster(file, _votingKey, inactive);
+        var epoch = new SiloEpoch(cluster, provider) { Standing = directory.Standing };
         if (inactive is null)
         {
-            journals.Open(cluster, directory, unsavedStart);
-            if (options.Value.Durability == Durability.None)
-                directory.MarkUnrecorded();
+            journals.Open(cluster, directory);
             var created = machines.Create(epoch, services.Create(cluster, provider), onEnded: () => _wake.Release());
-            _links?.Connect(
-                new(
-                    cluster.Hosted[0],
-                    cluster.Membership,
-                    [.. file.Current.Members.Select(static one => one.Address)],
-                    folder.Certificate,
-                    cluster.Verifier.Limits
-                ),
-                new PeerInbox(created.Replica, epoch)
-            );
+            _links?.Connect(CreateLinks(epoch, created, folder.Certificate)!);
             epochs.Set(epoch);
             machines.Run(cluster, created);
             log.EpochEntered(file.Current.Epoch, cluster.Hosted[0], cluster.Options.Cluster, file.Start.Sequence);
@@ -241,21 +263,63 @@ internal sealed class MemberHost(
             && last.DescribeDifference(current.Program) is not null;
     }
 
-    private string? FindObstacle(ClusterConfiguration configuration) =>
-        Standing switch
+    private PbftCluster CreateCluster(
+        ClusterFile file,
+        KeyPair? votingKey,
+        string? inactive,
+        ClusterConfiguration? proposed = null
+    ) =>
+        PbftCluster.CreateMember(
+            file,
+            folder.Member,
+            options.Value.Protocol,
+            isOneOrleansCluster: _links is null,
+            votingKey,
+            inactive,
+            proposed
+        );
+
+    private ReplicaLinks.OfEpoch? CreateLinks(
+        SiloEpoch epoch,
+        MachineHosts.Machines own,
+        X509Certificate2 certificate
+    ) =>
+        _links?.Create(
+            new(
+                own.Replica.Id,
+                epoch.Cluster.Membership,
+                [.. epoch.Cluster.Configuration!.Members.Select(static one => one.Address)],
+                certificate,
+                epoch.Cluster.Verifier.Limits
+            ),
+            new PeerInbox(own.Replica, epoch)
+        );
+
+    /// <summary>Says why this silo's own settings do not allow it to run a configuration; null if they do.</summary>
+    private string? FindProblemWithOptions(ClusterConfiguration configuration)
+    {
+        var merged = ClusterParameters.Merge(options.Value.Protocol, configuration.Options);
+        var problems = merged.Problems() is { Count: > 0 } found ? found : _links?.FindProblems(new(merged)) ?? [];
+        return problems.Count == 0
+            ? null
+            : $"Its own settings do not fit the agreed options. {string.Join(' ', problems)} Change them, and restart it.";
+    }
+
+    private string? FindObstacle(MemberStanding standing, ClusterConfiguration configuration) =>
+        standing switch
         {
             MemberStanding.Joining =>
                 $"{folder.Member} is no member yet. It joins by itself once a proposal has added it.",
             MemberStanding.Removed =>
                 $"{folder.Member} was removed, and its voting key is erased. The log says when this silo is safe to stop.",
             MemberStanding.Superseded =>
-                $"Another process has the identity of {folder.Member}, and has replaced the voting key of this one. Stop one of the two. "
-                    + $"To go on with this one, stop the other, move {options.Value.JournalDirectory} away, and restart it.",
+                $"The journal of {folder.Member} was declared lost, so the one in {options.Value.JournalDirectory} cannot vote again. "
+                    + $"Stop this silo, and rename that directory. Put the one that 'declare-lost' has made in its place, or make another: {DeclareLost}",
             _ when configuration.Find(folder.Member)!.IdentityKey != folder.Identity.PublicKey =>
                 $"The identity key of {folder.Member} is {configuration.Find(folder.Member)!.IdentityKey.Fingerprint}, which is not in {folder.Path}. "
                     + "Put it there and restart, or have it replaced: pbft members rotate identity",
             MemberStanding.Renewing =>
-                "Its journal was lost. It waits for an epoch with its new voting key, which needs a quorum of the other members.",
+                $"It waits for the epoch that has its new voting key. If 'declare-lost' has failed, stop this silo, and run it again: {DeclareLost}",
             _ when configuration.DescribeDifference(OwnProgram) is { } difference =>
                 $"It has another program than the agreed one: {difference}. Start the agreed build. If an upgrade to this one is under way, it joins by itself.",
             _ => FindProblemWithOptions(configuration),
@@ -330,10 +394,10 @@ internal sealed class MemberHost(
             Learn(current.With(ConfigurationService.Certify(current.Current, stable, final, _votingKey!)));
         if (_shared is not null)
             Learn(_shared.Exchange(_newest));
-        using (var lease = _isUpgradeUnchecked ? replica?.LeaseStableState() : null)
+        if (_isUpgradeUnchecked && replica?.LeaseStableState() is { } lease)
         {
-            if (lease is not null)
-                CheckUpgrade(current.Current.Epoch, lease.State);
+            _isUpgradeUnchecked = false;
+            _ = Task.Run(() => CheckUpgrade(current.Current.Epoch, lease)); // it reads the whole state
         }
 
         var hasState = _hasOldJournals && replica?.Inspect(static machine => machine.HasSavedState) == true;
@@ -380,11 +444,20 @@ internal sealed class MemberHost(
     }
 
     /// <summary>Reports values that were stored after the members had checked the program. Refusing it now would halt the cluster.</summary>
-    private void CheckUpgrade(long epoch, StateSnapshot state)
+    private void CheckUpgrade(long epoch, StateLease lease)
     {
-        _isUpgradeUnchecked = false;
-        foreach (var loss in Program.FindLosses(state))
-            log.UpgradeCannotRead(epoch, loss);
+        using (lease)
+        {
+            try
+            {
+                foreach (var loss in Program.FindLosses(lease.State))
+                    log.UpgradeCannotRead(epoch, loss);
+            }
+            catch (Exception failure) // its pages may go when the epoch ends, or the silo stops
+            {
+                log.UpgradeNotChecked(failure.Message);
+            }
+        }
     }
 
     /// <summary>Stops the replica, and starts that of a later epoch, or the same one from its journal.</summary>
@@ -401,14 +474,9 @@ internal sealed class MemberHost(
         }
         else
         {
-            // Without durability the state goes to the disk only if this process must end for the next epoch.
-            var staysInMemory =
-                options.Value.Durability == Durability.None
-                && (state?.Sequence, state?.Digest) == (next.Start.Sequence, next.Start.Digest)
-                && (next.Current.DescribeDifference(OwnProgram) ?? FindProblemWithOptions(next.Current)) is null;
             lock (_gate)
-                _directory!.Advance(next, staysInMemory ? null : state);
-            Start(staysInMemory ? state : null);
+                _directory!.Advance(next, state);
+            Start();
         }
 
         retired?.Dispose(); // not earlier: the last messages of the old replica may still have been on their way

@@ -16,14 +16,11 @@ internal sealed class SharedClusterFile(string path, ILogger<SharedClusterFile> 
     {
         try
         {
-            var (exists, written) = (File.Exists(path), File.GetLastWriteTimeUtc(path));
+            var written = File.GetLastWriteTimeUtc(path);
             if ((written, own.Current.Epoch) == _seen)
                 return own;
-            var shared = exists ? ClusterFile.Load(path) : own.UpTo(0);
-            var newest = shared.Newest(own);
             // If two silos write at once, the older file may win. The silo that knows more sees that, and writes again.
-            if (newest != shared)
-                newest.Save(path);
+            var newest = own.Exchange(path);
             _seen = (written, newest.Current.Epoch);
             return newest;
         }

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Threading.RateLimiting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
@@ -50,6 +51,7 @@ internal static class FederationHost
         // TLS must be set up by code, and then all addresses must be. A setting with addresses would only cause a
         // warning. The value here is not empty, because the server would then look for the setting elsewhere.
         builder.Configuration.AddInMemoryCollection([KeyValuePair.Create(WebHostDefaults.ServerUrlsKey, (string?)";")]);
+        builder.Services.AddSingleton<PublicRequestLimiter>();
         var listen = settings.Listen ?? folder.Address;
         builder.WebHost.ConfigureKestrel(kestrel =>
         {
@@ -70,7 +72,7 @@ internal static class FederationHost
     public static void UseFederation(this WebApplication app)
     {
         var epochs = app.Services.GetRequiredService<CurrentEpoch>();
-        var asked = new StatusForOthers();
+        var limiter = app.Services.GetRequiredService<PublicRequestLimiter>();
         app.Use(
             (context, next) =>
             {
@@ -83,7 +85,7 @@ internal static class FederationHost
                         path == ClusterFile.EpochsPath
                         || epochs.Cluster.Hosted.Any(own => path == $"/v1/replicas/{own.Index}");
                     return isPublic && HttpMethods.IsGet(context.Request.Method)
-                        ? asked.ServeAsync(context, next)
+                        ? limiter.ServeAsync(context, next)
                         : ProblemMapper.WriteAsync(
                             context,
                             StatusCodes.Status404NotFound,
@@ -114,35 +116,29 @@ internal static class FederationHost
         else
             kestrel.ListenAnyIP(address.Port, configure);
     }
+}
 
-    /// <summary>
-    /// Answers requests of others for status and certificates, but only a few at a time, because an answer costs more than
-    /// a request.
-    /// </summary>
-    private sealed class StatusForOthers
+/// <summary>Limits how many requests for status and certificates are answered at once, because an answer costs more than a request.</summary>
+/// <remarks>
+/// Each member, each listed client and each other address has a limit of its own. So nobody can keep the certificate of an
+/// epoch from somebody else. The queues are as long as the number of connections allows.
+/// </remarks>
+internal sealed class PublicRequestLimiter : IDisposable
+{
+    public const int MaxPerOwner = 2;
+
+    private readonly PartitionedRateLimiter<object> _limiter = PartitionedRateLimiter.Create<object, object>(
+        static owner =>
+            RateLimitPartition.GetConcurrencyLimiter(owner, static _ =>
+                new() { PermitLimit = MaxPerOwner, QueueLimit = int.MaxValue }
+            )
+    );
+
+    public async Task ServeAsync(HttpContext context, RequestDelegate next)
     {
-        private const int MaxAtOnce = 8;
-
-        private int _atOnce;
-
-        public async Task ServeAsync(HttpContext context, RequestDelegate next)
-        {
-            try
-            {
-                if (Interlocked.Increment(ref _atOnce) <= MaxAtOnce)
-                    await next(context);
-                else
-                    await ProblemMapper.WriteAsync(
-                        context,
-                        StatusCodes.Status429TooManyRequests,
-                        "busy",
-                        "Too many ask this replica at once. Try again later."
-                    );
-            }
-            finally
-            {
-                Interlocked.Decrement(ref _atOnce);
-            }
-        }
+        using var lease = await _limiter.AcquireAsync(Caller.Of(context).Connection.Owner, 1, context.RequestAborted);
+        await next(context);
     }
+
+    public void Dispose() => _limiter.Dispose();
 }

@@ -79,6 +79,13 @@ internal sealed class MachineHosts : IDisposable
         return Create(epoch, epoch.Cluster.Hosted[0], services, clock, clock.Now, onEnded);
     }
 
+    /// <summary>Makes the machines that a member would have in a proposed epoch, without state and journal. They must never run.</summary>
+    public Machines CreateTrial(SiloEpoch epoch, IStateMachine[] services)
+    {
+        var clock = new HostClock(_time);
+        return Create(epoch, epoch.Cluster.Hosted[0], services, clock, clock.Now, onEnded: null, isTrial: true);
+    }
+
     /// <summary>Lets a member's machines run from the next call to their grains. They send at once, so their epoch must be the current one.</summary>
     public void Run(PbftCluster cluster, Machines machines) => _running = new(cluster, [machines]);
 
@@ -168,7 +175,8 @@ internal sealed class MachineHosts : IDisposable
         IStateMachine[] services,
         HostClock clock,
         Instant opening,
-        Action? onEnded
+        Action? onEnded,
+        bool isTrial = false
     )
     {
         var cluster = epoch.Cluster;
@@ -179,9 +187,10 @@ internal sealed class MachineHosts : IDisposable
         var faults = _options.FaultInjection.Enabled ? new FaultSwitch(id, new PeerSink(id, peers), _time) : null;
         var ledger = services.OfType<LedgerService>().SingleOrDefault();
         ledger?.Signer = (cluster.Id, cluster.KeyOf(id));
-        var state = new ReplicatedState(cluster.Options, cluster.Id, _journals.CreatePages(id), services);
+        var pages = isTrial ? new(new MemoryPageStorage()) : _journals.CreatePages(id);
+        var state = new ReplicatedState(cluster.Options, cluster.Id, pages, services);
         var machine = new Replica(id, cluster.Options, state);
-        var journal = _journals.Recover(id, machine);
+        var journal = isTrial ? new NullJournal() : _journals.Recover(id, machine);
         // Not for what was executed again: that was logged the first time.
         state.OnOperationFailed = _failures.Report;
         var replicaLog = _logs.CreateLogger<ReplicaHost>();

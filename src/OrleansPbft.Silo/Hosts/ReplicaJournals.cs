@@ -29,8 +29,6 @@ internal sealed class ReplicaJournals(
     >.Empty;
     private string? _memberPath; // of a member's journal in the current epoch
 
-    private StateSnapshot? _unsavedStart; // of a member without durability
-
     // Each only until its replica has recovered.
     private readonly Dictionary<ReplicaId, RecoveredJournal> _recovered = [];
 
@@ -81,19 +79,13 @@ internal sealed class ReplicaJournals(
     /// <summary>Opens the journal that a member has for one epoch.</summary>
     /// <param name="cluster">The epoch.</param>
     /// <param name="member">The member's directory.</param>
-    /// <param name="unsavedStart">The state with which the epoch starts, if it is only in memory.</param>
-    /// <exception cref="JournalException">It is damaged or unreadable. Or it has votes, but durability is off.</exception>
-    public void Open(PbftCluster cluster, MemberDirectory member, StateSnapshot? unsavedStart)
+    /// <exception cref="JournalException">It is damaged or unreadable.</exception>
+    public void Open(PbftCluster cluster, MemberDirectory member)
     {
         var replica = cluster.Hosted[0];
-        (_memberPath, _unsavedStart) = (member.Journal.Name, unsavedStart);
+        _memberPath = member.Journal.Name;
         Acquire(cluster.Membership.Id, replica, member.Pages);
         Open(replica);
-        if (
-            options.Value.Durability == Durability.None
-            && _recovered[replica].Records.Any(static one => one.Subject is not StateSnapshot)
-        )
-            throw PassedOver(replica, "make another federation with the console's 'keys init'.");
     }
 
     /// <summary>Uses a member's directory, and names it if the operating system refuses.</summary>
@@ -118,9 +110,7 @@ internal sealed class ReplicaJournals(
     /// <summary>Makes the store for the pages of a replica that has yet to recover.</summary>
     public PageStore CreatePages(ReplicaId replica) =>
         new(
-            options.Value.Durability == Durability.None
-                ? _unsavedStart?.Storage ?? new MemoryPageStorage()
-                : _recovered[replica].Pages,
+            options.Value.Durability == Durability.None ? new MemoryPageStorage() : _recovered[replica].Pages,
             (long)options.Value.StateCacheMiB << 20
         );
 
@@ -139,11 +129,8 @@ internal sealed class ReplicaJournals(
             );
         try
         {
-            JournalRecord[] start = _unsavedStart is { } state
-                ? [new(JournalRecordKind.StableState, View.Initial, state.Sequence, state.Digest, state)]
-                : [];
-            Access(replica, () => machine.Recover(start.Concat(recovered.Records)));
-            return options.Value.Durability == Durability.None ? new NullJournal() : recovered.Journal;
+            Access(replica, () => machine.Recover(recovered.Records));
+            return recovered.Journal;
         }
         catch (ArgumentException refused)
         {
@@ -155,9 +142,7 @@ internal sealed class ReplicaJournals(
 
     /// <summary>The open journals and their folders, in the order of their replicas.</summary>
     public IEnumerable<(ReplicaId Replica, ReplicaJournal Journal, string Directory)> Opened =>
-        _opened
-            .Where(_ => options.Value.Durability != Durability.None)
-            .Select(one => (one.Key, one.Value, PathOf(one.Key)));
+        _opened.Select(one => (one.Key, one.Value, PathOf(one.Key)));
 
     /// <summary>Closes the journals. A member opens that of its next epoch afterwards.</summary>
     public async ValueTask DisposeAsync()
@@ -185,14 +170,11 @@ internal sealed class ReplicaJournals(
         if (options.Value.JournalDirectory.Trim().Length == 0)
             return;
         foreach (var replica in cluster.Hosted.Where(Exists))
-            throw PassedOver(replica, "leave out JournalDirectory.");
+            throw new JournalPassedOverException(
+                $"There is a journal of {replica} in {PathOf(replica)}, but Durability is None. The journal would miss what the replica sends now, so the replica could "
+                    + "contradict itself later. Set Durability to Sync. To work without journals, leave out JournalDirectory."
+            );
     }
-
-    private JournalPassedOverException PassedOver(ReplicaId replica, string otherwise) =>
-        new(
-            $"There is a journal of {replica} in {PathOf(replica)}, but Durability is None. The journal would miss what the replica sends now, so the replica could "
-                + $"contradict itself later. Set Durability to Sync. To work without journals, {otherwise}"
-        );
 
     private static void Record(JournalDirectory directory, ProgramIdentity identity)
     {

@@ -48,9 +48,6 @@ internal sealed class ReplicaFolder
     /// <summary>The member's identity key.</summary>
     public KeyPair Identity => _credentials.Key;
 
-    /// <summary>The key that is to replace <see cref="Identity"/>; null if there is none.</summary>
-    public PublicKey? NextIdentity => KeyFile.PublicKeyIn(ConfigFolder.NextOf(PathOf(ConfigFolder.IdentityKey)));
-
     /// <summary>Why the identity key that <see cref="Identity"/> has replaced is still in the folder; null if it is not.</summary>
     public string? RetiredIdentityProblem => _credentials.NotErased;
 
@@ -87,7 +84,7 @@ internal sealed class ReplicaFolder
             return null;
         }
 
-        var file = Try(ConfigFolder.Cluster, static file => ClusterFile.Load(file));
+        var file = Try(ConfigFolder.Cluster, ClusterFile.LoadOwn);
         var member = Try(ConfigFolder.Member, MemberFile.Load)?.ToMember();
         var wanted = member is null ? null : file?.Current.Find(member.Name)?.IdentityKey;
         var identity = Try(ConfigFolder.IdentityKey, key => Credentials.Load(key, wanted));
@@ -98,7 +95,7 @@ internal sealed class ReplicaFolder
         if (
             wanted is null
             || wanted == identity!.Key.PublicKey
-            || file!.Configurations.Any(one => one.Find(member!.Name)?.IdentityKey == member.IdentityKey)
+            || file!.ValuesOf(Setting.IdentityKeyOf(member!.Name)).Contains($"{member.IdentityKey}")
         )
             return new(path, file!, member!, identity!, clientKeys!, token);
         problems.Add(
@@ -128,6 +125,15 @@ internal sealed class ReplicaFolder
             return;
         // The old ones are not disposed of, because connections under way may still use them.
         _credentials = Credentials.Load(PathOf(ConfigFolder.IdentityKey), wanted);
+    }
+
+    /// <summary>Loads the identity key that a configuration names; null if the folder lacks it. The caller disposes of it.</summary>
+    public KeyPair? LoadIdentityOf(ClusterConfiguration configuration)
+    {
+        var (path, wanted) = (PathOf(ConfigFolder.IdentityKey), configuration.Find(Member)?.IdentityKey);
+        return Array.Find([ConfigFolder.NextOf(path), path], one => KeyFile.PublicKeyIn(one) == wanted) is { } found
+            ? KeyFile.Load(found)
+            : null;
     }
 
     private const string UrlsKey = "Urls";
@@ -220,6 +226,9 @@ internal sealed class ReplicaFolder
         public static Credentials Load(string path, PublicKey? wanted)
         {
             var next = ConfigFolder.NextOf(path);
+            // After the key was lost, the silo runs with the next one, so that it can say that it is ready for it.
+            if (!System.IO.File.Exists(path) && KeyFile.PublicKeyIn(next) is { } waiting && waiting != wanted)
+                return new(KeyFile.Load(next), NotErased: null);
             try
             {
                 return new(KeyFile.LoadCurrent(path, wanted), NotErased: null);

@@ -53,14 +53,7 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
     {
         var own = CreateApplication(cluster, provider);
         if (cluster.Info.HasLedger)
-        {
-            var ledger = new LedgerService(cluster.Options, cluster.Info.Services, own, cluster.RoleAuthority)
-            {
-                File = cluster.File,
-            };
-            own = [.. own, ledger];
-        }
-
+            own = [.. own, new LedgerService(cluster.Options, cluster.Info.Services, own, cluster.RoleAuthority)];
         if (cluster.Configuration is not { } configuration)
             return own;
         var clients = configuration.Access == AccessMode.Listed ? cluster.CreateRegister() : null;

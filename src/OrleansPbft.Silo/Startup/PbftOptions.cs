@@ -61,7 +61,7 @@ public sealed class PbftOptions
 
     /// <summary>Whether replicas keep journals, so that nothing is lost when any or all of them restart.</summary>
     /// <value>
-    /// <c>None</c> by default, so each start makes a new cluster. <c>Sync</c> by default for the silo of a federation.
+    /// <c>None</c> by default, so each start makes a new cluster. A member of a federation or an Orleans cluster always has <c>Sync</c>.
     /// <c>Sync</c> needs <see cref="JournalDirectory"/>.
     /// </value>
     public Durability Durability { get; set; }

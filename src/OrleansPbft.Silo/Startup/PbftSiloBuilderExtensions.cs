@@ -268,9 +268,12 @@ public static class PbftSiloBuilderExtensions
                 options => RoleAuthorityList.Matches(options.RoleAuthority, folder.File.Current.RoleAuthority),
                 $"RoleAuthority must be the same for all replicas, and the cluster file has '{RoleAuthorityList.Format(folder.File.Current.RoleAuthority.AsSpan())}'. "
                     + "Do not set it for a replica with a folder. 'keys init --role-authority' and 'proposals create' set it."
+            )
+            .Validate(
+                static options => options.Durability == Durability.Sync,
+                "Durability must be Sync for a member, because only its journal keeps it from voting twice. Remove this setting."
             );
         builder.Services.PostConfigure<PbftOptions>(options =>
-            // Also without durability, because the voting key is there.
             options.JournalDirectory = folder.PathOf(
                 options.JournalDirectory.Trim().Length > 0 ? options.JournalDirectory : ConfigFolder.Journals
             )

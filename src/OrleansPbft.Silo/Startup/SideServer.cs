@@ -47,7 +47,7 @@ internal sealed class SideServer : IHostedService, IAsyncDisposable
 
         var services = builder.Services;
         if (application.GetService<MemberAgent>() is { } agent)
-            services.AddSingleton(agent);
+            services.AddSingleton(agent).AddSingleton(application.GetRequiredService<MemberHost>());
         services.AddSingleton<IClientGateway>(ActivatorUtilities.CreateInstance<ClientGateway>(application));
         // Not yet, because it needs a cluster with grains.
         services.AddSingleton(_ => application.GetRequiredService<GrainClient>());
@@ -62,8 +62,10 @@ internal sealed class SideServer : IHostedService, IAsyncDisposable
     /// <summary>Where it listens, once it has started.</summary>
     public ICollection<string> Urls => _server.Urls;
 
+    public IServiceProvider Services => _server.Services;
+
     /// <summary>All that it serves.</summary>
-    public IEnumerable<Endpoint> Endpoints => _server.Services.GetRequiredService<EndpointDataSource>().Endpoints;
+    public IEnumerable<Endpoint> Endpoints => Services.GetRequiredService<EndpointDataSource>().Endpoints;
 
     /// <summary>Begins a web server that shares the replicas, the clock and the log with an application, and no settings but ours.</summary>
     public static WebApplicationBuilder CreateBuilder(IServiceProvider application, string urls)

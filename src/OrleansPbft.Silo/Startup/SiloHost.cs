@@ -137,7 +137,7 @@ internal static class SiloHost
               --Pbft:Replicas=7                     n: 4 to {ClusterSize.MaxReplicas}, or 1 for development
               --Pbft:Service=Counter                run only this service, or several with commas
               --Urls=http://127.0.0.1:5081          the address to listen on
-              --Pbft:Durability=Sync                keep the state on disk, in --Pbft:JournalDirectory=FOLDER (default in a federation)
+              --Pbft:Durability=Sync                keep the state on disk, in --Pbft:JournalDirectory=FOLDER (always with --config)
               --Pbft:Monitoring:Urls=URL            serve health and Prometheus metrics there, such as {MonitoringServer.ExampleUrl}
               --Pbft:Telemetry:Console=true         print each traced span (in Development)
               --Pbft:Telemetry:SampleRatio=1        trace every request

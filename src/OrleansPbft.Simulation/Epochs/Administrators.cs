@@ -76,7 +76,7 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
     {
         // Only one journal is lost at a time, and only one that was in use.
         var candidates = Array.FindAll(Members, one =>
-            one.Renewals < ConfigurationService.MaxRenewals && one.Replica?.Epoch == Current.Epoch && !one.IsCutOff
+            one.Renewals < RenewVotingKey.MaxPerDay && one.Replica?.Epoch == Current.Epoch && !one.IsCutOff
         );
         if (candidates.Length == 0 || (change != EpochChange.RenewKey && Members.Any(static one => one.IsRecovering)))
             return false;
@@ -98,7 +98,7 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
         _hasTakenEffect = () => changes.Values.All(one => Current.Settings.GetValueOrDefault(one.Key) == one.Value);
     }
 
-    /// <summary>Sends the next command for the proposal. The last approval waits for the silos, so that it ends the epoch.</summary>
+    /// <summary>Sends the next command for the proposal.</summary>
     private void Pursue()
     {
         var current = Current;
@@ -118,10 +118,12 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
             return;
         }
 
+        if (open.Round is not null)
+            return;
         var approver = run.Random.Pick(Array.FindAll(Members, one => !open.Approvals.Contains(one.Name)));
-        var isLast = open.Approvals.Length + 1 >= current.Membership.Cluster.Quorum;
-        var nextSize = changes.Values.GetValueOrDefault(Setting.Members)?.Split(',').Length ?? current.Members.Length;
-        if (!isLast || open.Ready.Length >= new ClusterSize(nextSize).Quorum)
-            client.Submit(Respond.Of(current, approver.Name, open, ProposalResponse.Approve, approver.Admin), isLast);
+        client.Submit(
+            Respond.Of(current, approver.Name, open, ProposalResponse.Approve, approver.Admin),
+            endsEpoch: false
+        );
     }
 }

@@ -12,6 +12,7 @@ internal enum EpochWitness
     RetiredKeysErased,
     CrashesInHandover,
     CrashesInStart,
+    StartsWithoutVolume,
 
     /// <summary>A replica entered a view after the last batch of its epoch was proposed.</summary>
     ViewChangesAtEnd,

@@ -10,7 +10,7 @@ namespace OrleansPbft.Simulation.Epochs;
 /// <remarks>It mirrors the silo's <c>MemberHost</c>, <c>MemberAgent</c> and <c>EpochWatcher</c>. Change it with them.</remarks>
 internal sealed class SimulatedMember
 {
-    /// <summary>About how many operations of the disk a start has, if it makes a new key.</summary>
+    /// <summary>About how many operations of the disk the first start has.</summary>
     private const int StartWrites = 30;
 
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
@@ -28,6 +28,7 @@ internal sealed class SimulatedMember
     private long _lastLeft = -1; // the newest epoch that it has tried to leave
     private bool _hasOldJournals;
     private bool _isAwake;
+    private bool _isLost; // until its operator has made a new directory
     private PublicKey? _toRetire;
 
     public SimulatedMember(EpochRun run, int number)
@@ -90,15 +91,15 @@ internal sealed class SimulatedMember
         _run.Checker.LostJournalOf(_run.Checker.History.Current.Find(Name)!.VotingKey);
         Crash();
         _run.Report.Count(keepsKey ? EpochWitness.JournalsLost : EpochWitness.DisksLost);
-        (IsRecovering, Renewals) = (true, Renewals + 1);
+        (_isLost, IsRecovering, Renewals) = (true, true, Renewals + 1);
         if (!keepsKey)
-            (_disk, _entered) = (new(Name), -1);
+            _disk = new(Name);
         for (var epoch = 0; epoch <= _run.Checker.History.Current.Epoch; epoch++)
             MemberDirectory.JournalOf(_disk, epoch).DeleteAll();
         _disk.FlushDirectory();
     }
 
-    /// <summary>Has it ask for a new voting key, until an epoch has one.</summary>
+    /// <summary>Has its administrator ask for a new voting key, until an epoch has one.</summary>
     public void Renew(PublicKey current) => (_toRetire, Renewals) = (current, Renewals + 1);
 
     /// <summary>Lets it look soon whether its epoch has ended.</summary>
@@ -143,6 +144,8 @@ internal sealed class SimulatedMember
     private void Boot()
     {
         if (!_run.IsHealed && _run.Random.Chance(_run.Plan.StartCrashPerMille))
+            StartWithoutVolume();
+        if (!_run.IsHealed && _run.Random.Chance(_run.Plan.StartCrashPerMille))
             _disk.CrashAt = _disk.Operations + _run.Random.Between(0, StartWrites);
         try
         {
@@ -154,12 +157,34 @@ internal sealed class SimulatedMember
             _run.Report.Count(EpochWitness.CrashesInStart);
             LosePower();
         }
+        catch (JournalLostException)
+        {
+            _run.Checker.Require(_isLost, $"Handover: a crash has cost {Name} its journal.");
+            (_disk, _entered, _isLost) = (new(Name), -1, false);
+            MemberDirectory.Create(_disk, _run.Keys.Create());
+            _run.Time.After(Interval, Boot);
+        }
+    }
+
+    /// <summary>Starts it while its volume is not mounted. It must refuse, and leave nothing behind.</summary>
+    private void StartWithoutVolume()
+    {
+        var empty = new SimulatedStorage(Name);
+        try
+        {
+            MemberDirectory.Open(empty, Name, _folder, _run.JournalOptions).Dispose();
+        }
+        catch (JournalLostException)
+        {
+            _run.Report.Count(EpochWitness.StartsWithoutVolume);
+        }
+
+        _run.Checker.Require(empty.List().Count == 0, $"Lost disks: {Name} has acted without its operator.");
     }
 
     private void Open()
     {
         _directory = MemberDirectory.Open(_disk, Name, _folder, _run.JournalOptions, createKey: _run.Keys.CreateOwned);
-        _run.Checker.Require(IsRecovering || !_directory.WasLost, $"Handover: a crash has cost {Name} its journal.");
         _newest = _directory.Cluster.Newest(_folder);
         Start();
     }
@@ -270,15 +295,21 @@ internal sealed class SimulatedMember
         {
             using var key =
                 Standing == MemberStanding.Renewing ? _directory!.LoadVotingKey() : _directory!.PrepareNextKey();
-            _client.Submit(RenewVotingKey.Of(current, own!, key, _identity), endsEpoch: true);
+            var renewal = RenewVotingKey.Of(current, Name, ProvenKey.Of(Name, key), _run.Time.Now, Admin);
+            _client.Submit(renewal, endsEpoch: true);
         }
         else if (
             Replica is { Machine.Condition: ReplicaCondition.Normal, Configuration: { HasEnded: false } service }
-            && service.Proposals.FirstOrDefault(one => !one.Ready.Contains(Name)) is { } proposal
+            && service.Proposals.FirstOrDefault(one => one.Round is not null && !one.Ready.Contains(Name))
+                is { } proposal
             && current.Next(proposal.Changes).Find(Name) is not null
         )
         {
-            _client.Submit(Respond.Of(current, Name, proposal, ProposalResponse.Ready, _identity), endsEpoch: false);
+            var isLast = (proposal with { Ready = [.. proposal.Ready, Name] }).FindObstacle(current) is null;
+            _client.Submit(
+                Respond.Of(current, Name, proposal, ProposalResponse.Ready, _identity),
+                endsEpoch: isLast || _run.Random.Chance(300) // silos answer at once, so any may be the last
+            );
         }
     }
 

@@ -93,7 +93,7 @@ internal sealed class Generator(int seed, FaultKind[] kinds)
             )
             .Where(member => kind is not (FaultKind.Byzantine or FaultKind.LostDisk) || member == (_liar ?? member))
             .Where(member =>
-                kind != FaultKind.LostDisk || _lostDisks.Count(one => one == member) < ConfigurationService.MaxRenewals
+                kind != FaultKind.LostDisk || _lostDisks.Count(one => one == member) < RenewVotingKey.MaxPerDay
             );
 
     private Fault Draw(FaultKind kind, List<Fault> others)

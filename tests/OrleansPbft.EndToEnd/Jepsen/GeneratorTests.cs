@@ -51,7 +51,7 @@ public sealed class GeneratorTests
             .CountBy(static one => one.Targets[0]);
 
         Assert.Equal(
-            Enumerable.Repeat(ConfigurationService.MaxRenewals, Federation.Replicas),
+            Enumerable.Repeat(RenewVotingKey.MaxPerDay, Federation.Replicas),
             losses.Select(static one => one.Value)
         );
     }

@@ -126,7 +126,7 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
             case FaultKind.LostDisk:
                 await EachAsync(static node => node.KillAsync());
                 await EachAsync(static node => node.Disk.ReplaceAsync());
-                return () => EachAsync(static node => node.StartAsync());
+                return () => EachAsync(DeclareLostAsync);
             case FaultKind.Byzantine:
                 await testbed.SetFaultAsync(
                     fault.Targets[0],
@@ -193,16 +193,29 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
             await testbed.SaidAsync(member, "This silo is safe to stop");
             await testbed.RemoveAsync(member);
         }
+    }
 
-        async Task<(int ExitCode, string Output)> AdministerAsync(string member, params string[] arguments)
-        {
-            await using var console = ProgramProcess.Start(
-                "Client",
-                [.. arguments, "--config", federation.PathOf(member), "--timeout", "30", "--json"]
-            );
-            var exitCode = await console.ExitAsync(Testbed.RecoveryLimit);
-            return (exitCode, exitCode == 0 ? console.Output : console.Output + console.Errors);
-        }
+    /// <summary>Gives a member a new journal directory as soon as the other faults leave a quorum, and starts its silo.</summary>
+    private async Task DeclareLostAsync(Node node)
+    {
+        await Poll.UntilNoneAsync(
+            async () =>
+                await AdministerAsync($"replica-{node.Member}", "members", "declare-lost") is (not 0, var output)
+                    ? $"Recovery: the journal of {node.Member} cannot be declared lost: {output}"
+                    : null,
+            Testbed.RecoveryLimit
+        );
+        await node.StartAsync();
+    }
+
+    private async Task<(int ExitCode, string Output)> AdministerAsync(string member, params string[] arguments)
+    {
+        await using var console = ProgramProcess.Start(
+            "Client",
+            [.. arguments, "--config", testbed.Federation.PathOf(member), "--timeout", "30", "--json"]
+        );
+        var exitCode = await console.ExitAsync(Testbed.RecoveryLimit);
+        return (exitCode, exitCode == 0 ? console.Output : console.Output + console.Errors);
     }
 
     /// <summary>No replica may diverge, and only the liar may be accused. Both can happen unseen by clients.</summary>

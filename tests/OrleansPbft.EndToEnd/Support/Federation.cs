@@ -235,7 +235,9 @@ internal sealed class Federation : IAsyncDisposable
     public async Task<JsonElement> AdministerAsync(int member, params string[] arguments)
     {
         var folder = PathOf($"replica-{member}");
-        string[] target = Silos is null ? ["--config", folder] : ["--endpoint", Silos[member].ToString()];
+        string[] target = Silos is null
+            ? ["--config", folder]
+            : ["--endpoint", Silos[_silos.ContainsKey(member) ? member : _silos.Keys.Min()].ToString()];
         string[] own = Silos is null || arguments[0] == "backup" ? [] : ["--folder", folder];
         var end = arguments.Contains("--") ? Array.IndexOf(arguments, "--") : arguments.Length;
         await using var console = ProgramProcess.Start(

@@ -104,7 +104,7 @@ public sealed class LinkIdentityTests : IDisposable
         await zero.Log.LineAsync("is in another epoch than this silo");
         Assert.Equal((0, 0), (zero.Links.Linked.Count, one.Links.Linked.Count));
 
-        one.Links.Connect(_cluster.IdentityOf(1, membership: next), one);
+        one.Links.Connect(one.Links.Create(_cluster.IdentityOf(1, membership: next), one));
 
         zero.Links.Send(new(1), new byte[] { 1 });
         one.Links.Send(new(0), new byte[] { 2 });
@@ -119,7 +119,9 @@ public sealed class LinkIdentityTests : IDisposable
         one.Links.Send(new(0), new byte[] { 1 });
         await zero.NextAsync();
 
-        zero.Links.Connect(_cluster.IdentityOf(0, membership: _cluster.File.After(1).Current.Membership), zero);
+        zero.Links.Connect(
+            zero.Links.Create(_cluster.IdentityOf(0, membership: _cluster.File.After(1).Current.Membership), zero)
+        );
 
         await one.Log.LineAsync("closed the link: it has left this epoch");
     }

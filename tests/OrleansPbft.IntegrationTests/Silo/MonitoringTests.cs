@@ -8,7 +8,10 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using OpenTelemetry.Exporter;
 using OrleansPbft.Client;
+using OrleansPbft.Cryptography;
 using OrleansPbft.Exporters.Tests;
+using OrleansPbft.Journal;
+using OrleansPbft.Journal.Storage;
 using OrleansPbft.Links.Tests;
 using OrleansPbft.Silo.Tests.Support;
 using OrleansPbft.Tests;
@@ -59,7 +62,8 @@ public sealed class MonitoringTests : IAsyncDisposable
     [Fact]
     public async Task A_silo_without_a_replica_names_its_member_and_is_inactive()
     {
-        Directory.Delete(Path.Combine(_folders[2], "journal"), recursive: true); // with the voting key
+        using (var key = KeyPair.Create()) // which no epoch has installed
+            MemberDirectory.Create(new DirectoryStorage(Path.Combine(_folders[2], "journal")), key);
         await StartAsync(AnyPort, silo => silo.AddPbftFederation(_folders[2], AnyPort));
 
         var metrics = (await _http.GetStringAsync("/metrics", Cancelled)).Split('\n');

@@ -67,7 +67,7 @@ public sealed class ReplicaFolderTests : IAsyncLifetime
         Assert.Empty(_problems);
         Assert.Equal(next, folder!.Identity.PublicKey);
         Assert.Equal(canReplace, folder.RetiredIdentityProblem is null);
-        Assert.Equal(canReplace, folder.NextIdentity is null);
+        Assert.Equal(canReplace, !File.Exists(ConfigFolder.NextOf(path)));
     }
 
     private void WriteToken(string text, UnixFileMode mode)

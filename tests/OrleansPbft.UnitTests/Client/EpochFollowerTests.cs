@@ -12,20 +12,20 @@ public sealed class EpochFollowerTests : IAsyncDisposable
     private static readonly ClusterFile Replaced = Founded.Then(Founded.Current.ToMembers("a", "b", "c", "e"));
 
     private readonly ManualTime _time = new();
-    private readonly List<EpochCertificate> _followed = [];
+    private readonly List<ClusterFile> _followed = [];
     private readonly List<long> _entered = [];
     private readonly EpochFollower _follower;
 
     public EpochFollowerTests()
     {
         _follower = new(
-            new(Founded.Current),
+            new(Founded),
             static (_, epoch) => new ScriptedTransport(new(epoch.Configuration!.Options)),
             new(new()),
             _time
         )
         {
-            OnFollowed = _followed.AddRange,
+            OnFollowed = epoch => _followed.Add(epoch.History!),
         };
         _follower.Add(route => _entered.Add(route.Cluster.Epoch));
     }
@@ -44,9 +44,8 @@ public sealed class EpochFollowerTests : IAsyncDisposable
         await FollowAsync(file);
 
         Assert.Equal([0, 16, 17], _entered);
-        Assert.Equal(file.Certificates, _followed);
+        Assert.Equal(file.Certificates, _followed[^1].Certificates);
         Assert.Equal(Founded.Id, _follower.Current.Cluster.Id);
-        Assert.Equal(17, (await SourceOf(file).FollowAsync(Founded, Cancelled)).Current.Epoch);
     }
 
     [Fact]
@@ -78,7 +77,28 @@ public sealed class EpochFollowerTests : IAsyncDisposable
         await slow;
 
         Assert.Equal(entered, _entered);
-        Assert.Equal(file.UpTo(entered[^1]).Certificates, _followed);
+        Assert.Equal(entered[1..], _followed.Select(static one => one.Current.Epoch));
+    }
+
+    [Fact]
+    public async Task A_source_that_lies_or_stalls_holds_up_no_page_of_another()
+    {
+        var (file, other) = (Founded.After(2 * ClusterFile.PageSize + 1), Found(service: "Counter").After(16));
+        var (stalled, asked) = (new TaskCompletionSource<EpochCertificate[]>(), new List<long>());
+
+        var following = EpochSources.FollowAsync(Founded, [StallAsync, SourceOf(other), AnswerAsync], Cancelled);
+        Assert.Equal([0, 16, 32], asked);
+        stalled.SetResult(file.PageFrom(0)[..3]);
+
+        Assert.Equal(file.Certificates, (await following).Certificates);
+
+        Task<EpochCertificate[]> StallAsync(long from, CancellationToken cancelled) => stalled.Task;
+
+        Task<EpochCertificate[]> AnswerAsync(long from, CancellationToken cancelled)
+        {
+            asked.Add(from);
+            return Task.FromResult(file.PageFrom(from));
+        }
     }
 
     [Fact]

@@ -28,23 +28,9 @@ public sealed class MemberDirectoryTests : IDisposable
 
         var again = Open(Renewed);
 
-        Assert.Equal((Voting, false, 0), (again.Standing, again.WasLost, again.Cluster.Current.Epoch));
+        Assert.Equal((Voting, 0), (again.Standing, again.Cluster.Current.Epoch));
         Assert.Equal(Key("d/voting").PublicKey, KeyOf(again));
         Assert.Equal([JournalRecordKind.Prepared], RecordsOf(again));
-    }
-
-    [Fact]
-    public void Votes_without_a_journal_cost_the_key_only_in_their_own_epoch()
-    {
-        var first = Open(Founded);
-        first.MarkUnrecorded();
-        first.Advance(Founded.After(1), state: null);
-
-        var upgraded = Open(Founded);
-        Assert.Equal(Voting, upgraded.Standing);
-
-        upgraded.MarkUnrecorded();
-        Assert.Equal(Renewing, Open(Founded).Standing);
     }
 
     [Fact]
@@ -62,9 +48,11 @@ public sealed class MemberDirectoryTests : IDisposable
     [InlineData("epoch-0/")]
     [InlineData("cluster.json")]
     [InlineData("voting.pem")]
-    public void A_member_that_has_lost_files_votes_again_only_with_a_new_key_in_a_new_epoch(string lost)
+    public void A_member_that_lacks_files_refuses_to_start_and_goes_on_when_they_are_back(string lost)
     {
         Vote(Open(Founded));
+        Dispose();
+        var whole = _disk.Copy();
         foreach (var storage in new[] { _disk, MemberDirectory.JournalOf(_disk, 0) })
         {
             var prefix = storage == _disk ? "" : "epoch-0/";
@@ -74,36 +62,50 @@ public sealed class MemberDirectoryTests : IDisposable
                 storage.Delete(name);
         }
 
+        var operations = _disk.Operations;
+        var refusal = Assert.Throws<JournalLostException>(() => Open(Founded));
+
+        Assert.Contains($"{(lost == "" ? "voting.pem" : lost.TrimEnd('/'))} is missing", refusal.Message);
+        Assert.Equal(operations, _disk.Operations);
+        _disk = whole;
+        Assert.Equal([JournalRecordKind.Prepared], RecordsOf(Open(Founded)));
+    }
+
+    [Fact]
+    public void A_directory_in_place_of_a_lost_one_votes_from_the_epoch_that_has_its_key()
+    {
+        MemberDirectory.Create(_disk = new(), Key("d/new"));
+
+        Assert.Equal(Renewing, Open(Founded).Standing);
         var directory = Open(Founded);
-        Assert.Equal(
-            (Renewing, true, Key("d/new").PublicKey),
-            (directory.Standing, directory.WasLost, KeyOf(directory))
-        );
-        directory = Open(Founded, newKey: "d/unused");
-        Assert.Equal(
-            (Renewing, false, Key("d/new").PublicKey),
-            (directory.Standing, directory.WasLost, KeyOf(directory))
-        );
         directory.Advance(Founded.After(1), state: null);
         Assert.Equal(Renewing, directory.Standing);
         directory.Advance(Founded.After(1).Then(Renew), state: null);
 
         Assert.Equal(Voting, directory.Standing);
         Assert.Empty(RecordsOf(directory));
-        AssertErased("d/voting");
+        directory.Journal.DeleteAll();
+        Assert.Throws<JournalLostException>(() => Open(Founded));
     }
 
     [Fact]
-    public void A_renewed_key_is_replaced_too_when_its_journal_is_lost()
+    public void Only_a_directory_whose_key_has_never_signed_takes_the_place_of_a_lost_one()
     {
-        _disk = new();
-        var directory = Open(Founded);
-        directory.Advance(Renewed, state: null);
-        directory.Journal.DeleteAll();
+        var root = Directory.CreateTempSubdirectory("orleanspbft-member-");
+        var storage = new DirectoryStorage(Path.Combine(root.FullName, "journal"));
+        Assert.Throws<JournalLostException>(() => MemberDirectory.Open(storage, "d", Founded, Disk.Options()));
+        Assert.Empty(root.GetFileSystemInfos());
 
-        directory = Open(Founded, newKey: "d/third");
+        MemberDirectory.RequireUnused(storage);
+        MemberDirectory.Create(storage, Key("d/new"));
+        using (MemberDirectory.Open(storage, "d", Founded, Disk.Options()))
+            Assert.Throws<JournalInUseException>(() => MemberDirectory.RequireUnused(storage));
+        MemberDirectory.RequireUnused(storage);
+        using (var directory = MemberDirectory.Open(storage, "d", Founded, Disk.Options()))
+            directory.Advance(Renewed, state: null);
 
-        Assert.Equal((Renewing, Key("d/third").PublicKey), (directory.Standing, KeyOf(directory)));
+        Assert.Throws<JournalMismatchException>(() => MemberDirectory.RequireUnused(storage));
+        root.Delete(recursive: true);
     }
 
     [Fact]
@@ -142,7 +144,7 @@ public sealed class MemberDirectoryTests : IDisposable
         var others = Found(["a", "b", "c", "e"]);
         Assert.Equal(Joining, Open(others).Standing);
         var directory = Open(others);
-        Assert.Equal((Joining, false), (directory.Standing, directory.WasLost));
+        Assert.Equal(Joining, directory.Standing);
 
         directory.Advance(others.Then(others.Current.ToMembers("a", "b", "c", "d")), state: null);
 
@@ -221,14 +223,6 @@ public sealed class MemberDirectoryTests : IDisposable
         CrashEverywhere(() => Open(Founded), static after => Assert.Equal(Voting, after.Standing));
 
     [Fact]
-    public void A_crash_while_a_lost_journal_is_noticed_never_revives_the_old_key()
-    {
-        Open(Founded).Journal.DeleteAll();
-
-        CrashEverywhere(() => Open(Founded), static after => Assert.Equal(Renewing, after.Standing));
-    }
-
-    [Fact]
     public void A_crash_while_a_key_is_retired_never_revives_it_when_the_cluster_file_is_lost_too()
     {
         Vote(Open(Founded));
@@ -289,7 +283,8 @@ public sealed class MemberDirectoryTests : IDisposable
                 _disk = disk.AfterCrash(new((ulong)operations), outcome);
                 if (lostFile is not null)
                     _disk.Delete(lostFile);
-                check(Open(Founded, newKey: "d/after"));
+                if (lostFile is null || Record.Exception(() => Open(Founded)) is not JournalLostException)
+                    check(Open(Founded, newKey: "d/after"));
             }
         }
     }

@@ -142,7 +142,7 @@ public sealed class StateRecoveryTests : IDisposable
     [InlineData(false)]
     public void It_continues_into_the_next_epoch(bool hasOldBatches)
     {
-        var renewal = RenewVotingKey.Of(_file.Current, _file.Current.Find("d")!, Key("d/2"), Key("d/identity"));
+        var renewal = RenewVotingKey.Of(_file.Current, "d", ProvenKey.Of("d", Key("d/2")), Make.Noon, Key("d/admin"));
         Execute(ServiceAddress.Add(renewal.Encode(), 1, 2));
         var old = hasOldBatches ? Journal("a", Committed(1, 7)) : null;
         var backup = hasOldBatches ? null : Backup(8);
@@ -163,20 +163,12 @@ public sealed class StateRecoveryTests : IDisposable
     [Fact]
     public void Journals_that_end_with_their_epoch_promise_nothing_about_the_next()
     {
-        var renewal = RenewVotingKey.Of(_file.Current, _file.Current.Find("d")!, Key("d/2"), Key("d/identity"));
+        var renewal = RenewVotingKey.Of(_file.Current, "d", ProvenKey.Of("d", Key("d/2")), Make.Noon, Key("d/admin"));
         Execute(ServiceAddress.Add(renewal.Encode(), 1, 2));
 
         Run([Journal("a", Committed(1, 7)), Journal("b", Committed(1, 7))]);
 
         AssertReported("May be lost: all calls after n8");
-    }
-
-    [Fact]
-    public void The_journal_of_a_member_without_durability_does_not_count()
-    {
-        Run([Journal("a", Committed(1, 6)), Journal("b", [], isUnrecorded: true)]);
-
-        AssertReported("and there are 1.");
     }
 
     [Fact]
@@ -244,7 +236,7 @@ public sealed class StateRecoveryTests : IDisposable
         );
 
     /// <summary>Writes the directory of a member that is in the current epoch.</summary>
-    private string Journal(string member, JournalRecord[] records, bool isUnrecorded = false)
+    private string Journal(string member, JournalRecord[] records)
     {
         var storage = new DirectoryStorage(Path.Combine(_root.FullName, member));
         MemberDirectory.Create(storage, Key($"{member}/voting"));
@@ -256,8 +248,6 @@ public sealed class StateRecoveryTests : IDisposable
             Disk.Options()
         );
         journal.Open().Journal.Save(records);
-        if (isUnrecorded)
-            directory.MarkUnrecorded();
         return storage.Name;
     }
 

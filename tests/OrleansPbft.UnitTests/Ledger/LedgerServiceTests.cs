@@ -86,18 +86,15 @@ public sealed class LedgerServiceTests
         AssertDone(ledger.Ask(new SignCheckpoint(Tile)));
     }
 
-    /// <summary>Their answers differ between replicas, and would make their states differ.</summary>
+    /// <summary>They differ between replicas, and would make their states differ.</summary>
     [Fact]
-    public void Signatures_and_certificates_are_never_ordered()
+    public void Signatures_are_never_ordered()
     {
-        var ledger = new LedgerUnderTest(file: Found()).Fill(1);
+        var ledger = new LedgerUnderTest().Fill(1);
         ledger.Service.Signer = (new(42), TestMembers.Key("a/voting"));
 
-        foreach (var command in new LedgerCommand[] { new SignCheckpoint(0), new ReadEpochs(null) })
-        {
-            AssertDone(ledger.Ask(command));
-            AssertRejected("Only a single replica", ledger.Submit(ForLedger(command))[0]);
-        }
+        AssertDone(ledger.Ask(new SignCheckpoint(0)));
+        AssertRejected("Only a single replica", ledger.Submit(ForLedger(new SignCheckpoint(0)))[0]);
 
         AssertRejected("has no entry 3", ledger.Ask(new SignCheckpoint(3)));
     }
@@ -303,19 +300,5 @@ public sealed class LedgerServiceTests
             Assert.Equal(warm.Service.Steps, cold.Service.Steps);
             Assert.NotEqual(0, cold.Service.Steps);
         }
-    }
-
-    [Fact]
-    public void Certificates_come_in_pages_that_fit()
-    {
-        var file = Found().After(5);
-        var ledger = new LedgerUnderTest(Options with { MaxOperationsPerRequest = 1, MaxResultBytes = 2048 }, file);
-
-        var page = EpochCertificate.DecodePage(AssertDone(ledger.Ask(new ReadEpochs(From: 1))).Span);
-
-        Assert.InRange(page.Length, 1, 3);
-        Assert.Equal(page.Length, EpochCertificate.Verify(file.Configurations[1], page).Length);
-        Assert.Equal("[]", ledger.Ask(new ReadEpochs(long.MaxValue)).ToString());
-        AssertRejected("no epochs", new LedgerUnderTest().Ask(new ReadEpochs(0)));
     }
 }

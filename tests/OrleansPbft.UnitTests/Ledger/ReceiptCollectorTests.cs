@@ -171,13 +171,7 @@ public sealed class ReceiptCollectorTests
         Assert.Equal(17, (await cluster.ProveAsync(1)).Epoch);
         await cluster.GetReceiptAsync(2);
 
-        Assert.Equal(
-            [null, 0, 16],
-            cluster
-                .Questions.Where(static one => one.Replica == 0)
-                .SelectMany(static one => one.Commands.OfType<ReadEpochs>())
-                .Select(static one => one.From)
-        );
+        Assert.Equal([0, 16], cluster.Pages);
     }
 
     [Theory]
@@ -194,23 +188,24 @@ public sealed class ReceiptCollectorTests
         await using var cluster = new ReceiptCluster(Replaced, _time);
         var json = lie switch
         {
-            "another cluster" => Found("wxyz").ToJson(),
+            "another cluster" => System.Text.Encoding.UTF8.GetString(
+                EpochCertificate.EncodePage(Found("wxyz").After(1).PageFrom(0))
+            ),
             "a false certificate" => System.Text.Encoding.UTF8.GetString(
                 EpochCertificate.EncodePage([Founded.End(Founded.Current.ToMembers("a", "x", "y", "z"), ["a"])])
             ),
             _ => lie,
         };
-        cluster.Behaviour = question => question.Answer(question.Replica == 0 ? SignedReplicas.Results(json) : null);
+        cluster.FirstSource = _ => EpochCertificate.DecodePage(System.Text.Encoding.UTF8.GetBytes(json));
 
-        AssertProves("bce", await cluster.ProveAsync(1));
+        Assert.Equal(1, (await cluster.ProveAsync(1)).Epoch);
     }
 
     [Fact]
     public async Task Two_histories_of_one_cluster_are_reported()
     {
         await using var cluster = new ReceiptCluster(Replaced, _time);
-        var other = new LedgerUnderTest(file: Founded.After(1));
-        cluster.Behaviour = question => question.Answer(question.Results(other));
+        cluster.FirstSource = Founded.After(1).PageFrom;
 
         await Assert.ThrowsAsync<PbftFaultyClusterException>(() => cluster.GetReceiptAsync(1));
     }

@@ -78,7 +78,7 @@ internal sealed class LinkedSilo : IPeerInbox, IAsyncDisposable
             },
             maxStrangers
         );
-        silo.Links.Connect(self, silo);
+        silo.Links.Connect(silo.Links.Create(self, silo));
         await silo._app.StartAsync(TestContext.Current.CancellationToken).InTime();
         return silo;
     }

@@ -66,7 +66,7 @@ public sealed class StateQuotaTests
         foreach (var member in "bc")
             Send(_epoch.Response($"{member}", proposal, ProposalResponse.Approve));
         foreach (var member in "abc")
-            Send(_epoch.Response($"{member}", proposal, ProposalResponse.Ready));
+            Send(_epoch.Readiness($"{member}", proposal));
 
         var final = _state.TakeSnapshot();
         var next = ConfigurationUnderTest.After(_epoch.File, final).Current;

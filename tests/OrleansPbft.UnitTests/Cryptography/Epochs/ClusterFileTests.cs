@@ -14,7 +14,13 @@ public sealed class ClusterFileTests : IDisposable
 
     private readonly string _path = Path.GetTempFileName();
 
-    public void Dispose() => File.Delete(_path);
+    private string Mark => Path.ChangeExtension(_path, ".verified");
+
+    public void Dispose()
+    {
+        File.Delete(_path);
+        File.Delete(Mark);
+    }
 
     [Fact]
     public void A_file_reads_as_it_was_written()
@@ -28,6 +34,54 @@ public sealed class ClusterFileTests : IDisposable
         Assert.Equal((2, 512), (read.Current.Epoch, read.Current.Options.LogWindow));
         Assert.Equal("KeyValueStore,Clients,Configuration", read.Current.AllServices);
         Assert.Equal(Founded.ToJson(), read.UpTo(0).ToJson());
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    [InlineData(4)]
+    public void A_file_that_was_verified_before_has_the_same_epochs(int more)
+    {
+        var file = more == 0 ? Founded : Founded.Then(Replace).After(more - 1);
+
+        var read = ClusterFile.ParseVerified(file.ToJson());
+
+        Assert.Equal(file.Configurations.Select(one => one.Digest), read.Configurations.Select(one => one.Digest));
+        Assert.Equal((file.Start, file.ToJson()), (read.Start, read.ToJson()));
+        if (more > 0)
+            AssertRefused("", () => ClusterFile.ParseVerified(file.ToJson().Replace("e.example", "f.example")));
+    }
+
+    /// <summary>A false signature of the first epoch shows whether that is verified again.</summary>
+    [Fact]
+    public void A_long_history_in_an_own_folder_is_verified_once_for_each_content()
+    {
+        var file = Founded.After(ClusterFile.PageSize + 1);
+        var forged = WithFalseFirstEpoch(file);
+        file.Save(_path);
+
+        ClusterFile.LoadOwn(_path);
+        Assert.Equal(DigestOf(file.ToJson()), File.ReadAllText(Mark));
+        File.WriteAllText(_path, forged);
+        AssertRefused("is not that of a member", () => ClusterFile.LoadOwn(_path));
+        File.WriteAllText(Mark, DigestOf(forged));
+
+        Assert.Equal(file.Current.Digest, ClusterFile.LoadOwn(_path).Current.Digest);
+        AssertRefused("is not that of a member", () => ClusterFile.Load(_path));
+        Assert.Null(file.After(1).TryUpdate(_path));
+        Assert.Equal(DigestOf(File.ReadAllText(_path)), File.ReadAllText(Mark));
+
+        static string DigestOf(string json) => Digest.Of(Encoding.UTF8.GetBytes(json)).ToHex();
+    }
+
+    [Fact]
+    public void Of_a_copy_only_the_new_epochs_are_verified_and_taken()
+    {
+        var file = Founded.After(3);
+        File.WriteAllText(_path, WithFalseFirstEpoch(file));
+
+        Assert.Equal(file.ToJson(), file.UpTo(1).Exchange(_path).ToJson());
+        AssertRefused("is not that of a member", () => Founded.Exchange(_path));
     }
 
     [Fact]
@@ -258,6 +312,14 @@ public sealed class ClusterFileTests : IDisposable
             AssertRefused($"{_path} is not a member's file", () => MemberFile.Load(_path));
         }
     }
+
+    private static string WithFalseFirstEpoch(ClusterFile file) =>
+        file.ToJson()
+            .Replace(
+                Convert.ToBase64String(file.Certificates[0].State.Signatures["a"]),
+                Convert.ToBase64String(new byte[64]),
+                StringComparison.Ordinal
+            );
 
     private static void AssertRefused(string reason, Func<object> read) =>
         Assert.Contains(reason, Assert.Throws<InvalidDataException>(read).Message, StringComparison.Ordinal);

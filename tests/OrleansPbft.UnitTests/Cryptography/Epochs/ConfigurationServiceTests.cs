@@ -19,12 +19,13 @@ public sealed class ConfigurationServiceTests
     public void A_proposal_takes_effect_with_the_approval_of_a_quorum()
     {
         var proposal = _test.Open("a", Wider);
-        _test.Answer(proposal, approving: "b", ready: "abcd");
+        _test.Answer(proposal, approving: "b");
         _test.AssertRefused("a has approved a-1 already", _test.Response("a", proposal, Approve));
         _test.AssertRefused("b has approved a-1 already", _test.Response("b", proposal, Approve));
-        Assert.Equal("1 more approval", _test.Service.Proposals.Single().FindObstacle(_test.Current));
+        Assert.Equal("1 more approval", _test.Needs);
 
-        var record = _test.Send(_test.Response("d", proposal, Approve));
+        _test.Answer(proposal, approving: "d", ready: "ab");
+        var record = _test.Send(_test.Readiness("c", proposal));
 
         Assert.Equal(("a", null, "took effect in epoch 1"), (record.Name, record.Open, record.Outcome));
         Assert.Equal((1, 512), (_test.Current.Epoch, _test.Current.Options.LogWindow));
@@ -66,8 +67,9 @@ public sealed class ConfigurationServiceTests
         _test.AssertRefused("not signed", _test.Response("b", proposal, Withdraw) with { Response = Approve });
         _test.AssertRefused("not signed", foreign.Response("b", proposal, Approve));
         _test.AssertRefused("not signed", foreign.Renewal("b", "b/2"));
-        _test.AssertRefused("not signed", _test.Response("b", proposal, Ready, "b/voting"));
         _test.AssertRefused("e is no member in epoch 0", _test.Response("e", proposal, Approve));
+        _test.Answer(proposal, approving: "bc");
+        _test.AssertRefused("not signed", _test.Readiness("b", proposal, "b/voting"));
     }
 
     [Fact]
@@ -93,7 +95,7 @@ public sealed class ConfigurationServiceTests
     public void A_change_makes_all_other_proposals_stale()
     {
         var (open, unsent) = (_test.Open("b", Widest), _test.Proposal("c", Widest));
-        _test.Answer(open, approving: "c", ready: "abc");
+        _test.Answer(open, approving: "c");
 
         _test.Pass(Wider);
 
@@ -119,11 +121,60 @@ public sealed class ConfigurationServiceTests
     {
         var proposal = _test.Open("a", _test.Current.ToMembers("a", "b", "c", "e"));
 
-        _test.Answer(proposal, approving: "bc", ready: "abbd");
-        Assert.Equal("1 more ready silo, of c", _test.Service.Proposals.Single().FindObstacle(_test.Current));
+        _test.Answer(proposal, approving: "bc", ready: "abd");
+        _test.AssertRefused("The silo of b is ready already", _test.Readiness("b", proposal));
+        Assert.Equal("1 more ready silo, of c", _test.Needs);
         _test.Answer(proposal, ready: "c");
 
         Assert.Equal(["a", "b", "c", "e"], _test.Current.Members.Select(static one => one.Name));
+    }
+
+    /// <summary>Approvals take days, and a silo that ran at their beginning may be gone.</summary>
+    [Fact]
+    public void A_silo_is_ready_only_after_the_last_approval()
+    {
+        var proposal = _test.Open("a", Wider);
+        var early = _test.Readiness("d", proposal);
+        _test.AssertRefused("only once it is approved", early);
+
+        _test.Answer(proposal, approving: "bc", ready: "ab");
+        _test.AssertRefused("not signed for this round", early);
+        _test.Now = _test.Now.Plus(TimeSpan.FromSeconds(1));
+        _test.Answer(proposal, approving: "d");
+
+        Assert.Equal("3 more ready silos, of a, b, c, d", _test.Needs);
+    }
+
+    /// <summary>Here d was ready and went down, and c comes back a day later. Three of five would be no quorum.</summary>
+    [Fact]
+    public void A_silo_that_is_ready_late_has_all_answer_again()
+    {
+        var proposal = _test.Open("a", _test.Current.ToMembers("a", "b", "c", "d", "e"));
+        _test.Answer(proposal, approving: "bc");
+        var old = _test.Readiness("d", proposal);
+        _test.Answer(proposal, ready: "abd");
+
+        _test.Now = _test.Now.Plus(TimeSpan.FromDays(1));
+        _test.Answer(proposal, ready: "cabc");
+
+        Assert.Equal("1 more ready silo, of d", _test.Needs);
+        _test.AssertRefused("not signed for this round", old);
+        _test.Now = _test.Now.Plus(Proposal.RoundLength);
+        _test.Answer(proposal, ready: "d");
+        Assert.Equal(1, _test.Current.Epoch);
+    }
+
+    [Fact]
+    public void A_new_identity_key_waits_until_its_silo_has_it()
+    {
+        var proposal = _test.Open("a", Changes((Setting.IdentityKeyOf("a"), $"{Key("a/2")}")));
+
+        _test.Answer(proposal, approving: "bc", ready: "bcd");
+        Assert.Equal("1 more ready silo, of a", _test.Needs);
+        _test.AssertRefused("not signed", _test.Readiness("a", proposal, "a/identity"));
+        _test.Send(_test.Readiness("a", proposal, "a/2"));
+
+        Assert.Equal(1, _test.Current.Epoch);
     }
 
     [Fact]
@@ -144,9 +195,11 @@ public sealed class ConfigurationServiceTests
         _test.Pass(_test.Current.ToMembers("a", "b", "c", "d", "e"), ready: "abcd");
         var proposal = _test.Open("e", Wider);
 
-        _test.Answer(proposal, approving: "ab", ready: "abcde");
+        _test.Answer(proposal, approving: "ab");
+        Assert.Equal("1 more approval", _test.Needs);
+        _test.Answer(proposal, approving: "c", ready: "abc");
         Assert.Equal(1, _test.Current.Epoch);
-        _test.Answer(proposal, approving: "c");
+        _test.Answer(proposal, ready: "e");
 
         Assert.Equal(2, _test.Current.Epoch);
     }
@@ -170,16 +223,20 @@ public sealed class ConfigurationServiceTests
     [Fact]
     public void Replaced_admin_and_identity_keys_count_no_longer()
     {
-        _test.Pass(Changes((Setting.AdminKeyOf("d"), $"{Key("d/2")}"), (Setting.IdentityKeyOf("d"), $"{Key("d/3")}")));
+        _test.Pass(
+            Changes((Setting.AdminKeyOf("d"), $"{Key("d/2")}"), (Setting.IdentityKeyOf("d"), $"{Key("d/3")}")),
+            ready: "abd"
+        );
         var proposal = _test.Open("a", Wider);
 
         _test.AssertRefused("not signed", _test.Response("d", proposal, Approve));
-        _test.AssertRefused("not signed", _test.Response("d", proposal, Ready));
         _test.AssertRefused("not signed", _test.Renewal("d", "d/4"));
         _test.Send(_test.Response("d", proposal, Approve, "d/2"));
-        var record = _test.Send(_test.Response("d", proposal, Ready, "d/3"));
+        _test.Answer(proposal, approving: "b");
+        _test.AssertRefused("not signed", _test.Readiness("d", proposal, "d/identity"));
+        var record = _test.Send(_test.Readiness("d", proposal, "d/3"));
 
-        Assert.Equal(["a", "d", "d"], [.. record.Open!.Approvals, .. record.Open.Ready]);
+        Assert.Equal(["a", "d", "b", "d"], [.. record.Open!.Approvals, .. record.Open.Ready]);
     }
 
     [Fact]
@@ -198,7 +255,7 @@ public sealed class ConfigurationServiceTests
             "Nothing proves that d holds",
             _test.Renewal("d", "e/voting") with
             {
-                Proof = added.Proofs[Key("e/voting").PublicKey.Fingerprint],
+                Next = ProvenKey.Of("e", Key("e/voting")),
             }
         );
         _test.AssertRefused("was used before", _test.Proposal("a", swapped));
@@ -206,18 +263,35 @@ public sealed class ConfigurationServiceTests
     }
 
     [Fact]
-    public void The_identity_key_replaces_the_voting_key_once_for_each_signature()
+    public void A_request_for_a_new_voting_key_expires()
     {
-        _test.AssertRefused("not signed with the identity key", _test.Renewal("d", "d/2", "d/voting"));
-        var (renewal, unsent) = (_test.Renewal("d", "d/2"), _test.Renewal("d", "d/4"));
+        var (renewal, signed) = (_test.Renewal("d", "d/2"), _test.Now);
+
+        _test.Now = signed.Plus(RenewVotingKey.Lifetime + TimeSpan.FromMicroseconds(1));
+        _test.AssertRefused("has expired", renewal);
+        _test.AssertRefused("not signed", renewal with { Time = _test.Now.Microseconds });
+        _test.Now = signed.Plus(TimeSpan.FromMicroseconds(-1));
+        _test.AssertRefused("has expired", renewal);
+        _test.Now = signed.Plus(RenewVotingKey.Lifetime);
+        _test.Send(renewal);
+
+        Assert.Equal(1, _test.Current.Epoch);
+    }
+
+    [Fact]
+    public void The_administrator_replaces_the_voting_key_in_the_epoch_of_the_request()
+    {
+        _test.AssertRefused("not signed with the administrator's key", _test.Renewal("d", "d/2", "d/voting"));
+        _test.AssertRefused("not signed with the administrator's key", _test.Renewal("d", "d/2", "d/identity"));
+        var (renewal, unsent) = (_test.Renewal("d", "d/2"), _test.Renewal("c", "c/2"));
 
         _test.Send(renewal);
 
         Assert.Equal((1, Key("d/2").PublicKey), (_test.Current.Epoch, _test.Current.Find("d")!.VotingKey));
-        _test.AssertRefused("has this voting key already", renewal);
-        _test.AssertRefused("not signed", unsent);
+        _test.AssertRefused("has this voting key already", _test.Renewal("d", "d/2"));
+        _test.AssertRefused("made for epoch 0, and this is epoch 1", unsent);
+        _test.AssertRefused("not signed", unsent with { Epoch = 1 });
         _test.Send(_test.Renewal("d", "d/3"));
-        _test.AssertRefused("not signed", renewal);
         _test.AssertRefused("was used before", _test.Renewal("d", "d/voting"));
         _test.AssertRefused("was used before", _test.Renewal("d", "d/2"));
     }
@@ -245,14 +319,36 @@ public sealed class ConfigurationServiceTests
     public void A_member_cannot_prevent_its_removal_with_new_voting_keys()
     {
         var proposal = _test.Open("a", _test.Current.ToMembers("a", "b", "c", "e"));
-        _test.Answer(proposal, approving: "b", ready: "abc");
+        _test.Answer(proposal, approving: "b");
 
-        _test.AssertRefused("An open proposal has this key", _test.Renewal("d", "e/voting"));
         _test.Send(_test.Renewal("d", "d/2"));
-        _test.Answer(proposal, approving: "c");
+        _test.Answer(proposal, approving: "c", ready: "ab");
+        _test.Send(_test.Renewal("d", "d/3"));
+        Assert.Equal("3 more ready silos, of a, b, c", _test.Needs);
+        _test.Send(_test.Renewal("d", "d/4"));
+        _test.Answer(proposal, ready: "ab");
+        _test.AssertRefused("3 times within a day", _test.Renewal("d", "d/5"));
+        _test.Answer(proposal, ready: "c");
 
-        Assert.Equal((2, null), (_test.Current.Epoch, _test.Current.Find("d")));
+        Assert.Equal((4, null), (_test.Current.Epoch, _test.Current.Find("d")));
         _test.AssertRefused("was used before", _test.Renewal("e", "d/2"));
+    }
+
+    /// <summary>The faulty d sees the request of b, with its proof, and has a proposal with that key ordered first.</summary>
+    [Theory]
+    [InlineData("client:x", null)]
+    [InlineData("program:x", null)]
+    [InlineData("member:b:adminKey", "became stale with epoch 1")]
+    [InlineData("member:b:votingKey", "became stale with epoch 1")]
+    public void A_member_cannot_keep_another_from_replacing_its_voting_key(string setting, string? outcome)
+    {
+        var renewal = _test.Renewal("b", "b/2");
+        _test.Open("d", Changes((setting, renewal.Next.Key)));
+
+        _test.Send(renewal);
+
+        Assert.Equal(Key("b/2").PublicKey, _test.Current.Find("b")!.VotingKey);
+        Assert.Equal(outcome, _test.Service.RecordOf("d").Outcome);
     }
 
     /// <summary>It would stay open while d replaces that key, and then bring the retired key back.</summary>
@@ -284,8 +380,11 @@ public sealed class ConfigurationServiceTests
         test.AssertRefused("This is no program", Declare("a", Changes(("program:protocol", "1"), ("client:x", "y"))));
         test.AssertRefused("names its version", Declare("a", Changes(("program:app", "1"))));
 
+        var corrected = Declare("a", bad);
+        test.Send(corrected);
         foreach (var (member, program) in new[] { ("a", good), ("a", good), ("b", bad), ("d", bad), ("c", good) })
             test.Send(Declare(member, program));
+        test.AssertRefused("is a replay", corrected);
         Assert.False(test.Service.IsProgramAgreed);
         test.Send(Declare("b", good));
 
@@ -295,7 +394,12 @@ public sealed class ConfigurationServiceTests
         static ConfigurationChanges ProgramOf(string app) => Changes(("program:protocol", "1"), ("program:app", app));
 
         DeclareProgram Declare(string member, ConfigurationChanges program, string? signer = null) =>
-            DeclareProgram.Of(test.Current, member, program, Key($"{signer ?? member}/identity"));
+            DeclareProgram.Of(
+                test.Current,
+                test.Service.RecordOf(member),
+                program,
+                Key($"{signer ?? member}/identity")
+            );
     }
 
     [Fact]
@@ -325,6 +429,44 @@ public sealed class ConfigurationServiceTests
         );
 
         Assert.Equal((before, false), (_test.Service.State.Root, _test.Service.HasEnded));
+    }
+
+    /// <summary>Each of these commands is refused, but only after its signature has been verified.</summary>
+    [Fact]
+    public void Commands_count_against_the_work_of_their_request_and_of_their_client()
+    {
+        var (file, now) = (Found(), _test.Now);
+        var options = file.Current.Options;
+        var state = new ReplicatedState(options, file.Id, new ConfigurationService(file.Current, clients: null));
+        var forged = new ConfigurationUnderTest(file).Proposal("a", Wider, key: "d/admin").Encode();
+        var signer = new ClientSigner(file.Id, Key("d/client"), new(options));
+        var requests = Enumerable
+            .Range(1, 10)
+            .Select(session =>
+                signer.SignRequest(
+                    SessionId.Create(now.Plus(TimeSpan.FromMinutes(9)), session),
+                    1,
+                    [.. Enumerable.Repeat<ReadOnlyMemory<byte>>(forged, 100)]
+                )
+            );
+        var verified = 0;
+        state.OnOperationFailed = (_, _) => verified++;
+
+        state.Execute(new(1), BatchEncoding.Encode(now, [.. requests]), View.Initial, default, new());
+
+        // Three requests get 16 signatures each. Then their client has used up its share of the batch.
+        Assert.Equal((48, 7), (verified, state.Deferred.Count));
+    }
+
+    [Fact]
+    public void A_proposal_pays_for_each_key_that_it_has_validated()
+    {
+        _test.Open("a", Wider);
+        var small = _test.Service.Steps;
+
+        _test.Open("b", Changes([.. Enumerable.Range(0, 50).Select(i => ($"client:x{i}", $"{Key($"x/{i}")}"))]));
+
+        Assert.InRange(_test.Service.Steps, 5 * small, int.MaxValue);
     }
 
     [Theory]

@@ -60,6 +60,7 @@ internal sealed class ConfigurationUnderTest
     public MemberRecord Send(ConfigurationCommand command)
     {
         var result = new ArrayBufferWriter<byte>();
+        Service.BeginRequest();
         Service.Apply(command.Encode(), new(default, Now, default, 0, 0), result);
         if (Service.HasEnded && EntersEpochs)
             Enter();
@@ -71,6 +72,7 @@ internal sealed class ConfigurationUnderTest
     /// <summary>Asserts that an operation is refused with this reason, and changes nothing.</summary>
     public void AssertRefused(string reason, byte[] operation)
     {
+        Service.BeginRequest();
         var before = (Service.State.Root, Service.HasEnded, Clients.State.Root);
         var refusal = Assert.Throws<OperationRejectedException>(() =>
             Service.Apply(operation, new(default, Now, default, 0, 0), new ArrayBufferWriter<byte>())
@@ -95,13 +97,15 @@ internal sealed class ConfigurationUnderTest
     public Proposal Open(string member, ConfigurationChanges changes) => Send(Proposal(member, changes)).Open!;
 
     public Respond Response(string member, Proposal proposal, ProposalResponse response, string? key = null) =>
-        Respond.Of(
-            Current,
-            member,
-            proposal,
-            response,
-            Key(key ?? $"{member}/{(response == ProposalResponse.Ready ? "identity" : "admin")}")
-        );
+        Respond.Of(Current, member, proposal, response, Key(key ?? $"{member}/admin"));
+
+    /// <summary>Says that a silo is ready in the proposal's current round, with the identity key that it is to have.</summary>
+    public Respond Readiness(string member, Proposal proposal, string? key = null)
+    {
+        var open = Service.Proposals.Single(one => one.Id == proposal.Id);
+        var identity = (Current.Next(open.Changes).Find(member) ?? Current.Find(member)!).IdentityKey;
+        return Respond.Of(Current, member, open, ProposalResponse.Ready, key is null ? PairOf(identity) : Key(key));
+    }
 
     /// <summary>Lets members respond, each named by one letter.</summary>
     public void Answer(Proposal proposal, string approving = "", string ready = "")
@@ -109,8 +113,11 @@ internal sealed class ConfigurationUnderTest
         foreach (var member in approving)
             Send(Response($"{member}", proposal, ProposalResponse.Approve));
         foreach (var member in ready)
-            Send(Response($"{member}", proposal, ProposalResponse.Ready));
+            Send(Readiness($"{member}", proposal));
     }
+
+    /// <summary>What the only open proposal still needs.</summary>
+    public string? Needs => Service.Proposals.Single().FindObstacle(Current);
 
     /// <summary>Has a, b and c make a change.</summary>
     public void Pass(ConfigurationChanges changes, string approving = "bc", string ready = "abc")
@@ -121,7 +128,7 @@ internal sealed class ConfigurationUnderTest
     }
 
     public RenewVotingKey Renewal(string member, string next, string? key = null) =>
-        RenewVotingKey.Of(Current, Current.Find(member)!, Key(next), Key(key ?? $"{member}/identity"));
+        RenewVotingKey.Of(Current, member, ProvenKey.Of(member, Key(next)), Now, Key(key ?? $"{member}/admin"));
 
     private void Enter()
     {

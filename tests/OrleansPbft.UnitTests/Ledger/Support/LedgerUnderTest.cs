@@ -28,12 +28,11 @@ internal sealed class LedgerUnderTest
     private readonly ImmutableArray<ClientId> _authority;
     private Dictionary<ClientId, long> _numbers = [];
 
-    public LedgerUnderTest(ProtocolOptions? options = null, ClusterFile? file = null, bool hasAuthority = true)
-        : this(options ?? Options, file, hasAuthority ? [Authority] : [], new(), PageStore.DefaultBytes) { }
+    public LedgerUnderTest(ProtocolOptions? options = null, bool hasAuthority = true)
+        : this(options ?? Options, hasAuthority ? [Authority] : [], new(), PageStore.DefaultBytes) { }
 
     private LedgerUnderTest(
         ProtocolOptions options,
-        ClusterFile? file,
         ImmutableArray<ClientId> authority,
         TestStorage storage,
         long cacheBytes
@@ -41,7 +40,7 @@ internal sealed class LedgerUnderTest
     {
         (_options, _authority, Storage) = (options, authority, storage);
         IStateMachine[] application = [new KeyValueStore(), new Diary()];
-        Service = new(options, Names, application, authority) { File = file };
+        Service = new(options, Names, application, authority);
         State = new(options, new(42), new PageStore(storage, cacheBytes), [.. application, Service]);
     }
 
@@ -97,7 +96,7 @@ internal sealed class LedgerUnderTest
     /// <summary>Makes another replica of its state, with nothing in its caches. Both have the same model.</summary>
     public LedgerUnderTest Restart(ProtocolOptions? options = null, long cacheBytes = PageStore.DefaultBytes)
     {
-        var next = new LedgerUnderTest(options ?? _options, Service.File, _authority, Storage, cacheBytes)
+        var next = new LedgerUnderTest(options ?? _options, _authority, Storage, cacheBytes)
         {
             Model = Model,
             _numbers = new(_numbers),

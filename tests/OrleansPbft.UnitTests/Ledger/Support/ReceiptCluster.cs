@@ -27,13 +27,16 @@ internal sealed class ReceiptCluster : IAsyncDisposable
     /// <param name="key">The name of the client's key.</param>
     public ReceiptCluster(ClusterFile file, ManualTime? time = null, int? epoch = null, string key = "a/client")
     {
-        (_file, Ledger) = (file, new LedgerUnderTest(file: file).Fill(3));
+        (_file, Ledger) = (file, new LedgerUnderTest().Fill(3));
         Follower = new(
-            new(file.Configurations[epoch ?? file.Certificates.Count]),
+            new(file.Configurations[epoch ?? file.Certificates.Count]) { Founding = file.Founding },
             (_, cluster) => Connect(cluster.Configuration!),
             new(new()),
             time
-        );
+        )
+        {
+            Sources = [(from, _) => Task.FromResult(FirstSource(from)), (from, _) => Task.FromResult(PageFrom(from))],
+        };
         Client = new(Follower, TestMembers.Key(key), time is null ? Eager : new(), time);
     }
 
@@ -47,6 +50,12 @@ internal sealed class ReceiptCluster : IAsyncDisposable
 
     /// <summary>Returns a replica's reply to a read; null for none. The replicas are asked in their order.</summary>
     public Func<Question, byte[]?> Behaviour { get; set; } = static question => question.Answer();
+
+    /// <summary>What the first of two silos answers when it is asked for certificates. The second one is correct.</summary>
+    public Func<long, EpochCertificate[]> FirstSource { get; set; } = static _ => [];
+
+    /// <summary>From which epochs the second one was asked.</summary>
+    public ConcurrentQueue<long> Pages { get; } = [];
 
     /// <summary>What the replicas were asked.</summary>
     public ConcurrentQueue<Question> Questions { get; } = [];
@@ -62,6 +71,12 @@ internal sealed class ReceiptCluster : IAsyncDisposable
     {
         await Client.DisposeAsync();
         await Follower.DisposeAsync();
+    }
+
+    private EpochCertificate[] PageFrom(long epoch)
+    {
+        Pages.Enqueue(epoch);
+        return _file.PageFrom(epoch);
     }
 
     private ScriptedTransport Connect(ClusterConfiguration epoch)
