@@ -163,11 +163,19 @@ internal static class MembersVerb
     /// <summary>Refuses to take the key from a replica that works. In a federation, nobody else can answer for it.</summary>
     private static async Task RequireStoppedAsync(ClusterTarget target, string member, CancellationToken cancelled)
     {
-        if (target.Folder is null)
-            return;
-        using var keys = target.CreateKeys();
-        var own = (await target.FetchStatusAsync(keys, cancelled)).Replicas.Single(one => one.Member == member);
-        if (own.State is nameof(ReplicaCondition.Normal) or nameof(ReplicaCondition.ViewChanging))
+        StatusDocument status;
+        try
+        {
+            using var keys = target.CreateKeys();
+            status = await target.FetchStatusAsync(keys, cancelled);
+        }
+        catch (PbftRefusedException)
+        {
+            return; // the silo of another member of an Orleans cluster need not tell
+        }
+
+        var state = status.Replicas.FirstOrDefault(one => one.Member == member)?.State;
+        if (state is nameof(ReplicaCondition.Normal) or nameof(ReplicaCondition.ViewChanging))
             throw new UsageException(
                 $"The replica of {member} is running, so it has its journal. Nothing was changed. To give that up anyway, stop its silo first. "
                     + "For a new key only, run 'members rotate voting'."
