@@ -64,12 +64,12 @@ internal static class MembersApi
         TypedResults.Text((await agent!.RenewVotingKeyAsync(cancelled)).Fingerprint);
 
     private static async Task<IResult> BackUpAsync(
-        [FromServices] MemberAgent? agent,
+        [FromServices] BackupSource? backups,
         HttpResponse response,
         CancellationToken cancelled
     )
     {
-        if (await agent!.BackUpAsync(cancelled) is not var (bytes, missing, lease))
+        if (await backups!.BackUpAsync(cancelled) is not var (bytes, missing, lease))
         {
             return ProblemMapper.Answer(
                 StatusCodes.Status409Conflict,

@@ -11,7 +11,7 @@ namespace OrleansPbft.Silo.Epochs;
 
 /// <summary>
 /// Says to the cluster what a member's silo says without its administrator: which program it has, that it is ready for a
-/// proposal, and that it has a new voting key. It also makes backups.
+/// proposal, and that it has a new voting key.
 /// </summary>
 internal sealed class MemberAgent(
     MemberHost host,
@@ -54,44 +54,6 @@ internal sealed class MemberAgent(
             cancellationToken
         );
         return key.PublicKey;
-    }
-
-    /// <summary>Makes a backup of the newest certified state. First it has the cluster reach a checkpoint, if that works.</summary>
-    /// <returns>Its bytes, how many executed batches it lacks, and what to dispose of afterwards. Null if the replica has no certified state.</returns>
-    public async Task<(IEnumerable<ReadOnlyMemory<byte>> Bytes, long Missing, IDisposable Lease)?> BackUpAsync(
-        CancellationToken cancellationToken
-    )
-    {
-        var wanted = machines.Own?.Gauges.LastExecuted ?? 0;
-        try
-        {
-            // Each of these is a batch that changes nothing. A lagging replica is not waited for longer than a window.
-            for (
-                var left = epochs.Cluster.Options.LogWindow;
-                left > 0 && machines.Own?.Gauges.StableCheckpoint < wanted;
-                left--
-            )
-                await _client.Value.SubmitAsync(new ReadMember(Member), cancellationToken);
-        }
-        catch (PbftException failure)
-        {
-            log.BackupIsOlder(failure.Message);
-        }
-
-        if (machines.Own is not { } replica || replica.LeaseStableState() is not { State: var state } lease)
-            return null;
-        var cluster = machines.Cluster;
-        var certified = CertifiedState.Of(
-            cluster.Configuration!,
-            lease.Certificate,
-            state.Header,
-            cluster.KeyOf(replica.Id)
-        );
-        return (
-            BackupFile.Encode(cluster.File!, certified, state.ReadAll()),
-            Math.Max(0, wanted - state.Sequence.Value),
-            lease
-        );
     }
 
     protected override async ValueTask OnTickAsync(CancellationToken stop)

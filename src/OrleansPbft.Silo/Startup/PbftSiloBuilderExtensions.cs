@@ -288,6 +288,7 @@ public static class PbftSiloBuilderExtensions
         builder
             .Services.AddSingleton<MemberHost>()
             .AddSingleton<MemberAgent>()
+            .AddSingleton<BackupSource>()
             .AddHostedService<MemberCheck>()
             .AddHostedService(static provider => provider.GetRequiredService<MemberHost>());
         // After the replica, so that they stop before it.

@@ -48,6 +48,8 @@ internal sealed class SideServer : IHostedService, IAsyncDisposable
         var services = builder.Services;
         if (application.GetService<MemberAgent>() is { } agent)
             services.AddSingleton(agent);
+        if (application.GetService<BackupSource>() is { } backups)
+            services.AddSingleton(backups);
         services.AddSingleton<IClientGateway>(ActivatorUtilities.CreateInstance<ClientGateway>(application));
         // Not yet, because it needs a cluster with grains.
         services.AddSingleton(_ => application.GetRequiredService<GrainClient>());
