@@ -201,7 +201,8 @@ internal static class RecoverVerb
         Instant time
     )
     {
-        var last = old.Current;
+        // A state can also be the end of an epoch whose certificate no source has.
+        var last = StateRecovery.ConfigurationAfter(state.Header, old) ?? old.Current;
         var used = old
             .Configurations.SelectMany(static one => one.Members)
             .SelectMany(static one => one.Keys)

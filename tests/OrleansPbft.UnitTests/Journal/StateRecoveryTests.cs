@@ -11,7 +11,7 @@ namespace OrleansPbft.Journal.Tests;
 
 /// <summary>A recovery finds the newest state that its sources lead to, and says what is lost.</summary>
 /// <remarks>The cluster has executed 1 to 6, with a checkpoint at 4. Batch n puts the key n.</remarks>
-public sealed class StateRecoveryTests : IDisposable
+public sealed partial class StateRecoveryTests : IDisposable
 {
     private static readonly ClusterFile Founded = Found(
         options: new()
@@ -142,8 +142,7 @@ public sealed class StateRecoveryTests : IDisposable
     [InlineData(false)]
     public void It_continues_into_the_next_epoch(bool hasOldBatches)
     {
-        var renewal = RenewVotingKey.Of(_file.Current, _file.Current.Find("d")!, Key("d/2"), Key("d/identity"));
-        Execute(ServiceAddress.Add(renewal.Encode(), 1, 2));
+        Execute(EndOfEpoch());
         var old = hasOldBatches ? Journal("a", Committed(1, 7)) : null;
         var backup = hasOldBatches ? null : Backup(8);
         _file = ConfigurationUnderTest.After(_file, _states[8]);
@@ -163,8 +162,7 @@ public sealed class StateRecoveryTests : IDisposable
     [Fact]
     public void Journals_that_end_with_their_epoch_promise_nothing_about_the_next()
     {
-        var renewal = RenewVotingKey.Of(_file.Current, _file.Current.Find("d")!, Key("d/2"), Key("d/identity"));
-        Execute(ServiceAddress.Add(renewal.Encode(), 1, 2));
+        Execute(EndOfEpoch());
 
         Run([Journal("a", Committed(1, 7)), Journal("b", Committed(1, 7))]);
 
@@ -186,11 +184,22 @@ public sealed class StateRecoveryTests : IDisposable
         _file = Found();
 
         AssertRefused("One file is of the cluster", () => Run([journal, Journal("b", [])]));
-        AssertRefused("no member's journal directory", () => Run([_root.FullName]));
         File.WriteAllBytes(backup, File.ReadAllBytes(backup)[..^10]);
         AssertRefused($"{backup} cannot be used", () => Run([journal], backup));
         using var silo = new DirectoryStorage(journal).TryLock(FileNames.Lock);
-        AssertRefused($"{journal} cannot be used", () => Run([journal]));
+        AssertRefused($"{journal} cannot be used. Its silo still runs. Stop all silos first.", () => Run([journal]));
+    }
+
+    [Fact]
+    public void A_folder_near_a_journal_directory_is_refused_with_the_right_one()
+    {
+        var journal = Journal("a", Committed(1, 6), folder: Path.Combine("a", ConfigFolder.Journals));
+        var member = Path.GetDirectoryName(journal)!;
+        _file.Save(Path.Combine(member, ConfigFolder.Cluster));
+
+        AssertRefused($"Give {journal}.", () => Run([member]));
+        AssertRefused($"Give {journal}.", () => Run([Path.Combine(journal, "epoch-0")]));
+        AssertRefused("no member's journal directory. Give the one that has", () => Run([_root.FullName]));
     }
 
     private static IStateMachine[] ServicesOf(ClusterConfiguration epoch) =>
@@ -208,6 +217,13 @@ public sealed class StateRecoveryTests : IDisposable
     private static void AssertRefused(string reason, Func<object> run) =>
         Assert.Contains(reason, Assert.Throws<InvalidDataException>(run).Message, StringComparison.Ordinal);
 
+    private ReadOnlyMemory<byte> EndOfEpoch(string newKey = "d/2") =>
+        ServiceAddress.Add(
+            RenewVotingKey.Of(_file.Current, _file.Current.Find("d")!, Key(newKey), Key("d/identity")).Encode(),
+            1,
+            2
+        );
+
     private void AssertReported(string text) => Assert.Contains(text, _report, StringComparison.Ordinal);
 
     private PrePrepare Propose(long sequence, ReadOnlyMemory<byte> operation, long view = 0)
@@ -223,11 +239,12 @@ public sealed class StateRecoveryTests : IDisposable
         return new(unsigned.View, unsigned.Sequence, unsigned.Batch, unsigned.Sender, envelope);
     }
 
-    private void Execute(ReadOnlyMemory<byte> operation)
+    private void Execute(ReadOnlyMemory<byte> operation) => Execute(Propose(_state.LastExecuted.Next.Value, operation));
+
+    private void Execute(PrePrepare proposal)
     {
-        var next = _state.LastExecuted.Next;
-        _proposals[next.Value] = Propose(next.Value, operation);
-        _state.Execute(next, _proposals[next.Value].Batch, View.Initial, default, new());
+        _proposals[proposal.Sequence.Value] = proposal;
+        _state.Execute(proposal.Sequence, proposal.Batch, View.Initial, default, new());
         _states[_state.LastExecuted.Value] = _state.TakeSnapshot();
     }
 
@@ -244,17 +261,25 @@ public sealed class StateRecoveryTests : IDisposable
         );
 
     /// <summary>Writes the directory of a member that is in the current epoch.</summary>
-    private string Journal(string member, JournalRecord[] records, bool isUnrecorded = false)
+    private string Journal(
+        string member,
+        JournalRecord[] records,
+        bool isUnrecorded = false,
+        StateSnapshot? saved = null,
+        string? folder = null
+    )
     {
-        var storage = new DirectoryStorage(Path.Combine(_root.FullName, member));
+        var storage = new DirectoryStorage(Path.Combine(_root.FullName, folder ?? member));
+        var (epoch, self) = (_file.Current.Membership.Id, _file.Current.ReplicaOf(member)!.Value);
         MemberDirectory.Create(storage, Key($"{member}/voting"));
         using var directory = MemberDirectory.Open(storage, member, _file, Disk.Options());
-        using var journal = JournalDirectory.Acquire(
-            directory.Journal,
-            _file.Current.Membership.Id,
-            _file.Current.ReplicaOf(member)!.Value,
-            Disk.Options()
-        );
+        if (saved is not null)
+        {
+            directory.Journal.DeleteAll();
+            JournalDirectory.Create(directory.Journal, epoch, self, saved, Disk.Options(), directory.Pages);
+        }
+
+        using var journal = JournalDirectory.Acquire(directory.Journal, epoch, self, Disk.Options(), directory.Pages);
         journal.Open().Journal.Save(records);
         if (isUnrecorded)
             directory.MarkUnrecorded();
