@@ -46,6 +46,11 @@ internal static class Failures
             InvalidDataException content => VerbResult.Error(ExitCode.Failure, "file", content.Message),
             CryptographicException key => VerbResult.Error(ExitCode.Failure, "key", key.Message),
             UnauthorizedAccessException file => VerbResult.Error(ExitCode.Failure, "file", file.Message),
+            // That is how HttpClient reports its time-out.
+            OperationCanceledException { InnerException: TimeoutException } late => Of(
+                ExitCode.Failure,
+                new PbftConnectionException($"The silo did not answer in time. {late.Message}", mayHaveExecuted: true)
+            ),
             OperationCanceledException => VerbResult.Error(
                 ExitCode.Failure,
                 "stopped",

@@ -25,42 +25,33 @@ internal static class BackupFiles
 {
     private const int EntriesOfProgress = 100_000;
 
+    private static readonly TimeSpan ProbeInterval = TimeSpan.FromSeconds(10);
+
     /// <summary>Fetches a backup from a member's own silo into a new file, which only its owner can read.</summary>
-    /// <returns>How many batches it lacks that the silo had executed.</returns>
+    /// <remarks>That takes longer with the distance and the state, so it waits for as long as the silo answers other requests.</remarks>
+    /// <returns>How many of the cluster's batches it lacks; null if the silo cannot tell. Without <paramref name="allowsStale"/>, 0.</returns>
     /// <exception cref="PbftException">The silo refuses, or does not answer.</exception>
     /// <exception cref="IOException">The file exists, or cannot be written.</exception>
-    public static async Task<long> FetchAsync(Uri silo, string path, ConsoleIo io, CancellationToken cancelled)
+    public static async Task<long?> FetchAsync(
+        Uri silo,
+        string path,
+        bool allowsStale,
+        ConsoleIo io,
+        CancellationToken cancelled
+    )
     {
-        using var handler = new HttpClientHandler { UseProxy = !silo.IsLoopback };
-        using var http = new HttpClient(handler);
-        using var request = SiloHttp.CreateRequest(HttpMethod.Post, silo, MemberPaths.Backup);
-        io.ShowProgress("waiting for a checkpoint ...");
+        using var abandoned = CancellationTokenSource.CreateLinkedTokenSource(cancelled);
+        var download = DownloadAsync(silo, path, allowsStale, io, abandoned.Token);
         try
         {
-            using var response = await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancelled);
-            if (!response.IsSuccessStatusCode)
-                throw await SiloHttp.RefusalAsync(response, silo, MemberPaths.Backup, cancelled);
-            io.ShowProgress("fetching the state ...");
-            await using var file = CreatePrivate(path);
-            await response.Content.CopyToAsync(file, cancelled);
-            await file.FlushAsync(cancelled);
-            FileSync.Flush(file.SafeFileHandle, path);
-            return
-                response.Headers.TryGetValues(MemberPaths.MissingHeader, out var values)
-                && long.TryParse(values.First(), out var missing)
-                ? missing
-                : 0;
-        }
-        catch (HttpRequestException failure)
-        {
-            throw new PbftConnectionException(
-                $"The silo at {silo} gave no whole backup. Is it running? {failure.Message}",
-                mayHaveExecuted: false,
-                failure
-            );
+            while (await Task.WhenAny(download, Task.Delay(ProbeInterval, io.Time, abandoned.Token)) != download)
+                await SiloHttp.AskAsync(HttpMethod.Get, silo, MembersDocument.Path, json: null, cancelled);
+            return await download;
         }
         finally
         {
+            await abandoned.CancelAsync();
+            await Task.WhenAny(download); // until it has closed the file
             io.ShowProgress("");
         }
     }
@@ -111,6 +102,50 @@ internal static class BackupFiles
         if (!OperatingSystem.IsWindows())
             options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
         return new(path, options);
+    }
+
+    private static async Task<long?> DownloadAsync(
+        Uri silo,
+        string path,
+        bool allowsStale,
+        ConsoleIo io,
+        CancellationToken cancelled
+    )
+    {
+        using var handler = new HttpClientHandler { UseProxy = !silo.IsLoopback };
+        using var http = new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
+        using var request = SiloHttp.CreateRequest(
+            HttpMethod.Post,
+            silo,
+            $"{MemberPaths.Backup}?allowStale={allowsStale}"
+        );
+        io.ShowProgress("waiting for a checkpoint ...");
+        try
+        {
+            using var response = await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancelled);
+            if (!response.IsSuccessStatusCode)
+                throw await SiloHttp.RefusalAsync(response, silo, MemberPaths.Backup, cancelled);
+            io.ShowProgress("fetching the state ...");
+            await using var file = CreatePrivate(path);
+            await response.Content.CopyToAsync(file, cancelled);
+            await file.FlushAsync(cancelled);
+            FileSync.Flush(file.SafeFileHandle, path);
+            return
+                response.Headers.TryGetValues(MemberPaths.MissingHeader, out var values)
+                && long.TryParse(values.First(), out var missing)
+                ? missing
+                : null;
+        }
+        catch (HttpRequestException failure)
+        {
+            throw new PbftConnectionException(
+                failure.HttpRequestError is HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError
+                    ? $"No silo answers at {silo}. Is it running? {failure.Message}"
+                    : $"The silo at {silo} gave no whole backup. Its log says why, such as a damaged page that is not repaired yet. {failure.Message}",
+                mayHaveExecuted: false,
+                failure
+            );
+        }
     }
 
     private static BackupSummary Read(string path, ConsoleIo io, Action<string, PageEntry> onEntry)

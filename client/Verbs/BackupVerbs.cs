@@ -12,9 +12,14 @@ internal static class BackupVerbs
     {
         var member = new MemberOptions(context);
         var output = new Option<FileInfo>("--out") { Description = "The new file.", HelpName = "file" };
+        var allowsStale = new Option<bool>("--allow-stale")
+        {
+            Description = "Also save a state that is behind the cluster, or may be. By default that is an error.",
+        };
         var verb = new Command("backup", "Save the certified state from your own silo, while everything runs.")
         {
             output,
+            allowsStale,
             CreateVerify(context),
         };
         context.SetAction(verb, async (parse, cancelled) =>
@@ -22,7 +27,13 @@ internal static class BackupVerbs
             var file = parse.GetValue(output) ?? throw new UsageException("Name the new file with --out.");
             var (summary, missing) = await WriteNewAsync(file, async path =>
             {
-                var missing = await BackupFiles.FetchAsync(member.SiloOf(parse), path, context.Io, cancelled);
+                var missing = await BackupFiles.FetchAsync(
+                    member.SiloOf(parse),
+                    path,
+                    parse.GetValue(allowsStale),
+                    context.Io,
+                    cancelled
+                );
                 return (BackupFiles.Verify(path, context.Io), missing);
             });
             var json = JsonOf(summary, file);
@@ -30,9 +41,12 @@ internal static class BackupVerbs
             return VerbResult.Done(
                 [
                     .. LinesOf(summary, file),
-                    missing == 0
-                        ? "It has everything that this silo had executed. It is not encrypted."
-                        : $"It lacks the last {missing} batches, because the cluster reaches no checkpoint. Only the journals have those.",
+                    missing switch
+                    {
+                        0 => "It has everything that the cluster had executed when this command began.",
+                        null => "It may be stale: the cluster does not answer, so nothing shows what it lacks.",
+                        _ => $"It is stale: it lacks the cluster's last {missing} batches.",
+                    } + " It is not encrypted.",
                 ],
                 json
             );

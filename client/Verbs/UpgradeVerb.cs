@@ -54,7 +54,7 @@ internal static class UpgradeVerb
             using var silo = new SiloProgram();
             var path = parse.GetValue(backup)?.FullName ?? silo.PathOf("copy.pbft");
             if (parse.GetValue(backup) is null)
-                await BackupFiles.FetchAsync(member.SiloOf(parse), path, context.Io, cancelled);
+                await BackupFiles.FetchAsync(member.SiloOf(parse), path, allowsStale: false, context.Io, cancelled);
             var data = BackupFiles.Verify(path, context.Io);
             var current = ClusterFile.Load(Path.Combine(folder, ConfigFolder.Cluster)).Newest(data.Cluster).Current;
             var program = (

@@ -157,6 +157,12 @@ public sealed record ProtocolOptions
     /// <summary>No setting, but part of the protocol: the most bytes of a leaf's entries. Only tests lower it.</summary>
     internal int LeafBytes { get; init; } = DefaultLeafBytes;
 
+    /// <summary>
+    /// How long the leader proposes no empty batches after it has reached a requested checkpoint. Any client can request
+    /// one, so this limits what that costs.
+    /// </summary>
+    internal TimeSpan CheckpointRequestPause => 2 * RequestTimeout;
+
     internal long MaxStateBytes => (long)MaxStateMiB << 20;
 
     internal long LedgerBytes => (long)LedgerMiB << 20;

@@ -51,7 +51,7 @@ internal sealed class Replica : IReplicaState
             _checkpointer = new(_context),
             _stateTransfer = new(_context, state),
             _reads = new(_context, state),
-            _leader = new(_context),
+            _leader = new(_context, state),
             _requests = new(_context),
             _pacemaker = new(_context),
             _synchronizer = new(_context),

@@ -240,12 +240,11 @@ internal static partial class Log
     [LoggerMessage(1310, LogLevel.Critical, "A member proves another history than this silo has. {Reason}")]
     public static partial void HistoriesDiffer(this ILogger log, string reason);
 
-    [LoggerMessage(
-        1311,
-        LogLevel.Warning,
-        "The cluster reaches no checkpoint, so the backup has an older one. {Reason}"
-    )]
-    public static partial void BackupIsOlder(this ILogger log, string reason);
+    [LoggerMessage(1311, LogLevel.Warning, "A backup could not ask the cluster for a checkpoint. {Reason}")]
+    public static partial void CheckpointNotRequested(this ILogger log, string reason);
+
+    [LoggerMessage(1320, LogLevel.Error, "A backup was broken off. {Reason} Try again after the repair.")]
+    public static partial void BackupBrokenOff(this ILogger log, string reason);
 
     [LoggerMessage(1401, LogLevel.Warning, "This silo is not ready. {Reason} For the cause, run 'pbft doctor'")]
     public static partial void Unready(this ILogger log, string reason);

@@ -23,6 +23,10 @@ internal sealed class ConfigurationClient(IPbftClient client)
     public async Task<MemberRecord> SubmitAsync(ConfigurationCommand command, CancellationToken cancellationToken) =>
         Decode(await _service.SubmitAsync([command.Encode()], cancellationToken));
 
+    /// <summary>Has the cluster go on to its next checkpoint, and returns the sequence number of this request.</summary>
+    public async Task<SequenceNumber> RequestCheckpointAsync(string member, CancellationToken cancellationToken) =>
+        (await _service.SubmitAsync([new RequestCheckpoint(member).Encode()], cancellationToken)).Sequence;
+
     private static MemberRecord Decode(BundleOutcome outcome)
     {
         try

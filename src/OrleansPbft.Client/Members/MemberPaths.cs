@@ -7,6 +7,6 @@ internal static class MemberPaths
 
     public const string Backup = "/v1/backup";
 
-    /// <summary>The header of a backup that says how many executed batches it lacks.</summary>
+    /// <summary>The header of a backup that says how many of the cluster's batches it lacks, or "unknown".</summary>
     public const string MissingHeader = "Pbft-Missing-Batches";
 }

@@ -26,6 +26,8 @@ internal sealed class Leader
     private SequenceNumber _next;
     private SequenceNumber _lastExecuted;
     private SequenceNumber _stableCheckpoint;
+    private SequenceNumber _requestedCheckpoint;
+    private Instant _mayPadAt; // when it may again propose empty batches for a requested checkpoint
     private Instant _now;
     private long _wallAhead; // microseconds that the wall clock is ahead of _now
     private int _expected; // how many requests may be ready soon after the last execution; see RequestQueue.Expect
@@ -128,6 +130,8 @@ internal sealed class Leader
             _lastExecuted = update.LastExecuted;
         if (update.StableCheckpoint > _stableCheckpoint)
             _stableCheckpoint = update.StableCheckpoint;
+        if (update.RequestedCheckpoint > _requestedCheckpoint)
+            _requestedCheckpoint = update.RequestedCheckpoint;
         if (update.Evicted is { } evicted)
             _queue.Drop(evicted, _known);
         Finish(update.Deferred);
@@ -185,7 +189,7 @@ internal sealed class Leader
         if (IsClosed)
             return (_next.Value - 1) % _options.CheckpointInterval != 0; // empty batches, if no requests wait
         if (Queued == 0)
-            return false;
+            return _next <= _requestedCheckpoint && IsDue(_mayPadAt, outbox); // empty batches lead there
 
         _queue.ComputeShares(_now, areShared: _load.IsBusy);
         // All clients that wait have their share in flight; an update comes when that is executed.
@@ -263,6 +267,8 @@ internal sealed class Leader
             !_outstanding.Any(one => one.Proposal.Sequence >= _next),
             "nothing is proposed twice in a view"
         );
+        if (_next == _requestedCheckpoint)
+            _mayPadAt = _now.Plus(_options.CheckpointRequestPause);
         _next = _next.Next;
         _stream = null;
         _outstanding.Enqueue((proposal, _window.Add(batch.Encoding.Length, _now)));

@@ -27,4 +27,7 @@ internal sealed record LeaderUpdate(
 
     /// <summary>Requests that were ordered, but deferred. Null if there are none.</summary>
     public IReadOnlySet<RequestId>? Deferred { get; init; }
+
+    /// <inheritdoc cref="ReplicatedState.RequestedCheckpoint"/>
+    public SequenceNumber RequestedCheckpoint { get; init; }
 }

@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core;
 
 /// <summary>Tells the replica's own <see cref="Leader"/> whether it leads, and what became of its proposals.</summary>
-internal sealed class LeaderUpdater(ReplicaContext context) : ReplicaComponent(context)
+internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState state) : ReplicaComponent(context)
 {
     private SequenceNumber _firstFree; // the leader proposes from here on
 
@@ -68,6 +68,7 @@ internal sealed class LeaderUpdater(ReplicaContext context) : ReplicaComponent(c
         {
             Evicted = _evicted,
             Deferred = _deferred,
+            RequestedCheckpoint = state.RequestedCheckpoint,
         };
         (_evicted, _deferred) = (null, null);
         Emit(Effect.InformLeader(_sent));

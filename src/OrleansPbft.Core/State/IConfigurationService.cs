@@ -18,4 +18,7 @@ internal interface IConfigurationService
 
     /// <summary>False in a new cluster whose replicas have yet to agree on their program. Only this service runs then.</summary>
     bool IsProgramAgreed { get; }
+
+    /// <summary>The last batch that asked for a checkpoint. It is a hint for the leader, and no part of the state.</summary>
+    SequenceNumber CheckpointRequestedAt => SequenceNumber.Zero;
 }

@@ -99,6 +99,10 @@ internal sealed class ReplicatedState
     /// <summary>True when the epoch has ended. <see cref="LastExecuted"/> is then its last checkpoint.</summary>
     public bool HasEnded => !IsLost && _configuration?.HasEnded == true;
 
+    /// <summary>The checkpoint that a backup has last asked for; zero for none.</summary>
+    public SequenceNumber RequestedCheckpoint =>
+        _configuration?.CheckpointRequestedAt.RoundUp(_options.CheckpointInterval) ?? SequenceNumber.Zero;
+
     /// <summary>The agreed time of the last batch that had requests.</summary>
     public Instant LastTimestamp { get; private set; }
 

@@ -9,6 +9,7 @@ namespace OrleansPbft.Cryptography;
 /// </summary>
 /// <param name="Member">The member that speaks.</param>
 [JsonDerivedType(typeof(ReadMember), "read")]
+[JsonDerivedType(typeof(RequestCheckpoint), "checkpoint")]
 [JsonDerivedType(typeof(Propose), "propose")]
 [JsonDerivedType(typeof(Respond), "respond")]
 [JsonDerivedType(typeof(RenewVotingKey), "renew")]
@@ -19,7 +20,10 @@ internal abstract record ConfigurationCommand(string Member)
 }
 
 /// <summary>Reads a member's record. This is a query.</summary>
-internal sealed record ReadMember(string Member) : ConfigurationCommand(Member);
+internal record ReadMember(string Member) : ConfigurationCommand(Member);
+
+/// <summary>If it is ordered, it also has the primary propose empty batches up to the next checkpoint.</summary>
+internal sealed record RequestCheckpoint(string Member) : ReadMember(Member);
 
 /// <summary>Opens a proposal, and approves it.</summary>
 /// <param name="Member">The proposer.</param>

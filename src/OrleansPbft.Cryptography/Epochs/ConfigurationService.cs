@@ -32,6 +32,8 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
 
     public bool IsProgramAgreed => !current.Program.IsEmpty;
 
+    public SequenceNumber CheckpointRequestedAt { get; private set; }
+
     /// <summary>The open proposals, in the order of their members.</summary>
     public IEnumerable<Proposal> Proposals => current.Members.Select(one => RecordOf(one.Name).Open).OfType<Proposal>();
 
@@ -72,6 +74,8 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
         var (command, before) = (Read(operation), State.Fork());
+        if (command is RequestCheckpoint)
+            CheckpointRequestedAt = context.Sequence;
         try
         {
             ClusterConfiguration? next = null;

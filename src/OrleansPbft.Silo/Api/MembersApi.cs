@@ -32,7 +32,7 @@ internal static class MembersApi
         group
             .MapPost(MemberPaths.Backup, BackUpAsync)
             .WithSummary(
-                $"The certified state, as a file. The header {MemberPaths.MissingHeader} says how many executed batches it lacks."
+                $"The certified state, as a file. With 'allowStale' also one that is behind the cluster. The header {MemberPaths.MissingHeader} says by how many batches."
             );
     }
 
@@ -65,26 +65,41 @@ internal static class MembersApi
 
     private static async Task<IResult> BackUpAsync(
         [FromServices] BackupSource? backups,
-        HttpResponse response,
-        CancellationToken cancelled
+        HttpContext http,
+        bool allowStale = false
     )
     {
-        if (await backups!.BackUpAsync(cancelled) is not var (bytes, missing, lease))
+        if (await backups!.TakeAsync(http.RequestAborted) is not var (pieces, lease, missing))
         {
             return ProblemMapper.Answer(
                 StatusCodes.Status409Conflict,
                 "no-state",
-                "This silo has no certified state: nothing was written yet, or its replica is behind or does not run. Ask another member."
+                "This silo has no certified state: its replica is behind or does not run, or the cluster has reached no checkpoint. Ask another member."
             );
         }
 
-        response.RegisterForDispose(lease);
-        response.Headers[MemberPaths.MissingHeader] = $"{missing}";
+        http.Response.RegisterForDispose(lease);
+        if (missing != 0 && !allowStale)
+        {
+            return ProblemMapper.Answer(
+                StatusCodes.Status409Conflict,
+                "stale-backup",
+                $"This silo's newest certified state is that at {lease.State.Sequence}, of {lease.State.Header.Timestamp.ToDateTimeOffset():u}. "
+                    + (
+                        missing is null
+                            ? "The cluster does not answer, so nothing shows what that lacks. "
+                            : $"It lacks the cluster's last {missing} batches. "
+                    )
+                    + "'pbft doctor' says why. Ask another member, or take it anyway with 'pbft backup --allow-stale'."
+            );
+        }
+
+        http.Response.Headers[MemberPaths.MissingHeader] = missing is null ? "unknown" : $"{missing}";
         return TypedResults.Stream(
             async stream =>
             {
-                foreach (var piece in bytes)
-                    await stream.WriteAsync(piece, cancelled);
+                if (!await backups.TryWriteAsync(pieces, stream, http.RequestAborted))
+                    http.Abort(); // so that nobody takes the part for the whole
             },
             "application/octet-stream"
         );

@@ -3,42 +3,43 @@ using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Silo.Clients;
 using OrleansPbft.Silo.Hosts;
+using OrleansPbft.Silo.Silos;
 
 namespace OrleansPbft.Silo.Epochs;
 
-/// <summary>Makes backups of the state of a member's replica.</summary>
+/// <summary>A certified state, whose pages stay until its lease is disposed of.</summary>
+/// <param name="Pieces">The bytes of the file. Each enumeration reads the state again.</param>
+/// <param name="Lease">The state.</param>
+/// <param name="Missing">
+/// How many batches it lacks that the cluster had executed when the backup was asked for; null if the cluster did not answer.
+/// </param>
+internal sealed record Backup(IEnumerable<ReadOnlyMemory<byte>> Pieces, StateLease Lease, long? Missing);
+
+/// <summary>Makes backups of the state of a member's replica, and measures them against the cluster (ADR 0050).</summary>
 internal sealed class BackupSource(
     CurrentEpoch epochs,
     MachineHosts machines,
     ReplicaFolder folder,
     IServiceProvider services,
+    TimeProvider time,
     ILogger<BackupSource> log
 )
 {
-    private readonly Lazy<ConfigurationClient> _client = new(() => new(services.GetRequiredService<SiloClient>()));
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>Makes a backup of the newest certified state. First it has the cluster reach a checkpoint, if that works.</summary>
-    /// <returns>Its bytes, how many executed batches it lacks, and what to dispose of afterwards. Null if the replica has no certified state.</returns>
-    public async Task<(IEnumerable<ReadOnlyMemory<byte>> Bytes, long Missing, IDisposable Lease)?> BackUpAsync(
-        CancellationToken cancellationToken
-    )
+    /// <summary>How long nothing may move before a backup stops waiting. A view change or the leader's pause fits into it.</summary>
+    private TimeSpan Patience => 2.5 * epochs.Cluster.Options.CheckpointRequestPause;
+
+    private (long Executed, long Stable) Position =>
+        machines.Own?.Gauges is { } gauges ? (gauges.LastExecuted, gauges.StableCheckpoint) : default;
+
+    /// <summary>Has the cluster reach a checkpoint if it can, and leases the newest state that this replica has certified.</summary>
+    /// <returns>Null if the replica has none.</returns>
+    public async Task<Backup?> TakeAsync(CancellationToken cancellationToken)
     {
-        var wanted = machines.Own?.Gauges.LastExecuted ?? 0;
-        try
-        {
-            // Each of these is a batch that changes nothing. A lagging replica is not waited for longer than a window.
-            for (
-                var left = epochs.Cluster.Options.LogWindow;
-                left > 0 && machines.Own?.Gauges.StableCheckpoint < wanted;
-                left--
-            )
-                await _client.Value.SubmitAsync(new ReadMember(folder.Member), cancellationToken);
-        }
-        catch (PbftException failure)
-        {
-            log.BackupIsOlder(failure.Message);
-        }
-
+        var wanted = await RequestCheckpointAsync(cancellationToken);
+        if (wanted is { } sequence)
+            await ReachCheckpointAsync(sequence, cancellationToken);
         if (machines.Own is not { } replica || replica.LeaseStableState() is not { State: var state } lease)
             return null;
         var cluster = machines.Cluster;
@@ -48,10 +49,88 @@ internal sealed class BackupSource(
             state.Header,
             cluster.KeyOf(replica.Id)
         );
-        return (
+        return new(
             BackupFile.Encode(cluster.File!, certified, state.ReadAll()),
-            Math.Max(0, wanted - state.Sequence.Value),
-            lease
+            lease,
+            wanted is null ? null : Math.Max(0, wanted.Value.Value - state.Sequence.Value)
         );
+    }
+
+    /// <summary>Writes the bytes of a backup. At a damaged page it waits for the replica's repair, and goes on.</summary>
+    /// <returns>False if a page stays damaged. What was written is then incomplete.</returns>
+    public async Task<bool> TryWriteAsync(
+        IEnumerable<ReadOnlyMemory<byte>> pieces,
+        Stream destination,
+        CancellationToken cancellationToken
+    )
+    {
+        var (written, writtenAt) = (0, time.GetTimestamp());
+        while (true)
+        {
+            try
+            {
+                foreach (var piece in pieces.Skip(written))
+                {
+                    await destination.WriteAsync(piece, cancellationToken);
+                    (written, writtenAt) = (written + 1, time.GetTimestamp());
+                }
+
+                return true;
+            }
+            catch (DamagedPageException damaged)
+            {
+                if (time.GetElapsedTime(writtenAt) > Patience)
+                {
+                    log.BackupBrokenOff(damaged.Message);
+                    return false;
+                }
+
+                await Task.Delay(10 * PollInterval, time, cancellationToken);
+            }
+        }
+    }
+
+    /// <returns>Where the cluster has ordered the request, on the word of f + 1 replicas; null if it does not answer.</returns>
+    private async Task<SequenceNumber?> RequestCheckpointAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            var client = new ConfigurationClient(services.GetRequiredService<SiloClient>());
+            return await client.RequestCheckpointAsync(folder.Member, cancellationToken);
+        }
+        catch (PbftException failure)
+        {
+            log.CheckpointNotRequested(failure.Message);
+            return null;
+        }
+    }
+
+    private async Task ReachCheckpointAsync(SequenceNumber wanted, CancellationToken cancellationToken)
+    {
+        if (await WaitUntilStableAsync(wanted, cancellationToken) || Position.Executed < wanted.Value)
+            return;
+
+        // A faulty primary may ignore the request. But it is replaced unless it orders each of these.
+        var checkpoint = wanted.RoundUp(epochs.Cluster.Options.CheckpointInterval);
+        if (Position.Executed >= checkpoint.Value)
+            return;
+        for (SequenceNumber? last = wanted; last < checkpoint; )
+            last = await RequestCheckpointAsync(cancellationToken);
+        await WaitUntilStableAsync(wanted, cancellationToken);
+    }
+
+    /// <summary>Waits for as long as the replica advances, because distant members need longer for the same batches.</summary>
+    private async Task<bool> WaitUntilStableAsync(SequenceNumber wanted, CancellationToken cancellationToken)
+    {
+        for (var (seen, seenAt) = (Position, time.GetTimestamp()); seen.Stable < wanted.Value; )
+        {
+            await Task.Delay(PollInterval, time, cancellationToken);
+            if (Position is var now && now != seen)
+                (seen, seenAt) = (now, time.GetTimestamp());
+            else if (time.GetElapsedTime(seenAt) > Patience)
+                return false;
+        }
+
+        return true;
     }
 }
