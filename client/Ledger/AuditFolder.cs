@@ -10,7 +10,7 @@ namespace OrleansPbft.ClientConsole.Ledger;
 /// <summary>An auditor's copy of a ledger, as the files of c2sp.org/tlog-tiles (docs/reference/ledger-format.md).</summary>
 /// <remarks>
 /// What is appended stays in memory until a quorum has signed its root. The checkpoint is written last, so after a crash
-/// the folder is as it was.
+/// the folder is as it was. Damage is an <see cref="IOException"/>, so that nobody takes it for a false receipt or ledger.
 /// </remarks>
 internal sealed class AuditFolder : MerkleLog
 {
@@ -21,6 +21,7 @@ internal sealed class AuditFolder : MerkleLog
     private readonly string _root;
     private readonly Dictionary<(string Level, long Number), ArrayBufferWriter<byte>> _unsaved = [];
     private readonly Dictionary<(string Level, long Number), byte[]> _cached = [];
+    private long _first; // the index of the first entry that was copied
 
     private AuditFolder(string root, ClusterInfo cluster, CertifiedCheckpoint? pinned) =>
         (_root, Cluster, Pinned, Size) = (root, cluster, pinned, pinned?.Note.Size ?? 0);
@@ -39,18 +40,23 @@ internal sealed class AuditFolder : MerkleLog
 
     public string CheckpointPath => Path.Combine(_root, "checkpoint");
 
+    private string FirstPath => Path.Combine(_root, "first");
+
     private string ArchivedCountPath => Path.Combine(_root, Bodies, "count");
 
     /// <summary>Opens the folder of an audit, and verifies its checkpoint.</summary>
     /// <param name="root">The folder.</param>
     /// <param name="cluster">The cluster to trust if the audit is new; null if it must exist.</param>
     /// <param name="cancelled">Stops reading.</param>
-    /// <exception cref="InvalidDataException">It is damaged, or no such folder.</exception>
+    /// <exception cref="InvalidDataException">It is no such folder.</exception>
+    /// <exception cref="IOException">It is damaged.</exception>
     public static async Task<AuditFolder> OpenAsync(string root, ClusterInfo? cluster, CancellationToken cancelled)
     {
         var (trusted, checkpoint) = (Path.Combine(root, "trusted.json"), Path.Combine(root, "checkpoint"));
         if (!File.Exists(checkpoint))
         {
+            if (File.Exists(Path.Combine(root, "first")))
+                throw Damaged(root, $"{checkpoint} is missing.", ", or delete it to begin a new audit");
             if (cluster is null)
                 throw new InvalidDataException($"{root} has no checkpoint. 'audit' makes such a folder.");
             Write(trusted, Encoding.UTF8.GetBytes(cluster.ToJson()));
@@ -62,16 +68,17 @@ internal sealed class AuditFolder : MerkleLog
         {
             var folder = new AuditFolder(root, cluster, await ReadCheckpointAsync(checkpoint, cancelled));
             folder.Pinned!.Verify(cluster);
+            folder._first =
+                ReadNumber(folder.FirstPath) is { } first && first % TileWidth == 0 && first < folder.Size
+                    ? first
+                    : throw Damaged(root, $"{folder.FirstPath} does not have the index at which the audit began.");
             return folder.GetRoot(folder.Size) == folder.Pinned.Note.Root
                 ? folder
-                : throw new InvalidDataException("Its tiles do not lead to its root.");
+                : throw Damaged(root, "Its tiles do not lead to its root.");
         }
-        catch (InvalidDataException damaged)
+        catch (InvalidDataException wrong)
         {
-            throw new InvalidDataException(
-                $"{checkpoint} cannot be used. {damaged.Message} Restore the folder from a copy.",
-                damaged
-            );
+            throw Damaged(root, $"{checkpoint} cannot be used. {wrong.Message}");
         }
     }
 
@@ -99,7 +106,7 @@ internal sealed class AuditFolder : MerkleLog
                 Edit($"{level}", number).Write((await ledger.ReadTilesAsync(tile, cancelled)).Span);
         }
 
-        Size = first;
+        Size = _first = first;
     }
 
     /// <summary>Appends leaves, each with its length as in an entry bundle.</summary>
@@ -128,6 +135,8 @@ internal sealed class AuditFolder : MerkleLog
             Write(PathOf(level, number, Size), tile.WrittenMemory);
         if (checkpoint.Epochs.Length > 0)
             Write(EpochsPathOf(_root, Size), checkpoint.EncodeEpochs());
+        if (before is null)
+            WriteNumber(FirstPath, _first);
         Write(CheckpointPath, Encoding.UTF8.GetBytes(checkpoint.Note.ToString()));
         Pinned = checkpoint;
         _unsaved.Clear();
@@ -155,45 +164,67 @@ internal sealed class AuditFolder : MerkleLog
     /// <summary>For how many entries the bodies were asked for.</summary>
     /// <exception cref="InvalidDataException">The file is damaged.</exception>
     public long ReadArchivedCount() =>
-        !File.Exists(ArchivedCountPath) ? 0
-        : long.TryParse(File.ReadAllText(ArchivedCountPath), CultureInfo.InvariantCulture, out var count) && count >= 0
-            ? count
-        : throw new InvalidDataException($"{ArchivedCountPath} is damaged. Delete it, to archive all bodies again.");
+        !File.Exists(ArchivedCountPath)
+            ? 0
+            : ReadNumber(ArchivedCountPath)
+                ?? throw new InvalidDataException(
+                    $"{ArchivedCountPath} is damaged. Delete it, to archive all bodies again."
+                );
 
-    public void SaveArchivedCount(long count) => Write(ArchivedCountPath, Encoding.UTF8.GetBytes($"{count}\n"));
+    public void SaveArchivedCount(long count) => WriteNumber(ArchivedCountPath, count);
 
-    /// <summary>True if the entry lies before the pinned size, but the audit began after it.</summary>
-    private bool BeginsAfter(long index) => index < Size && !File.Exists(PathOf(Entries, index / TileWidth, Size));
+    /// <summary>Checks every entry, hash and archived body against the pinned root.</summary>
+    /// <remarks>Opening has checked the tiles at the right edge. Each other tile is checked against the one above it.</remarks>
+    /// <exception cref="IOException">Something is damaged or missing.</exception>
+    public void CheckAll(CancellationToken cancelled)
+    {
+        for (var level = Levels - 2; level >= 0; level--)
+        {
+            var shift = (level + 1) * TileHeight;
+            for (var number = _first >> shift; number < Size >> shift; number++)
+            {
+                cancelled.ThrowIfCancellationRequested();
+                if (HashRange(level, number * TileWidth, TileWidth) != ReadHash(level + 1, number))
+                    throw Damaged(_root, $"{PathOf($"{level}", number, Size)} does not lead to its root.");
+            }
+        }
+
+        var archived = ReadArchivedCount(); // an interrupted audit may have left half a body behind that
+        for (var index = _first; index < Size; index++)
+        {
+            cancelled.ThrowIfCancellationRequested();
+            var leaf = ReadLeaf(index);
+            if (index < archived)
+                ReadBody(index, leaf);
+        }
+    }
 
     /// <summary>Makes the receipt of an entry under the pinned checkpoint. Its body is there if it was archived.</summary>
     /// <exception cref="InvalidDataException">The folder does not have the entry.</exception>
+    /// <exception cref="IOException">It is damaged.</exception>
     public Receipt GetReceipt(long index)
     {
-        if (index < 0 || index >= Size || BeginsAfter(index))
+        if (index < _first || index >= Size)
             throw new InvalidDataException(
                 $"{_root} does not have the entry {index}. It ends with entry {Size - 1}, and begins where its audit began."
             );
-        var reader = new WireReader(
-            Read(Entries, index / TileWidth)[
-                ((int)(index % TileWidth * LedgerLeaf.BundledBytes) + LedgerLeaf.BundlePrefix.Length)..
-            ]
-        );
-        var body = File.Exists(BodyPathOf(index)) ? File.ReadAllBytes(BodyPathOf(index)) : [];
-        return new(index, LedgerLeaf.Read(ref reader), body, GetInclusionProof(index, Size), Pinned!);
+        var receipt = Prove(index);
+        return receipt.WithBody(ReadBody(index, receipt.Leaf));
     }
 
     /// <summary>Verifies a receipt by the pinned checkpoint, or a later one from its epoch on. No older key is trusted.</summary>
     /// <exception cref="InvalidDataException">It proves nothing.</exception>
     /// <exception cref="UsageException">The folder cannot tell.</exception>
+    /// <exception cref="IOException">The folder is damaged.</exception>
     public VerifiedReceipt Verify(Receipt receipt)
     {
         if (receipt.Index >= Size || receipt.Checkpoint.Note.Origin != Pinned!.Note.Origin)
             return receipt.Verify(PinnedEpoch);
-        if (BeginsAfter(receipt.Index))
+        if (receipt.Index < _first)
             throw new UsageException(
                 $"The audit in {_root} began after entry {receipt.Index}, so it cannot check this receipt. Use --cluster."
             );
-        var own = GetReceipt(receipt.Index);
+        var own = Prove(receipt.Index);
         return own.Leaf == receipt.Leaf
             ? own.WithBody(receipt.Body).Verify(Cluster)
             : throw new InvalidDataException($"The audited ledger has another entry at {receipt.Index}.");
@@ -208,6 +239,19 @@ internal sealed class AuditFolder : MerkleLog
         hash.CopyTo(tile.GetSpan(Digest.Bytes));
         tile.Advance(Digest.Bytes);
     }
+
+    private static IOException Damaged(string root, string problem, string otherRemedy = "") =>
+        new($"The audit's folder {root} is damaged. {problem} Restore the folder from a copy{otherRemedy}.");
+
+    /// <summary>Reads a file with a number of 0 or more; null if there is no such file.</summary>
+    private static long? ReadNumber(string path) =>
+        File.Exists(path)
+        && long.TryParse(File.ReadAllText(path), CultureInfo.InvariantCulture, out var number)
+        && number >= 0
+            ? number
+            : null;
+
+    private static void WriteNumber(string path, long number) => Write(path, Encoding.UTF8.GetBytes($"{number}\n"));
 
     private static string EpochsPathOf(string root, long size) => Path.Combine(root, "epochs", $"{size}.json");
 
@@ -233,6 +277,39 @@ internal sealed class AuditFolder : MerkleLog
         return (int)Math.Clamp(count - (number * TileWidth), 0, TileWidth);
     }
 
+    /// <summary>Makes the receipt of an entry without its body, and checks it against the pinned root.</summary>
+    private Receipt Prove(long index)
+    {
+        var (leaf, path) = (ReadLeaf(index), GetInclusionProof(index, Size));
+        return ComputeRoot(leaf.Hash, index, Size, path) == Pinned!.Note.Root
+            ? new(index, leaf, default, path, Pinned)
+            : throw Damaged(_root, $"The hashes above entry {index} do not lead to its root.");
+    }
+
+    /// <summary>Reads a leaf, and checks it against its stored hash.</summary>
+    private LedgerLeaf ReadLeaf(long index)
+    {
+        var (number, place) = Math.DivRem(index, TileWidth);
+        var bundled = Read(Entries, number).Slice((int)place * LedgerLeaf.BundledBytes, LedgerLeaf.BundledBytes);
+        var leaf = bundled[LedgerLeaf.BundlePrefix.Length..];
+        if (!bundled.Span.StartsWith(LedgerLeaf.BundlePrefix) || HashLeaf(leaf.Span) != ReadHash(level: 0, index))
+            throw Damaged(_root, $"Entry {index} in {PathOf(Entries, number, Size)} does not have its hash.");
+        var reader = new WireReader(leaf);
+        return LedgerLeaf.Read(ref reader);
+    }
+
+    /// <summary>Reads the body that a leaf names; empty if it is not archived.</summary>
+    private byte[] ReadBody(long index, in LedgerLeaf leaf)
+    {
+        var path = BodyPathOf(index);
+        if (!File.Exists(path))
+            return [];
+        var body = File.ReadAllBytes(path);
+        return Digest.Of(body) == leaf.Body
+            ? body
+            : throw Damaged(_root, $"{path} is not the call of entry {index}.", ", or delete that file");
+    }
+
     private string BodyPathOf(long index) => Path.Combine(_root, Bodies, Spell(index));
 
     private string PathOf(string level, long number, long size) =>
@@ -256,9 +333,9 @@ internal sealed class AuditFolder : MerkleLog
             return bytes;
         var size = Pinned?.Note.Size ?? 0;
         var (path, width) = (PathOf(level, number, size), WidthOf(level, number, size));
-        bytes = width == 0 ? [] : File.ReadAllBytes(path);
+        bytes = width > 0 && File.Exists(path) ? File.ReadAllBytes(path) : [];
         if (bytes.Length != width * (level == Entries ? LedgerLeaf.BundledBytes : Digest.Bytes))
-            throw new InvalidDataException($"The tile {path} is damaged.");
+            throw Damaged(_root, $"{path} is missing, or has another length.");
         if (_cached.Count == MaxCachedTiles)
             _cached.Clear();
         return _cached[(level, number)] = bytes;

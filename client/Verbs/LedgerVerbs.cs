@@ -221,12 +221,23 @@ internal static class LedgerVerbs
                 ?? throw new IOException($"Another audit uses {root}.");
             await context.OnAnsweredAsync();
             if (!parse.GetValue(follow))
-                return await AuditAsync(client, root, context.Io, parse.GetValue(bodies), cancelled);
+                return await AuditAsync(client, root, context.Io, parse.GetValue(bodies), checksCopy: true, cancelled);
             try
             {
+                var checkAt = context.Io.Time.GetUtcNow();
                 for (var last = ""; ; await Task.Delay(pause, context.Io.Time, cancelled))
                 {
-                    var result = await TryAuditAsync(client, root, context.Io, parse.GetValue(bodies), cancelled);
+                    var checksCopy = context.Io.Time.GetUtcNow() >= checkAt;
+                    var result = await TryAuditAsync(
+                        client,
+                        root,
+                        context.Io,
+                        parse.GetValue(bodies),
+                        checksCopy,
+                        cancelled
+                    );
+                    if (checksCopy && result.ExitCode == ExitCode.Done)
+                        checkAt = context.Io.Time.GetUtcNow().AddDays(1);
                     if (result.Text != last)
                         await result.WriteAsync(context.Io, context.Options.IsJson(parse));
                     last = result.Text;
@@ -333,12 +344,13 @@ internal static class LedgerVerbs
         DirectoryInfo root,
         ConsoleIo io,
         bool archivesBodies,
+        bool checksCopy,
         CancellationToken cancelled
     )
     {
         try
         {
-            return await AuditAsync(client, root, io, archivesBodies, cancelled);
+            return await AuditAsync(client, root, io, archivesBodies, checksCopy, cancelled);
         }
         catch (PbftException outage)
             when (outage is PbftTimeoutException or PbftBusyException or PbftConnectionException)
@@ -356,6 +368,7 @@ internal static class LedgerVerbs
         DirectoryInfo root,
         ConsoleIo io,
         bool archivesBodies,
+        bool checksCopy,
         CancellationToken cancelled
     )
     {
@@ -368,6 +381,9 @@ internal static class LedgerVerbs
         await auditor.CatchUpAsync(cancelled);
         if (archivesBodies)
             await auditor.ArchiveBodiesAsync(cancelled);
+        // Last, so that a copy with old damage does not also fall behind the retention.
+        if (checksCopy)
+            folder.CheckAll(cancelled);
         if (folder.Pinned is not { Note: var note } pinned)
             return VerbResult.Done(["The ledger is empty."], new() { ["size"] = 0 });
         var (epoch, signers) = pinned.Verify(folder.Cluster);

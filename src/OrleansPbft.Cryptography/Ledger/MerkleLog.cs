@@ -90,7 +90,8 @@ internal abstract class MerkleLog
 
     protected abstract void AppendHash(int level, in Digest hash);
 
-    private Digest HashRange(int level, long from, int count) =>
+    /// <summary>The root of stored hashes of one level, whose number is a power of two.</summary>
+    protected Digest HashRange(int level, long from, int count) =>
         count == 1
             ? ReadHash(level, from)
             : HashChildren(HashRange(level, from, count / 2), HashRange(level, from + (count / 2), count / 2));

@@ -140,6 +140,52 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
     }
 
     [Fact]
+    public async Task Damage_anywhere_in_the_folder_is_found_and_not_blamed_on_a_receipt()
+    {
+        var index = await silo.PutAsync("deed", "alice");
+        var receipt = await silo.SaveReceiptAsync(index);
+        await silo.FillAsync(300);
+        await AuditAsync(silo, "--bodies");
+        var (tile, place) = Math.DivRem(index, 256);
+        (string File, long At, bool IsNeededToVerify)[] parts =
+        [
+            ($"tile/entries/{tile:000}", (place * BundledLeafBytes) + 20, true),
+            ($"tile/0/{tile:000}", (place ^ 1) * 32, true),
+            ("first", 0, true),
+            ("checkpoint", 0, true),
+            ($"bodies/{(index < 1000 ? "" : $"x{index / 1000:000}/")}{index % 1000:000}", 0, false),
+        ];
+
+        foreach (var (name, at, isNeededToVerify) in parts)
+        {
+            var path = Path.Combine(_folder, name);
+            var sound = await File.ReadAllBytesAsync(path, Cancelled);
+            byte[] changed = [.. sound];
+            changed[at] ^= 1;
+
+            await File.WriteAllBytesAsync(path, changed, Cancelled);
+            await AssertDamagedAsync(isNeededToVerify);
+            File.Delete(path);
+            if (isNeededToVerify)
+                await AssertDamagedAsync(isNeededToVerify);
+            else
+                await AuditAsync(silo); // a body may be erased
+
+            await File.WriteAllBytesAsync(path, sound, Cancelled);
+            await AuditAsync(silo);
+        }
+
+        async Task AssertDamagedAsync(bool isNeededToVerify)
+        {
+            await silo.RunAsync("audit", _folder).Fails("is damaged");
+            await ConsoleRun.OfAsync("receipt", $"{index}", "--audit", _folder).Fails("is damaged");
+            var verify = ConsoleRun.OfAsync("verify", receipt, "--audit", _folder);
+            var run = await (isNeededToVerify ? verify.Fails("is damaged") : verify.Says("alice"));
+            Assert.DoesNotContain("receipt is not valid", run.Errors, StringComparison.Ordinal);
+        }
+    }
+
+    [Fact]
     public async Task An_archive_outlasts_the_retention_and_an_audit_that_fell_behind_says_so()
     {
         await using var small = await LedgerSilo.StartAsync(ledgerMiB: 1);
