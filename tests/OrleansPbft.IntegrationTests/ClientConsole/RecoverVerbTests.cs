@@ -66,6 +66,22 @@ public sealed class RecoverVerbTests : IDisposable
         Assert.Contains(start.State.Header.Trees, static tree => tree.Name == ILedger.TreeName);
     }
 
+    [Fact]
+    public async Task The_options_are_those_of_the_recovered_state_and_not_of_a_later_epoch()
+    {
+        var founded = TestMembers.Found();
+        Directory.CreateDirectory(PathOf("journal/epoch-1"));
+        founded
+            .Then(TestMembers.Changes((Setting.Option + nameof(ProtocolOptions.MaxBatchSize), "7")))
+            .Save(PathOf($"journal/{ConfigFolder.Cluster}"));
+
+        var run = await RecoverAsync("new", "--journal", PathOf("journal"), "--reset-time", "2020-01-31T12:00Z");
+
+        Assert.Equal("", run.Errors);
+        var recovered = ClusterFile.Load(PathOf($"new/{ConfigFolder.Cluster}"), allowsUnsigned: true);
+        Assert.Equal(founded.Current.Options.MaxBatchSize, recovered.Current.Options.MaxBatchSize);
+    }
+
     private void WriteBackup(int ledgerMiB)
     {
         var file = TestMembers.Found(options: new() { Cluster = new(4), LedgerMiB = ledgerMiB });
