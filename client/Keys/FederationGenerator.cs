@@ -190,9 +190,15 @@ internal static class FederationGenerator
             KeyFolder.WritePublic(path, file.ToJson());
         var (state, copy) = (
             Path.Combine(from, ConfigFolder.RecoveredState),
-            Path.Combine(folder, ConfigFolder.RecoveredState)
+            Path.Combine(folder, ConfigFolder.Journals, ConfigFolder.RecoveredState)
         );
-        if (file.Founding.Recovered != default && File.Exists(state) && !File.Exists(copy))
+        // It has all data, so it stays out of the copies that people keep of their keys.
+        if (
+            file.Founding.Recovered != default
+            && File.Exists(state)
+            && Directory.Exists(Path.GetDirectoryName(copy))
+            && !File.Exists(copy)
+        )
             File.Copy(state, copy);
     }
 

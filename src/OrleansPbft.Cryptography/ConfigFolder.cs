@@ -27,7 +27,7 @@ internal static class ConfigFolder
     /// <summary>Describes the build that a member has checked and installed for the next upgrade.</summary>
     public const string NextProgram = "program.next.json";
 
-    /// <summary>The state with which a recovered cluster begins. It may also be in the journal's directory.</summary>
+    /// <summary>The state with which a recovered cluster begins. It is in the journal's directory, until the journal has it.</summary>
     public const string RecoveredState = "recovered.pbft";
 
     /// <summary>Settings of one silo. They override those of the program.</summary>

@@ -295,6 +295,7 @@ internal sealed class MemberDirectory : IDisposable
         if (member is not null && key == member.VotingKey)
         {
             _isUnused.Delete();
+            _storage.Delete(ConfigFolder.RecoveredState); // the journal has that state now
             Standing = MemberStanding.Voting;
         }
         else if (key is { } waiting && !Cluster.Configurations.Any(one => one.Find(Name)?.VotingKey == waiting))

@@ -63,16 +63,12 @@ public sealed class RecoveryTests
         var document = Path.Combine(recovered, ConfigFolder.Cluster);
         foreach (var folder in founders.Concat(founders[..^1]))
             await RunAsync("keys", "sign", document, "--config", folder);
-        // Where a silo with a read-only folder gets it.
-        File.Move(
-            Path.Combine(founders[0], ConfigFolder.RecoveredState),
-            Path.Combine(founders[0], ConfigFolder.Journals, ConfigFolder.RecoveredState)
-        );
 
         await using var ann = ProgramProcess.Start("Register", ["--config", founders[0]]);
         await using var bob = ProgramProcess.Start("Register", ["--config", founders[1]]);
         await using var cat = ProgramProcess.Start("Register", ["--config", founders[2]]);
         await Task.WhenAll(ann.SaidAsync("of epoch 1"), bob.SaidAsync("of epoch 1"), cat.SaidAsync("of epoch 1"));
+        Assert.Empty(Directory.GetFiles(founders[0], ConfigFolder.RecoveredState, SearchOption.AllDirectories));
         Assert.NotEqual(old.File.Id, ClusterFile.Load(document).Id);
         File.Copy(document, old.PathOf("client", ConfigFolder.Cluster), overwrite: true);
         await IssueAsync("Washer");

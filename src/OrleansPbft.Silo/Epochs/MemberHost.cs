@@ -266,13 +266,10 @@ internal sealed class MemberHost(
     {
         if (folder.File.Current.Epoch > 0 || folder.File.Start == default)
             return null;
-        // A mounted secret has no room for it.
-        string[] places = [folder.Path, options.Value.JournalDirectory];
-        var path = places
-            .Select(static place => Path.Combine(place, ConfigFolder.RecoveredState))
-            .FirstOrDefault(File.Exists)
-            ?? throw new JournalMismatchException(
-                $"This cluster was recovered, and begins with the state in {ConfigFolder.RecoveredState}. Put that file into {string.Join(" or ", places)}."
+        var path = Path.Combine(options.Value.JournalDirectory, ConfigFolder.RecoveredState);
+        if (!File.Exists(path))
+            throw new JournalMismatchException(
+                $"This cluster was recovered, and begins with the state in {ConfigFolder.RecoveredState}. Copy that file into {options.Value.JournalDirectory}."
             );
         try
         {
