@@ -291,7 +291,7 @@ internal sealed class StateRecovery
 
         if (executed.FindAll(static one => !one.Chosen.IsConfirmed) is [var (from, _), ..] unconfirmed)
             _report.Add(
-                $"Unconfirmed: {unconfirmed.Count} of the batches from {from} on, which only {NamesOf(unconfirmed.SelectMany(static one => one.Chosen.Sources))} vouch for. "
+                $"Unconfirmed: {unconfirmed.Count} of the batches from {from} on, on the word of {NamesOf(unconfirmed.SelectMany(static one => one.Chosen.Sources))} alone. "
                     + $"Their calls are signed, but a liar could have chosen their order and their times, up to {state.LastTimestamp.ToDateTimeOffset():u}. "
                     + $"Give more journals, or leave them out: --until {from.Value - 1}"
             );

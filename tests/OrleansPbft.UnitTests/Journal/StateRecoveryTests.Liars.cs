@@ -139,7 +139,7 @@ public sealed partial class StateRecoveryTests
 
         Run([.. Honest(), liar]);
 
-        AssertReported($"Unconfirmed: 1 of the batches from n7 on, which only {liar} vouch for.");
+        AssertReported($"Unconfirmed: 1 of the batches from n7 on, on the word of {liar} alone.");
         AssertReported("--until 6");
     }
 
