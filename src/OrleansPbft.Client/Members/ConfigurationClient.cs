@@ -61,6 +61,10 @@ internal sealed class ConfigurationClient(IPbftClient client, Func<ClusterConfig
         static Instant TimeOf(MemberRecord record) => new(record.Time!.Value);
     }
 
+    /// <summary>Has the cluster go on to its next checkpoint, and returns the sequence number of this request.</summary>
+    public async Task<SequenceNumber> RequestCheckpointAsync(string member, CancellationToken cancellationToken) =>
+        (await _service.SubmitAsync([new RequestCheckpoint(member).Encode()], cancellationToken)).Sequence;
+
     private static MemberRecord Decode(BundleOutcome outcome)
     {
         try

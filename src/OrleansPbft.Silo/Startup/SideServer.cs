@@ -47,7 +47,10 @@ internal sealed class SideServer : IHostedService, IAsyncDisposable
 
         var services = builder.Services;
         if (application.GetService<MemberAgent>() is { } agent)
-            services.AddSingleton(agent).AddSingleton(application.GetRequiredService<MemberHost>());
+            services
+                .AddSingleton(agent)
+                .AddSingleton(application.GetRequiredService<MemberHost>())
+                .AddSingleton(application.GetRequiredService<BackupSource>());
         services.AddSingleton<IClientGateway>(ActivatorUtilities.CreateInstance<ClientGateway>(application));
         // Not yet, because it needs a cluster with grains.
         services.AddSingleton(_ => application.GetRequiredService<GrainClient>());
