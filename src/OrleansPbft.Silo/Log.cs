@@ -18,6 +18,9 @@ internal static partial class Log
         Durability durability
     );
 
+    [LoggerMessage(1020, LogLevel.Critical, "This silo stops. {Reason}")]
+    public static partial void StopsBesideAnotherSilo(this ILogger log, string reason);
+
     [LoggerMessage(
         1002,
         LogLevel.Warning,

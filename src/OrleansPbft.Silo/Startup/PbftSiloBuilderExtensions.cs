@@ -115,7 +115,8 @@ public static class PbftSiloBuilderExtensions
     /// <param name="configure">Applied after the section <c>Pbft</c> of the configuration.</param>
     /// <remarks>
     /// A configuration with problems stops the start
-    /// with an <see cref="OptionsValidationException"/> that lists all of them.
+    /// with an <see cref="OptionsValidationException"/> that lists all of them. It must be the only silo of its Orleans
+    /// cluster: beside another one, the start ends with a <see cref="CannotJoinException"/>, and a running host stops.
     /// </remarks>
     public static ISiloBuilder AddPbft(this ISiloBuilder builder, Action<PbftOptions>? configure = null)
     {
@@ -181,6 +182,9 @@ public static class PbftSiloBuilderExtensions
         )
             services.Insert(0, ServiceDescriptor.Singleton<IHostedService, OfflineTaskRunner>());
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, PbftStarter>());
+        services.TryAddEnumerable(
+            ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, SingleSiloCheck>()
+        );
         services.TryAddSingleton<HealthMonitor>();
         services.AddHostedService(static provider => provider.GetRequiredService<HealthMonitor>());
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, MonitoringServer>());
