@@ -1,4 +1,6 @@
 using System.Net.Http.Json;
+using System.Security.Cryptography;
+using System.Text;
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -39,6 +41,25 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
             Assert.Equal(office.Ann.Id, entry.Client);
             return $"{entry.Call}";
         }
+    }
+
+    [Theory]
+    [InlineData("""{"grain":"Deed","key":"a","call":"Assign","args":["PAD",1]}""")]
+    [InlineData("""{"grain":"Deed","key":"a","call":"PAD","args":[]}""")]
+    [InlineData("""{"grain":"","key":"PAD","call":"WhoAmI","args":[]}""")]
+    [InlineData("""{"grain":"","key":"","call":"Remind","args":["PAD"]}""")]
+    public async Task A_large_call_that_needs_no_right_has_a_receipt_with_its_digest(string template)
+    {
+        var operation = Encoding.UTF8.GetBytes(template.Replace("PAD", new('x', 100_000), StringComparison.Ordinal));
+        var call = office.Bob.WithReceipt();
+
+        await call.For(GrainCall.Service).SubmitAsync([operation], Cancelled);
+
+        var proven = (await call.GetReceiptAsync(Cancelled)).Verify(office.Bob.Cluster).Entry.Call!;
+        Assert.True(proven.IsAbridged);
+        Assert.Equal(SHA256.HashData(operation), proven.Operation.ToArray());
+        Assert.InRange(proven.Result.Data.Length, 1, 256);
+        Assert.Contains(Convert.ToHexStringLower(proven.Operation.Span), $"{proven}", StringComparison.Ordinal);
     }
 
     /// <summary>The calls go through a gateway, so indexes, receipts and refusals are serialized.</summary>

@@ -23,7 +23,7 @@ internal sealed record HistoryList(LedgerEntryDocument[] Entries, long? Next)
 /// <param name="Call">The operation, for people.</param>
 /// <param name="Result">Its result, for people.</param>
 /// <param name="Status">Done, Rejected, Failed or ResultTooLarge.</param>
-/// <param name="OperationBase64">The operation's bytes.</param>
+/// <param name="OperationBase64">The operation's bytes, or their SHA-256 if the ledger has abridged the call.</param>
 /// <param name="ResultBase64">The result's bytes.</param>
 internal sealed record LedgerEntryDocument(
     long Index,

@@ -32,8 +32,11 @@ public sealed record LedgerEntry(
         if (!body.IsEmpty && Digest.Of(body.Span) != leaf.Body)
             throw new InvalidDataException("Its call or result was changed: they do not have the digest in its leaf.");
         var call =
-            !body.IsEmpty && LedgerBody.Read(body) is var (service, operation, result)
-                ? new LedgerCall(service, operation, result with { LedgerIndex = index })
+            !body.IsEmpty && LedgerBody.Read(body) is var read
+                ? new LedgerCall(read.Service, read.Operation, read.Result with { LedgerIndex = index })
+                {
+                    IsAbridged = read.IsAbridged,
+                }
                 : null;
         return new(index, leaf.Sequence, leaf.Time.ToDateTimeOffset(), leaf.Client, call);
     }
@@ -50,10 +53,17 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
         Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
     };
 
+    /// <summary>
+    /// True if <see cref="Operation"/> is only the SHA-256 of the operation, and the reason of a refusal is cut after 256
+    /// bytes. The ledger keeps no more of a call of over 1 KiB that was refused or needs no right.
+    /// </summary>
+    public bool IsAbridged { get; init; }
+
     /// <summary>The operation for people, such as <c>Account["alice"].Deposit(100)</c>.</summary>
     public string OperationText =>
         Service switch
         {
+            _ when IsAbridged => $"{Service} (a call with the SHA-256 {Convert.ToHexStringLower(Operation.Span)})",
             GrainCall.Service => DescribeGrainCall() is { } call ? EscapeInvisible(call) : null,
             nameof(KeyValueStore) => KeyValueOperation.Describe(Operation.Span, Quote),
             _ => null,

@@ -40,4 +40,7 @@ internal interface IHistorySource
 
     /// <summary>True if a client may read an operation of another one, and its result.</summary>
     bool MayRead(ClientId reader, ReadOnlySpan<byte> operation);
+
+    /// <summary>True for an operation that the service offers to every client, whatever the application allows.</summary>
+    bool NeedsNoRight(ReadOnlySpan<byte> operation) => false;
 }

@@ -54,6 +54,11 @@ internal readonly record struct LedgerBody(string Service, ReadOnlyMemory<byte> 
     /// <summary>Its length without service, operation and result.</summary>
     public const int MinBytes = SaltBytes + sizeof(byte) + sizeof(ushort) + sizeof(uint);
 
+    private const byte Abridged = 0x80; // in the status
+
+    /// <summary>True if <see cref="Operation"/> is only the operation's SHA-256, and the reason of a refusal may be cut.</summary>
+    public bool IsAbridged { get; init; }
+
     /// <exception cref="InvalidDataException">The bytes are no body.</exception>
     public static LedgerBody Read(ReadOnlyMemory<byte> bytes)
     {
@@ -61,7 +66,7 @@ internal readonly record struct LedgerBody(string Service, ReadOnlyMemory<byte> 
         return
             reader.TryReadBytes(SaltBytes, out _)
             && reader.TryReadByte(out var status)
-            && Enum.IsDefined((OperationStatus)status)
+            && Enum.IsDefined((OperationStatus)(status & ~Abridged))
             && reader.TryReadUInt16(out var serviceBytes)
             && reader.TryReadBytes(serviceBytes, out var service)
             && reader.TryReadLength(out var operationBytes)
@@ -69,8 +74,11 @@ internal readonly record struct LedgerBody(string Service, ReadOnlyMemory<byte> 
             ? new(
                 Encoding.UTF8.GetString(service.Span),
                 operation,
-                new((OperationStatus)status, bytes[reader.Position..])
+                new((OperationStatus)(status & ~Abridged), bytes[reader.Position..])
             )
+            {
+                IsAbridged = status >= Abridged,
+            }
             : throw new InvalidDataException("Its call is malformed.");
     }
 
@@ -79,12 +87,13 @@ internal readonly record struct LedgerBody(string Service, ReadOnlyMemory<byte> 
         ReadOnlySpan<byte> salt,
         ReadOnlySpan<byte> service,
         ReadOnlySpan<byte> operation,
-        OperationResult result
+        OperationResult result,
+        bool isAbridged = false
     )
     {
         var writer = new WireWriter(destination);
         writer.WriteBytes(salt[..SaltBytes]);
-        writer.WriteByte((byte)result.Status);
+        writer.WriteByte((byte)((byte)result.Status | (isAbridged ? Abridged : 0)));
         writer.WriteUInt16((ushort)service.Length);
         writer.WriteBytes(service);
         writer.WriteLength(operation.Length);

@@ -30,6 +30,10 @@ internal sealed class LedgerService(
     /// <summary>More than a signature and the MACs for the largest cluster, which follow it.</summary>
     private const int SaltSourceBytes = 4096;
 
+    /// <summary>How much of operation and result it keeps of a call that any client can make without a right.</summary>
+    private const int MaxUnprivilegedBytes = 1024;
+
+    private const int MaxAbridgedReasonBytes = 256;
     private const int StepsOfSignature = 16 << 10;
     private const int StepsOfNode = 256;
     private const int StepsOfJsonByte = 4;
@@ -100,10 +104,17 @@ internal sealed class LedgerService(
         if (place == application.Length && result.Status == Core.OperationStatus.Done)
             result = result with { Data = default };
 
+        var isAbridged =
+            operation.Length + result.Data.Length > MaxUnprivilegedBytes && NeedsNoRight(place, operation, result);
+        if (isAbridged)
+            operation = SHA256.HashData(operation);
+        if (isAbridged && result.Status != Core.OperationStatus.Done)
+            result = result with { Data = result.Data[..Math.Min(result.Data.Length, MaxAbridgedReasonBytes)] };
+
         var length = LedgerBody.MinBytes + service.Length + operation.Length + result.Data.Length;
         if (_body.Length < length)
             _body = new byte[length];
-        LedgerBody.Write(_body, _salts.Span, service, operation, result);
+        LedgerBody.Write(_body, _salts.Span, service, operation, result, isAbridged);
         _salts = _salts[LedgerBody.SaltBytes..];
         _store.Append(context, _body.AsSpan(0, length));
         if (result.Status != Core.OperationStatus.Done || SourceAt(place) is not { } source)
@@ -171,8 +182,18 @@ internal sealed class LedgerService(
 
     /// <summary>Everybody may know who erased what.</summary>
     private static bool IsErasure(LedgerBody call) =>
-        call is { Service: ILedger.ServiceName, Result.Status: Core.OperationStatus.Done }
+        call is { Service: ILedger.ServiceName, Result.Status: Core.OperationStatus.Done, IsAbridged: false }
         && LedgerCommand.Decode(call.Operation.Span) is EraseBody;
+
+    /// <summary>
+    /// True for a refusal, and for the cluster's own services, which answer everybody. Kept whole, large calls of these
+    /// kinds would let a stranger push all others out of the retention.
+    /// </summary>
+    private bool NeedsNoRight(int? place, ReadOnlySpan<byte> operation, OperationResult result) =>
+        result.Status != Core.OperationStatus.Done
+        || place > application.Length
+        || (place == application.Length && LedgerCommand.Decode(operation) is not EraseBody)
+        || SourceAt(place)?.NeedsNoRight(operation) == true;
 
     private int RoomIn(IBufferWriter<byte> result) =>
         (result as OperationResultsBuilder)?.Remaining ?? options.MaxResultBytes;

@@ -104,6 +104,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         }
     }
 
+    bool IHistorySource.NeedsNoRight(ReadOnlySpan<byte> operation) =>
+        Read(operation) is { Grain: "", Call: nameof(GrainCall.Remind) or nameof(GrainCall.WhoAmI) };
+
     internal override void OnEnded(Exception? failure)
     {
         var operation = _operation!;

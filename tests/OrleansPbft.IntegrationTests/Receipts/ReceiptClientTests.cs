@@ -68,7 +68,7 @@ public sealed class ReceiptClientTests(LedgerSilo silo) : IClassFixture<LedgerSi
     }
 
     [Fact]
-    public async Task A_receipt_has_a_call_that_is_longer_than_any_result()
+    public async Task A_receipt_has_the_digest_of_a_long_call_that_was_refused()
     {
         var operation = new byte[200_000];
         new Random(1).NextBytes(operation);
@@ -76,7 +76,7 @@ public sealed class ReceiptClientTests(LedgerSilo silo) : IClassFixture<LedgerSi
         var outcome = await silo.Client.SubmitAsync([operation], Cancelled);
         var proven = await silo.ProveAsync(outcome.Results[0].LedgerIndex!.Value);
 
-        Assert.Equal(operation, proven.Entry.Call!.Operation.ToArray());
+        Assert.Equal(System.Security.Cryptography.SHA256.HashData(operation), proven.Entry.Call!.Operation.ToArray());
     }
 
     [Fact]

@@ -29,11 +29,35 @@ public sealed class LedgerServiceTests
     }
 
     [Fact]
+    public void Large_calls_that_are_refused_or_need_no_right_push_nothing_out()
+    {
+        var ledger = new LedgerUnderTest(Options with { LedgerMiB = 1 }).Fill(3);
+        var padding = Make.Bytes(new string(' ', 250_000));
+        ReadOnlyMemory<byte>[] calls =
+        [
+            padding, // for no service
+            ForStore(padding),
+            ForLedger(padding),
+            ForLedger([.. new ReadLedgerRange().Encode(), .. padding]),
+            ForLedger([.. new EraseBody(0).Encode(), .. padding]),
+        ];
+
+        foreach (var call in Enumerable.Repeat(calls, 5).SelectMany(static calls => calls))
+            ledger.Submit(Stranger, call);
+
+        Assert.InRange(ledger.Service.Size, 1, 20_000);
+        Assert.Equal([0], ledger.ReadHistory("key 0"));
+        Assert.Equal(ledger.Model.Tree.Root(ledger.Model.Count), ledger.Store.GetRoot(ledger.Model.Count));
+        Assert.Equal(ledger.Model.Bodies[6], ledger.ReadBody(6, Stranger));
+        AssertDone(ledger.Erase(6));
+    }
+
+    [Fact]
     public void What_is_longer_than_a_result_comes_in_parts()
     {
-        var ledger = new LedgerUnderTest(Options with { MaxResultBytes = 8192 })
-            .Fill(1, valueBytes: 200_000)
-            .Fill(Tile);
+        var ledger = new LedgerUnderTest(Options with { MaxResultBytes = 8192 });
+        ledger.Submit(LongCall(200_000));
+        ledger.Fill(Tile);
 
         Assert.InRange(ledger.ReadEntry(0).Part.Length, 8000, 8192);
         Assert.Equal(ledger.Model.Bodies[0], ledger.ReadBody(0));

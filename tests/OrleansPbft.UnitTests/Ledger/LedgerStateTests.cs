@@ -124,7 +124,8 @@ public sealed class LedgerStateTests
     [Fact]
     public void The_largest_results_leave_room_for_the_index()
     {
-        var ledger = new LedgerUnderTest().Fill(1, valueBytes: 200_000);
+        var ledger = new LedgerUnderTest();
+        ledger.Submit(LongCall(200_000));
 
         var replies = ledger.Execute(ledger.NextRequest(Alice, ForLedger(new ReadEntry(0, 0))));
 
@@ -235,7 +236,7 @@ public sealed class LedgerStateTests
         for (var before = steady.Service.Size; before > MiB; before = steady.Service.Size, batches++)
         {
             restarting = restarting.Restart();
-            var request = steady.NextRequest(Alice, Put("key", 100_000));
+            var request = steady.NextRequest(Alice, LongCall(50_000));
             steady.Execute(request);
             restarting.TryExecute(request);
             var target = Math.Max(MiB, before - MiB);
@@ -349,7 +350,8 @@ public sealed class LedgerStateTests
         var (key, recent) = ($"{random.Next(5)}", count - random.Next(-5, 300));
         return random.Next(200) switch
         {
-            < 2 => Put(key, random.Next(250_000)),
+            < 1 => Put(key, random.Next(250_000)), // mostly refused, and abridged
+            < 2 => LongCall(random.Next(250_000)),
             < 4 => new byte[random.Next(2)], // for no service
             < 8 => ForLedger("nonsense"u8.ToArray()),
             < 20 => ForLedger(new EraseBody(recent)),

@@ -143,7 +143,7 @@ public sealed class ReceiptCollectorTests
     public async Task A_body_that_is_longer_than_a_result_is_fetched_in_parts()
     {
         await using var cluster = new ReceiptCluster(Founded);
-        var operation = Put("long", 250_000);
+        var operation = LongCall(250_000);
         cluster.Ledger.Submit(operation);
 
         var proven = await cluster.ProveAsync(3);

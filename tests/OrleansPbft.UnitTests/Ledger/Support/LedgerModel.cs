@@ -26,15 +26,21 @@ internal sealed class LedgerModel
             var operation = service is null ? addressed : addressed[1..];
             var isOmitted = service == ILedger.ServiceName && result.Status == OperationStatus.Done;
             service ??= "";
+            byte[] data = isOmitted ? [] : result.Data.ToArray();
+            var needsRight =
+                result.Status == OperationStatus.Done && (!isOmitted || operation.Span.IndexOf("\"erase\""u8) >= 0);
+            var isAbridged = !needsRight && operation.Length + data.Length > 1024;
+            if (isAbridged)
+                (operation, data) = (SHA256.HashData(operation.Span), [.. data.Take(256)]);
             byte[] body =
             [
                 .. SaltOf(request, Count),
-                (byte)result.Status,
+                (byte)((int)result.Status + (isAbridged ? 128 : 0)),
                 .. LittleEndian(service.Length, 2),
                 .. Encoding.UTF8.GetBytes(service),
                 .. LittleEndian(operation.Length, 4),
                 .. operation.Span,
-                .. isOmitted ? [] : result.Data.ToArray(),
+                .. data,
             ];
             Bodies.Add(body);
             Leaves.Add([

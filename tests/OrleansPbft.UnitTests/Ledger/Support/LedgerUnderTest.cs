@@ -72,6 +72,10 @@ internal sealed class LedgerUnderTest
 
     public static ReadOnlyMemory<byte> ForDiary(string text) => ServiceAddress.Add(Make.Bytes(text), 1, Names.Length);
 
+    /// <summary>An operation that is done, although it is longer than any value of the store.</summary>
+    public static ReadOnlyMemory<byte> LongCall(int bytes) =>
+        ForDiary(string.Join(' ', Enumerable.Repeat(new string('v', 9999), bytes / 10_000)));
+
     public static ReadOnlyMemory<byte> ForLedger(LedgerCommand command) => ForLedger(command.Encode());
 
     public static ReadOnlyMemory<byte> ForLedger(byte[] operation) => ServiceAddress.Add(operation, 2, Names.Length);
