@@ -45,6 +45,10 @@ internal sealed record EventPage(
 /// <param name="Fields">An object with the fields that the application declared.</param>
 internal sealed record ExceptionDetails(string Type, JsonElement Fields)
 {
+    /// <summary>The <see cref="ArgumentException.ParamName"/>; null if it has none.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? Parameter { get; init; }
+
     /// <summary>The full name of its class.</summary>
     [JsonIgnore]
     public string ClassName => Type.Split(',')[0];

@@ -491,20 +491,13 @@ internal sealed class ReplicatedState
     /// </summary>
     /// <remarks>
     /// Such a replica must not go on: it would execute differently from the others. A read changes nothing, so it stops
-    /// nobody. .NET also throws an OutOfMemoryException for a text or an array that is longer than any may be. That
-    /// happens at every replica.
+    /// nobody. An array that is longer than .NET allows counts too, because only the message of its exception differs.
     /// </remarks>
     internal static bool IsOfThisMachine(Exception failure)
     {
         for (var cause = failure; cause is not null; cause = cause.InnerException)
         {
-            var isTooLong =
-                cause is OutOfMemoryException
-                && cause.Message.Contains("exceeded supported range", StringComparison.Ordinal);
-            if (
-                !isTooLong
-                && cause is (OutOfMemoryException or InsufficientExecutionStackException or DamagedPageException)
-            )
+            if (cause is OutOfMemoryException or InsufficientExecutionStackException or DamagedPageException)
                 return true;
         }
 

@@ -89,33 +89,27 @@ internal static class GrainFailure
         ValueReader reader
     )
     {
-        // An overridden Message adds its own words to that of its base class, and the message has them already.
+        // An overridden Message, and the name of a parameter, add words that the message has already.
         const string Placeholder = "\u0001";
         var fields = (object?[])reader.ReadAll(FieldsOf(type), details.Fields, "The exception")!;
-        if (
-            !TypeNames.IsOfPlatform(type.GetProperty(nameof(Exception.Message))!.DeclaringType!)
-            && Create(type, fields, Placeholder, inner).Message?.Split(Placeholder) is [var before, var after]
+        return
+            Create(Placeholder, details.Parameter).Message?.Split(Placeholder) is [var before, var after]
             && message.Length >= before.Length + after.Length
             && message.StartsWith(before, StringComparison.Ordinal)
             && message.EndsWith(after, StringComparison.Ordinal)
-        )
-            message = message[before.Length..^after.Length];
-        return Create(type, fields, message, inner);
-    }
+            ? Create(message[before.Length..^after.Length], details.Parameter)
+            : Create(message, parameter: null);
 
-    private static Exception Create(Type type, object?[] fields, string message, Exception inner)
-    {
-        var exception = (Exception)RuntimeHelpers.GetUninitializedObject(type);
-        // Its message ends with the name of the parameter, which it appends again.
-        if (
-            exception is ArgumentException
-            && message.Split(" (Parameter '") is [var text, [.. var parameter, '\'', ')']]
-        )
-            InitializeArgument.Invoke(exception, [text, parameter, inner]);
-        else
-            Initialize.Invoke(exception, [message, inner]);
-        FieldsOf(type).Members.Assign(exception, fields);
-        return exception;
+        Exception Create(string text, string? parameter)
+        {
+            var exception = (Exception)RuntimeHelpers.GetUninitializedObject(type);
+            if (exception is ArgumentException)
+                InitializeArgument.Invoke(exception, [text, parameter, inner]);
+            else
+                Initialize.Invoke(exception, [text, inner]);
+            FieldsOf(type).Members.Assign(exception, fields);
+            return exception;
+        }
     }
 
     private static ExceptionDetails? Describe(Exception failure)
@@ -133,7 +127,10 @@ internal static class GrainFailure
             : new(
                 $"{type.FullName}, {type.Assembly.GetName().Name}",
                 ValueWriter.ToElement(fields, failure, "The exception")
-            );
+            )
+            {
+                Parameter = failure is ArgumentException { ParamName: { } name } ? Shorten(name) : null,
+            };
     }
 
     private static FieldsCodec FieldsOf(Type type) =>
