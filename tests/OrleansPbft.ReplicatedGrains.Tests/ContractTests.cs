@@ -70,7 +70,7 @@ public sealed class ContractTests
             "IHopeless has 2 kinds of keys.",
             "IHopeless.Count returns IAsyncEnumerable<Int32>. Return pages, or call Publish.",
             "IHopeless.Echo is generic",
-            "Hopeless.Guarded has [Authorize] with a policy",
+            "IHopeless.Guarded has [Authorize], with a policy",
             "Hopeless.state needs a name under which it is stored",
             "Hopeless.prices has keys of the type Double",
         ];

@@ -20,7 +20,8 @@ internal sealed class AccessRule
             .Where(one => declared.Any(method => one.IsAssignableTo(method.DeclaringType)));
         MemberInfo[] methods = [implemented, .. declared];
         var isOpen = methods.Any(static one => one.IsDefined(typeof(AllowAnonymousAttribute)));
-        var authorize = (isOpen ? methods : [.. methods, grain])
+        MemberInfo[] types = [grain, .. contracts];
+        var authorize = (isOpen ? methods : [.. methods, .. types])
             .SelectMany(static one => one.GetCustomAttributes<AuthorizeAttribute>(inherit: true))
             .ToArray();
         var joins = declared.Any(static one =>
@@ -29,25 +30,48 @@ internal sealed class AccessRule
         _grains =
         [
             .. methods
-                .Append(grain)
-                .Concat(contracts)
+                .Concat(types)
                 .SelectMany(static one => one.GetCustomAttributes<GrainsOnlyAttribute>(inherit: true)),
             .. joins ? [new GrainsOnlyAttribute()] : Array.Empty<GrainsOnlyAttribute>(),
         ];
         _roles = Array.ConvertAll(authorize, static one => Split(one.Roles));
-        Problem =
-            authorize.Any(static one => one.Policy is not null || one.AuthenticationSchemes is not null)
-                ? "has [Authorize] with a policy or scheme, which replicas do not know. Use Roles, or check Caller in the method."
-            : _grains
-                .SelectMany(static one => one.Callers)
-                .FirstOrDefault(static one => !one.IsAssignableTo(typeof(IReplicatedGrain)))
-                is { } other
-                ? $"has [GrainsOnly] with {other.Name}, which is no replicated grain."
-            : null;
     }
 
-    /// <summary>Why the attributes cannot be enforced, as the end of a sentence about the method; null if they can.</summary>
-    public string? Problem { get; }
+    /// <summary>Finds the access rules of a class that the replicas would not enforce as they are written.</summary>
+    public static IEnumerable<string> FindProblems(Type grain)
+    {
+        const BindingFlags Own =
+            BindingFlags.Instance
+            | BindingFlags.Static
+            | BindingFlags.Public
+            | BindingFlags.NonPublic
+            | BindingFlags.DeclaredOnly;
+        var maps = Array.ConvertAll(GrainInterface.AllOf(grain), grain.GetInterfaceMap);
+        var called = maps.SelectMany(static map => map.InterfaceMethods.Concat(map.TargetMethods))
+            .Select(static method => method.GetBaseDefinition())
+            .ToList();
+        bool Protects(MemberInfo member) =>
+            member switch
+            {
+                MethodInfo method => called.Exists(method.GetBaseDefinition().HasSameMetadataDefinitionAs),
+                Type { IsInterface: true } contract => contract.IsAssignableTo(typeof(IReplicatedGrain))
+                    && called.Exists(method => contract.IsAssignableTo(method.DeclaringType)),
+                _ => member is Type,
+            };
+
+        return from type in GrainClass.AncestorsOf(grain).Concat(grain.GetInterfaces())
+            where !TypeNames.IsOfPlatform(type)
+            from member in type.GetMembers(Own).Where(static one => one is not Type).Prepend(type)
+            from declared in member.CustomAttributes
+            where IsAccessRule(declared.AttributeType)
+            from attribute in member.GetCustomAttributes(declared.AttributeType, inherit: false)
+            let problem = Protects(member) ? FindProblem(attribute)
+            : member is Type
+                ? "but no method for it to protect. Put the attribute on the class, or on the interface with the methods."
+            : "but it is no method of the grain's interface, and only calls of those are checked. Move the attribute there."
+            where problem is not null
+            select $"{type.Name}{(member is Type ? "" : "." + member.Name)} has [{declared.AttributeType.Name.Replace("Attribute", "", StringComparison.Ordinal)}], {problem}";
+    }
 
     public static string[] Split(string? roles) =>
         roles?.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries) ?? [];
@@ -75,4 +99,36 @@ internal sealed class AccessRule
 
         return null;
     }
+
+    /// <summary>True for our attribute, and for those of ASP.NET Core, its filters and other libraries, by their names.</summary>
+    private static bool IsAccessRule(Type attribute) =>
+        attribute == typeof(GrainsOnlyAttribute)
+        || GrainClass
+            .AncestorsOf(attribute)
+            .Concat(attribute.GetInterfaces())
+            .Any(static one =>
+                one.Name.Contains("Authoriz", StringComparison.Ordinal)
+                || one.Name is "IFilterMetadata" or "SecurityAttribute"
+            );
+
+    private static string? FindProblem(object attribute) =>
+        attribute switch
+        {
+            GrainsOnlyAttribute grains => grains
+                .Callers.Where(static one => !one.IsAssignableTo(typeof(IReplicatedGrain)))
+                .Select(static other => $"but {other.Name} is no replicated grain.")
+                .FirstOrDefault(),
+            AuthorizeAttribute { Policy: not null } or AuthorizeAttribute { AuthenticationSchemes: not null } =>
+                "with a policy or scheme, which replicas do not know. Use Roles, or check Caller in the method.",
+            AuthorizeAttribute { Roles: { } roles } when Split(roles) is [] =>
+                "whose Roles are empty. Name a role, or leave Roles out.",
+            AuthorizeAttribute rule when rule.GetType() == typeof(AuthorizeAttribute) || OnlyNamesRoles(rule) => null,
+            _ => "a rule that replicas cannot enforce. Use [Authorize] with Roles, or check Caller in the method.",
+        };
+
+    /// <summary>True for a derived attribute that sets the roles, and has nothing else that a handler or filter could use.</summary>
+    private static bool OnlyNamesRoles(AuthorizeAttribute rule) =>
+        rule.Roles is not null
+        && !rule.GetType().GetInterfaces().Except(typeof(AuthorizeAttribute).GetInterfaces()).Any()
+        && !Member.Of(rule.GetType(), static owner => owner == typeof(AuthorizeAttribute)).Any();
 }

@@ -147,14 +147,15 @@ internal sealed class GrainClass
     public string DescribeRefusal(GrainData data, ClientId client) =>
         $"The client {client} may not read the {data} of {Name}. That needs [AllowRead(GrainData.{data})] on its class, and one of the roles that it names.";
 
-    private static bool IsOurs(Type type) =>
-        type == typeof(object) || type.Assembly == typeof(ReplicatedGrain).Assembly;
-
-    private static IEnumerable<Type> AncestorsOf(Type? type)
+    /// <summary>The type and its base classes.</summary>
+    public static IEnumerable<Type> AncestorsOf(Type? type)
     {
         for (; type is not null; type = type.BaseType)
             yield return type;
     }
+
+    private static bool IsOurs(Type type) =>
+        type == typeof(object) || type.Assembly == typeof(ReplicatedGrain).Assembly;
 
     private IEnumerable<GrainFacet> DefaultStateOf(Type type) =>
         AncestorsOf(type)

@@ -113,22 +113,11 @@ internal static class GrainClassCheck
             grain.Interface.Problem,
             grain.Fields.Problem is { } clash ? $"{grain.Type.Name} {clash}" : null,
             .. methods.Select(GrainMethod.FindProblem),
-            .. GrainInterface
-                .AllOf(grain.Type)
-                .Where(one =>
-                    one.IsDefined(typeof(GrainsOnlyAttribute))
-                    && !methods.Any(method => one.IsAssignableTo(method.DeclaringType))
-                )
-                .Select(static one =>
-                    $"{one.Name} has [GrainsOnly], but no method for it to protect. Put the attribute on the class, or on the interface with the methods."
-                ),
+            .. AccessRule.FindProblems(grain.Type),
             .. Repeated(grain.Methods.Select(static one => one.Method.Name))
                 .Select(name => $"{grain.Name} has two methods {name}. Give one of them an [Alias]."),
             .. Repeated(grain.Facets.Select(static one => one.Name))
                 .Select(name => $"{grain.Name} has two states or collections '{name}'. Give one of them another name."),
-            .. grain
-                .Methods.Where(static one => one.Rule.Problem is not null)
-                .Select(one => $"{grain.Name}.{one.Method.Name} {one.Rule.Problem}"),
             .. grain
                 .Facets.Where(static one => one.Problem is not null)
                 .Select(one => $"{grain.Name}.{one.Name} {one.Problem}"),

@@ -1,0 +1,120 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Orleans.TestingHost;
+using OrleansPbft.Client;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Silo;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.ReplicatedGrains.Tests;
+
+/// <summary>A local cluster runs on one silo, and refuses to run beside another.</summary>
+public sealed class TestClusterTests
+{
+    private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
+
+    /// <summary>As docs/guides/grains.md shows it.</summary>
+    [Fact]
+    public async Task A_TestCluster_of_one_silo_serves_its_own_client_and_clients_with_roles()
+    {
+        var builder = new TestClusterBuilder(initialSilosCount: 1);
+        await using var cluster = builder.AddSiloBuilderConfigurator<Replicas>().Build();
+        await cluster.DeployAsync();
+        await using var authority = await cluster.Client.CreatePbftClientAsync(Replicas.Authority);
+        await authority.SetRolesAsync(authority.Id, "tess", ["teller"], Cancelled);
+
+        await authority.GetGrain<UnenforceableRuleTests.ITill>("a").Open();
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(
+            cluster.GrainFactory.GetGrain<UnenforceableRuleTests.ITill>("a").Open
+        );
+    }
+
+    [Fact]
+    public async Task A_second_silo_does_not_start_and_the_first_goes_on()
+    {
+        await using var cluster = await StartAsync(static _ => true);
+        var kettle = cluster.Client.GetGrain<IKettle>("kitchen");
+        await kettle.Fill(2);
+
+        var refusal = await Assert.ThrowsAsync<CannotJoinException>(() => cluster.StartAdditionalSiloAsync());
+
+        Assert.Contains("AddPbft(folder)", refusal.Message, StringComparison.Ordinal);
+        Assert.Equal(3, await kettle.Fill(1));
+    }
+
+    /// <summary>Both have found the membership table empty before either writes itself into it.</summary>
+    [Fact]
+    public async Task Two_silos_that_start_at_once_do_not_both_run()
+    {
+        var meeting = new Meeting();
+        var builder = new InProcessTestClusterBuilder(0);
+        builder.Options.InitializeClientOnDeploy = false;
+        builder.ConfigureSiloHost(static (_, host) => host.Logging.ClearProviders());
+        builder.ConfigureSilo(
+            (_, silo) =>
+            {
+                HostTests.AddGrain(silo.AddPbft(), typeof(Kettle));
+                silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(meeting);
+            }
+        );
+        await using var cluster = builder.Build();
+
+        Task[] starts = [cluster.StartAdditionalSiloAsync(), cluster.StartAdditionalSiloAsync()];
+        await Task.WhenAll(starts)
+            .InTime()
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+
+        Assert.Contains(starts, static start => start.Exception?.InnerException is CannotJoinException);
+    }
+
+    [Fact]
+    public async Task It_stops_when_a_silo_without_replicas_joins()
+    {
+        await using var cluster = await StartAsync(static silo => silo == 1);
+        var stopping = new TaskCompletionSource();
+        var lifetime = cluster.Silos[0].ServiceProvider.GetRequiredService<IHostApplicationLifetime>();
+        await using var _ = lifetime.ApplicationStopping.Register(stopping.SetResult);
+
+        await cluster.StartAdditionalSiloAsync();
+
+        await stopping.Task.InTime();
+    }
+
+    private static async Task<InProcessTestCluster> StartAsync(Func<int, bool> hasReplicas)
+    {
+        var (builder, started) = (new InProcessTestClusterBuilder(1), 0);
+        builder.ConfigureSiloHost(static (_, host) => host.Logging.ClearProviders());
+        builder.ConfigureSilo(
+            (_, silo) => HostTests.AddGrain(hasReplicas(++started) ? silo.AddPbft() : silo, typeof(Kettle))
+        );
+        var cluster = builder.Build();
+        await cluster.DeployAsync(Cancelled);
+        return cluster;
+    }
+
+    private sealed class Replicas : ISiloConfigurator
+    {
+        public static KeyPair Authority { get; } = KeyPair.Create();
+
+        public void Configure(ISiloBuilder siloBuilder) =>
+            HostTests.AddGrain(
+                siloBuilder.AddPbft(static options => options.RoleAuthority = $"{Authority.PublicKey.ClientId}"),
+                typeof(UnenforceableRuleTests.Till)
+            );
+    }
+
+    private sealed class Meeting : ILifecycleParticipant<ISiloLifecycle>
+    {
+        private readonly TaskCompletionSource _both = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        private int _arrived;
+
+        public void Participate(ISiloLifecycle lifecycle) =>
+            lifecycle.Subscribe<Meeting>(ServiceLifecycleStage.AfterRuntimeGrainServices - 1, _ =>
+            {
+                if (Interlocked.Increment(ref _arrived) == 2)
+                    _both.SetResult();
+                return _both.Task;
+            });
+    }
+}
