@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
@@ -42,8 +43,14 @@ internal sealed class LedgerChecker(EpochChecker epochs, EpochReport report)
                 && _acknowledged.Add(index)
                 && _log[(int)index].Entry is { Call: { } call } entry
                 && (entry.Client, call.Service, call.Result.Status) == (client, service, result.Status)
-                && call.Operation.Span.SequenceEqual(operation.Span[1..])
-                && call.Result.Data.Span.SequenceEqual(result.Data.Span),
+                && call.Operation.Span.SequenceEqual(
+                    call.IsAbridged ? SHA256.HashData(operation.Span[1..]) : operation.Span[1..]
+                )
+                && (
+                    call.IsAbridged
+                        ? result.Data.Span.StartsWith(call.Result.Data.Span)
+                        : result.Data.Span.SequenceEqual(call.Result.Data.Span)
+                ),
             $"Ledger: a call has the index {result.LedgerIndex}, but that is not its entry."
         );
         report.Count(EpochWitness.CallsFoundInLedger);
