@@ -17,8 +17,8 @@ public static class GrainMeter
     internal const int MaxSteps = 5_000_000; // of a call, and of all calls of a request together
     internal const int MaxDepth = 250;
     internal const int MaxDepthOfPaused = 100;
-    internal const long MaxElements = 16 << 20;
-    private const int ElementsOfStep = 16; // clearing them takes about as long
+    internal const long MaxBytes = 64 << 20; // of a call, garbage included
+    private const int BytesOfStep = 64; // clearing them takes about as long
     private const int JsonBytesOfStep = 4;
     private const int MaxStackBytes = 1024;
     private const int StepsOfStackByteInLoop = 20; // it is not given back before the method ends
@@ -68,16 +68,15 @@ public static class GrainMeter
     /// <summary>Where a loop begins again.</summary>
     public static void Loop() => _count?.Take(1);
 
-    /// <summary>Before a new array, and before .NET takes memory for this many elements.</summary>
-    public static nint Allocate(nint elements)
+    /// <summary>Before the call takes this many bytes, as <see cref="MemorySize"/> counts them.</summary>
+    internal static void Allocate(double bytes)
     {
-        if (_count is not { } count || elements <= 0)
-            return elements;
-        count.ElementsLeft -= elements;
-        if (count.ElementsLeft < 0)
-            throw count.End($"The call took memory for more than {MaxElements} elements, so it was stopped.");
-        count.Take((int)(elements / ElementsOfStep));
-        return elements;
+        if (_count is not { } count || bytes <= 0)
+            return;
+        count.Bytes += (long)Math.Min(bytes, MaxBytes + 1);
+        if (count.Bytes > MaxBytes)
+            throw count.End($"The call took more than {MaxBytes} bytes of memory, so it was stopped.");
+        count.Take((int)bytes / BytesOfStep);
     }
 
     /// <summary>Makes something without counting it for the call.</summary>
@@ -190,7 +189,8 @@ internal sealed class GrainCount(int stepsTaken = 0)
     /// <summary>How many of them went into JSON.</summary>
     public int ValueSteps { get; set; }
 
-    public long ElementsLeft { get; set; } = GrainMeter.MaxElements;
+    /// <summary>How much memory it took.</summary>
+    public long Bytes { get; set; }
 
     public int Depth { get; set; }
 

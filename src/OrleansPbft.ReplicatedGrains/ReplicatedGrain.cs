@@ -67,7 +67,8 @@ public abstract class ReplicatedGrain : IGrainBase
 
     /// <summary>
     /// Called before the first call, and again after <see cref="DeactivateOnIdle"/>. A replicated grain is never
-    /// deactivated otherwise. If that first call is read-only, what this changes is dropped, and it runs again.
+    /// deactivated otherwise. If that first call is read-only, what this changes is dropped, and it runs again, unless
+    /// it has used the time or random values.
     /// </summary>
     /// <param name="cancellationToken">Never cancelled.</param>
     [SuppressMessage("Naming", "CA1725", Justification = "Named as in Orleans' Grain, whose overrides are ported.")]
@@ -122,9 +123,10 @@ public abstract class ReplicatedGrain : IGrainBase
         ]);
 
     /// <summary>
-    /// Forgets the grain's fields when this call ends, so that the next call activates it anew. Its states, collections
-    /// and reminders stay.
+    /// Has the next call run <see cref="OnActivateAsync"/> again. It saves no memory, because no grain stays in memory
+    /// between calls. The grain's states, collections and reminders stay.
     /// </summary>
+    /// <exception cref="OperationRejectedException">The class has stored fields, which would be lost. The build refuses that too.</exception>
     protected void DeactivateOnIdle() => Activation.Deactivate();
 
     /// <summary>

@@ -28,8 +28,8 @@ internal static class AssemblyWeaver
 
         var runtime = new RuntimeLibrary(references);
         var sources = new SourceMap(module, options.Sources);
-        var check = new GrainCheck(module, types, runtime, sources);
-        var errors = check.Run(grains).ToList();
+        var check = new GrainCheck(module, grains, types, runtime, sources);
+        var errors = check.Run().ToList();
         if (declaresGrains && !options.NoWarn.Contains(Rules.GrainClass))
             errors.AddRange(ClassCheck.Run(options.Assembly, references, sources));
         errors.RemoveAll(error => options.NoWarn.Contains(error.Rule));

@@ -27,9 +27,7 @@ internal static class CecilExtensions
 
     /// <summary>True if the member, its property or a type around it is marked [Trusted].</summary>
     public static bool IsTrusted(this IMemberDefinition member) =>
-        member.CustomAttributes.Any(static one =>
-            one.AttributeType.FullName == $"{RuntimeLibrary.Name}.TrustedAttribute"
-        )
+        member.IsMarkedTrusted()
         || member.DeclaringType?.IsTrusted() == true
         || (
             member is MethodDefinition { IsSpecialName: true } method
@@ -37,6 +35,17 @@ internal static class CecilExtensions
                 (one.GetMethod == method || one.SetMethod == method) && one.IsTrusted()
             )
         );
+
+    public static bool IsMarkedTrusted(this ICustomAttributeProvider member) =>
+        member.CustomAttributes.Any(static one =>
+            one.AttributeType.FullName == $"{RuntimeLibrary.Name}.TrustedAttribute"
+        );
+
+    /// <summary>The parameters that dependency injection fills.</summary>
+    public static IEnumerable<ParameterDefinition> InjectedParameters(this TypeDefinition type) =>
+        type
+            .Methods.Where(static method => method is { IsConstructor: true, IsPublic: true })
+            .SelectMany(static constructor => constructor.Parameters);
 
     /// <summary>True for closures, state machines and other types that C# code cannot name.</summary>
     public static bool IsUnspeakable(this TypeReference type) =>
@@ -99,6 +108,30 @@ internal static class CecilExtensions
             default:
                 return call.Module.ImportReference(type);
         }
+    }
+
+    public static MethodReference Instantiate(this MethodReference method, IEnumerable<TypeReference> typeArguments)
+    {
+        if (!method.HasGenericParameters)
+            return method;
+        var instance = new GenericInstanceMethod(method);
+        foreach (var argument in typeArguments)
+            instance.GenericArguments.Add(argument);
+        return instance;
+    }
+
+    /// <summary>
+    /// Makes the operand of an instruction fit for a signature. Only a signature tells Cecil that a referenced type is a
+    /// struct, and this type may be in none yet.
+    /// </summary>
+    public static TypeReference ForSignature(this TypeReference type)
+    {
+        if (
+            type is { IsValueType: false, IsArray: false, IsGenericParameter: false }
+            && type.Resolve()?.IsValueType == true
+        )
+            type.GetElementType().IsValueType = true;
+        return type;
     }
 
     public static Instruction[] Targets(this Instruction instruction) =>

@@ -65,6 +65,7 @@ public sealed class Busy([FromKeyedServices("other")] Table other, IServiceProvi
         IBusy,
         IRemindable
 {
+    [Id(0)]
     public long Sum { get; } = Table.SumOf(100_000) + other.Sum + services.GetRequiredService<Table>().Sum;
 
     public Task Set(int reminders)

@@ -73,7 +73,7 @@ public sealed class OvenState
     public int Cakes { get; set; }
 }
 
-public sealed class Oven(Action<CancellationToken> hold) : ReplicatedGrain<OvenState>, IOven
+public sealed class Oven([Trusted] Action<CancellationToken> hold) : ReplicatedGrain<OvenState>, IOven
 {
     public Task<int> Bake(CancellationToken cancellationToken)
     {

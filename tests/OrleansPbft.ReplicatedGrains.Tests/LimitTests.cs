@@ -6,27 +6,26 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 /// <summary>Bad code and hostile callers get an error, which is the same at every replica.</summary>
 public sealed class LimitTests
 {
+    private const string OutOfMemory = "The call took more than 67108864 bytes of memory, so it was stopped.";
+
     private readonly ReplicatedGrainTester _grains = new(typeof(Wild));
 
     [Theory]
     [InlineData(nameof(IWild.Spin), "The call took more than 5000000 steps, so it was stopped.")]
     [InlineData(nameof(IWild.SpinAndCatch), "The call went more than 250 methods deep, so it was stopped.")]
     [InlineData(nameof(IWild.Recurse), "The call went more than 250 methods deep, so it was stopped.")]
-    [InlineData(nameof(IWild.Allocate), "The call took memory for more than 16777216 elements, so it was stopped.")]
-    [InlineData(nameof(IWild.KeepCopies), "The call took memory for more than 16777216 elements, so it was stopped.")]
-    [InlineData(nameof(IWild.Double), "The call took memory for more than 16777216 elements, so it was stopped.")]
-    [InlineData(nameof(IWild.Pad), "The call took memory for more than 16777216 elements, so it was stopped.")]
-    [InlineData(nameof(IWild.CountUp), "The call took memory for more than 16777216 elements, so it was stopped.")]
-    [InlineData(nameof(IWild.Replace), "The call took memory for more than 16777216 elements, so it was stopped.")]
-    [InlineData(nameof(IWild.Join), "The call took memory for more than 16777216 elements, so it was stopped.")]
-    [InlineData(nameof(IWild.InsertOften), "The call took memory for more than 16777216 elements, so it was stopped.")]
+    [InlineData(nameof(IWild.Allocate), OutOfMemory)]
+    [InlineData(nameof(IWild.KeepCopies), OutOfMemory)]
+    [InlineData(nameof(IWild.Double), OutOfMemory)]
+    [InlineData(nameof(IWild.Pad), OutOfMemory)]
+    [InlineData(nameof(IWild.CountUp), OutOfMemory)]
+    [InlineData(nameof(IWild.Replace), OutOfMemory)]
+    [InlineData(nameof(IWild.Join), OutOfMemory)]
+    [InlineData(nameof(IWild.InsertOften), OutOfMemory)]
     [InlineData(nameof(IWild.Wrap), "The call took more than 5000000 steps, so it was stopped.")]
     [InlineData(nameof(IWild.Search), "The call took more than 5000000 steps, so it was stopped.")]
     [InlineData(nameof(IWild.Broadcast), "The call took more than 5000000 steps, so it was stopped.")]
-    [InlineData(
-        nameof(IWild.AppendForever),
-        "The call took memory for more than 16777216 elements, so it was stopped."
-    )]
+    [InlineData(nameof(IWild.AppendForever), OutOfMemory)]
     [InlineData(nameof(IWild.Answer), "The result takes more than 8388608 bytes.")]
     [InlineData(nameof(IWild.PileUp), "The call nested more than 1000 queries, so it was stopped.")]
     [InlineData(nameof(IWild.StackInLoop), "The call took more than 5000000 steps, so it was stopped.")]

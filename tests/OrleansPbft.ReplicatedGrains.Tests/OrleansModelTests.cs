@@ -45,7 +45,7 @@ public sealed class OrleansModelTests
     }
 
     [Fact]
-    public async Task Fields_are_kept_and_a_grain_is_activated_once_until_it_asks_to_be_deactivated()
+    public async Task Fields_are_kept_and_a_grain_is_activated_once_until_it_is_deleted()
     {
         var room = _grains.GetGrain<IRoom>(1);
 
@@ -362,7 +362,7 @@ public sealed class OrleansModelTests
 
         public Task Leave()
         {
-            DeactivateOnIdle();
+            DeleteGrain();
             return Task.CompletedTask;
         }
 

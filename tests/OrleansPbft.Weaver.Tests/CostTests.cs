@@ -18,8 +18,9 @@ public sealed class CostTests
     private static readonly Dictionary<string, Func<object>> Cases = new()
     {
         ["random string"] = static () => new Random(1).GetHexString(TooMany),
-        ["capacity"] = static () => new List<byte>(TooMany),
-        ["two dimensions"] = static () => new byte[5000, 5000],
+        ["capacity"] = static () => new List<short>(TooMany),
+        ["two dimensions"] = static () => new int[5000, 5000],
+        ["an empty dimension"] = static () => new byte[int.MaxValue, int.MaxValue, 0],
         ["precision"] = static () => 1.ToString($"D{TooMany}"),
         ["interpolated precision"] = static () => $"{1:D17000000}",
         ["interpolated width"] = static () => Repeat(600, static () => $"{1, -30_000}"),
@@ -63,7 +64,7 @@ public sealed class CostTests
 
     [Fact]
     public void Outside_of_a_call_there_is_no_limit() =>
-        Assert.Equal(TooMany, ((List<byte>)Cases["capacity"]()).Capacity);
+        Assert.Equal(TooMany, ((List<short>)Cases["capacity"]()).Capacity);
 
     private static int Sorted()
     {

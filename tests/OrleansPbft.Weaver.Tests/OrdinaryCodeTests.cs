@@ -1,3 +1,4 @@
+using Microsoft.CodeAnalysis;
 using Mono.Cecil;
 
 namespace OrleansPbft.Weaver.Tests;
@@ -71,9 +72,12 @@ public sealed class OrdinaryCodeTests : IDisposable
 
     public void Dispose() => _project.Dispose();
 
-    [Fact]
-    public void It_has_the_same_result_as_before_it_was_woven()
+    [Theory]
+    [InlineData(OptimizationLevel.Debug)]
+    [InlineData(OptimizationLevel.Release)]
+    public void It_has_the_same_result_as_before_it_was_woven(OptimizationLevel level)
     {
+        _project.Optimization = level;
         System.Globalization.CultureInfo.CurrentCulture = System.Globalization.CultureInfo.InvariantCulture;
         var options = _project.Compile("Grains", Program);
         var expected = _project.Load("Run")();
@@ -98,7 +102,7 @@ public sealed class OrdinaryCodeTests : IDisposable
             ) : ReplicatedGrain
             {
                 static readonly Action<ILogger, int, Exception> Visited = LoggerMessage.Define<int>(LogLevel.Debug, 1, "{Count}");
-                int _visits;
+                [NonSerialized] int _visits;
 
                 public async Task Run(IAddressable self, IGrainBase grain, DeactivationReason reason, CancellationToken token)
                 {

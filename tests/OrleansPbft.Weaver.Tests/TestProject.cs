@@ -32,6 +32,9 @@ internal sealed partial class TestProject : IDisposable
     /// <summary>The errors to turn off. Most grains in these tests are too small to be valid classes.</summary>
     public string[] NoWarn { get; init; } = [Rules.GrainClass];
 
+    /// <summary>Release gives other code than Debug, above all for variables and async methods.</summary>
+    public OptimizationLevel Optimization { get; set; }
+
     /// <summary>A grain with these statements in its method Run, and with these members.</summary>
     public static string Grain(string statements, string members = "") =>
         $$"""
@@ -91,7 +94,7 @@ internal sealed partial class TestProject : IDisposable
                 CSharpSyntaxTree.ParseText(Usings, encoding: Encoding.UTF8),
             ],
             [.. Metadata.Values, .. _libraries.Select(static path => MetadataReference.CreateFromFile(path))],
-            new(OutputKind.DynamicallyLinkedLibrary)
+            new(OutputKind.DynamicallyLinkedLibrary, optimizationLevel: Optimization)
         );
         using var stream = File.Create(assembly);
         var result = compilation.Emit(stream, options: new(debugInformationFormat: DebugInformationFormat.Embedded));

@@ -10,12 +10,15 @@ namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 /// </summary>
 /// <remarks>
 /// The build takes the first overload that fits. A <see langword="long"/> receives the size of an argument
-/// (<see cref="Sizes"/>). A result replaces the first argument.
+/// (<see cref="Sizes"/>). A result replaces the first argument. A last parameter <c>elementBytes</c> receives the bytes of
+/// all type arguments of the call, or those of a character if it has none.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]
 public static class Costs
 {
+    private const int BytesOfChar = 4; // with the copy that a builder has, or as UTF-8
+    private const int BytesOfSplitChar = 24; // every second one may become a string
     private const int ElementsPerStep = 4;
     private const int PairsPerStep = 256;
     private const int StepsPerNestedQuery = 1000;
@@ -37,26 +40,66 @@ public static class Costs
     /// <summary>Reads or moves elements.</summary>
     public static void Scan(long size) => GrainMeter.Charge(size / ElementsPerStep);
 
-    /// <summary>Copies a sequence. If its size is unknown, each element is a step.</summary>
-    public static IEnumerable<T>? Copy<T>(IEnumerable<T>? source)
-    {
-        var size = Sizes.Of(source);
-        Copy(size);
-        return size > 0 ? source : Sequences.Walk(source);
-    }
+    /// <summary>Copies a sequence into an array. If its size is unknown, each element is a step.</summary>
+    public static IEnumerable<T>? Copy<T>(IEnumerable<T>? source, long elementBytes) =>
+        Keep(source, elementBytes, MemorySize.InList(elementBytes));
 
-    /// <summary>Takes memory for elements.</summary>
-    public static void Copy(long size) => GrainMeter.Allocate((nint)Math.Clamp(size, 0, int.MaxValue));
+    /// <summary>Copies elements into an array or a string.</summary>
+    public static void Copy(long size, long elementBytes) => GrainMeter.Allocate((double)size * elementBytes);
+
+    /// <summary>Adds a sequence to a list, a queue or a stack.</summary>
+    public static IEnumerable<T>? Append<T>(IEnumerable<T>? source, long elementBytes) =>
+        Keep(source, MemorySize.InList(elementBytes), MemorySize.InList(elementBytes));
+
+    /// <summary>Adds elements to a list, a queue or a stack, or makes room for them.</summary>
+    public static void Append(long size, long elementBytes) => Copy(size, MemorySize.InList(elementBytes));
+
+    /// <summary>Adds one element to a list, a queue or a stack.</summary>
+    public static void Append(long elementBytes) => Append(1, elementBytes);
+
+    /// <summary>Adds a sequence to a collection of any other kind.</summary>
+    public static IEnumerable<T>? Insert<T>(IEnumerable<T>? source, long elementBytes) =>
+        Keep(source, MemorySize.InNode(elementBytes), MemorySize.InNode(elementBytes));
+
+    /// <summary>Adds elements to a collection of any other kind, or makes room for them.</summary>
+    public static void Insert(long size, long elementBytes) => Copy(size, MemorySize.InNode(elementBytes));
+
+    /// <summary>Adds one element to a collection of any other kind.</summary>
+    public static void Insert(long elementBytes) => Insert(1, elementBytes);
+
+    /// <summary>Changes an immutable tree, which copies the path to its root.</summary>
+    public static void CopyPath(long size, long elementBytes) =>
+        Insert(1 + BitOperations.Log2((ulong)size), elementBytes);
+
+    /// <summary>Makes a query that keeps the elements that it reads, each time that it runs.</summary>
+    public static IEnumerable<T>? Buffer<T>(IEnumerable<T>? source, long elementBytes) =>
+        Sequences.Count(source, MemorySize.InNode(elementBytes));
+
+    /// <summary>Makes a query that keeps a key for each element.</summary>
+    public static Func<TSource, TKey>? BufferKeys<TSource, TKey>(Func<TSource, TKey>? selector) =>
+        selector is null || GrainMeter.Current is null
+            ? selector
+            : element =>
+            {
+                GrainMeter.Allocate(Allocations.ElementBytes<TKey>());
+                return selector(element);
+            };
+
+    /// <summary>Takes memory for characters, or for the bytes of a number.</summary>
+    public static void Text(long size) => Copy(size, BytesOfChar);
+
+    /// <summary>Splits a string.</summary>
+    public static void Split(long size) => Copy(size, BytesOfSplitChar);
 
     /// <summary>Takes memory for a width or a shift, whose sign is only a direction.</summary>
-    public static void Pad(long width) => Copy(Math.Abs(width));
+    public static void Pad(long width) => Text(Math.Abs(width));
 
-    /// <summary>Takes memory for several copies of something.</summary>
-    public static void Repeat(long size, long times) => Copy(size * times);
+    /// <summary>Takes memory for several copies of a text.</summary>
+    public static void Repeat(long size, long times) => Text(size * times);
 
     /// <summary>Copies a part of an array.</summary>
-    public static void Slice(long size, Range range) =>
-        Copy((long)range.End.GetOffset((int)size) - range.Start.GetOffset((int)size));
+    public static void Slice(long size, Range range, long elementBytes) =>
+        Copy((long)range.End.GetOffset((int)size) - range.Start.GetOffset((int)size), elementBytes);
 
     /// <summary>Sorts elements.</summary>
     public static void Sort(long size) => Scan(size * BitOperations.Log2((ulong)size));
@@ -79,7 +122,7 @@ public static class Costs
         if (GrainMeter.Current is null || BigInteger.Abs(value) <= 1)
             return;
         var size = Math.Clamp(BigInteger.Abs(value).GetBitLength() * exponent / 8, 0, int.MaxValue);
-        Copy(size);
+        Text(size);
         Pairs(size, size);
     }
 
@@ -92,4 +135,12 @@ public static class Costs
     /// nesting more of them than the stack can hold.
     /// </summary>
     public static void Nest() => GrainMeter.Charge(StepsPerNestedQuery);
+
+    /// <summary>Charges each element of a collection now, and each element of a query when .NET takes it.</summary>
+    private static IEnumerable<T>? Keep<T>(IEnumerable<T>? source, long bytesInCollection, long bytesInQuery)
+    {
+        var size = Sizes.Of(source);
+        Copy(size, bytesInCollection);
+        return size > 0 ? source : Sequences.Count(source, bytesInQuery);
+    }
 }

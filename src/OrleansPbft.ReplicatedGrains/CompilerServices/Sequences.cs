@@ -16,12 +16,11 @@ public static class Sequences
     internal const int MaxQueryDepth = 1000;
 
     /// <summary>Counts the elements.</summary>
-    public static IEnumerable<T>? Walk<T>(IEnumerable<T>? source) =>
-        source is null || GrainMeter.Current is null ? source : new CountedSequence<T>(source);
+    public static IEnumerable<T>? Walk<T>(IEnumerable<T>? source) => Count(source, bytes: 0);
 
     /// <summary>Counts the elements.</summary>
     public static IEnumerable? Walk(IEnumerable? source) =>
-        source is null || GrainMeter.Current is null ? source : new CountedSequence<object?>(source.Cast<object?>());
+        source is null || GrainMeter.Current is null ? source : Count(source.Cast<object?>().Select(ChargeBox), 0);
 
     /// <summary>Counts the elements, unless .NET can go straight to an index.</summary>
     public static IEnumerable<T>? WalkUnlessList<T>(IEnumerable<T>? source) =>
@@ -31,14 +30,25 @@ public static class Sequences
     public static IEnumerable<T>? WalkUnlessCollection<T>(IEnumerable<T>? source) =>
         source is ICollection<T> ? source : Walk(source);
 
-    private sealed class CountedSequence<T>(IEnumerable<T> source) : IEnumerable<T>
+    /// <summary>Counts the elements, and this much memory for each.</summary>
+    internal static IEnumerable<T>? Count<T>(IEnumerable<T>? source, long bytes) =>
+        source is null || GrainMeter.Current is null ? source : new CountedSequence<T>(source, bytes);
+
+    private static object? ChargeBox(object? element)
     {
-        public IEnumerator<T> GetEnumerator() => new CountedEnumerator<T>(source);
+        if (element is ValueType)
+            GrainMeter.Allocate(MemorySize.OfObject(element.GetType()));
+        return element;
+    }
+
+    private sealed class CountedSequence<T>(IEnumerable<T> source, long bytes) : IEnumerable<T>
+    {
+        public IEnumerator<T> GetEnumerator() => new CountedEnumerator<T>(source, bytes);
 
         IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
     }
 
-    private sealed class CountedEnumerator<T>(IEnumerable<T> source) : IEnumerator<T>
+    private sealed class CountedEnumerator<T>(IEnumerable<T> source, long bytes) : IEnumerator<T>
     {
         private IEnumerator<T>? _inner;
 
@@ -72,6 +82,7 @@ public static class Sequences
             _inner ??= source.GetEnumerator();
             if (!_inner.MoveNext())
                 return false;
+            GrainMeter.Allocate(bytes);
             Current = _inner.Current;
             return true;
         }

@@ -11,13 +11,16 @@ namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 [Experimental("PBFT903")]
 public static class TextCosts
 {
-    /// <summary>Writes characters.</summary>
-    public static void Print<T>(ReadOnlySpan<T> value) => Costs.Copy(value.Length);
+    private const int CharsOfNumber = 16; // or of a date, a Guid or a name
+    private const int MaxCharsOfDouble = 320;
 
     /// <summary>Writes characters.</summary>
-    public static void Print<T>(Span<T> value) => Costs.Copy(value.Length);
+    public static void Print<T>(ReadOnlySpan<T> value) => Costs.Text(value.Length);
 
-    /// <summary>Writes a value. A number is short, and the code of a user's type counts itself.</summary>
+    /// <summary>Writes characters.</summary>
+    public static void Print<T>(Span<T> value) => Costs.Text(value.Length);
+
+    /// <summary>Writes a value. The ToString of a user's type counts itself.</summary>
     public static void Print<T>(T value)
     {
         if (GrainMeter.Current is null)
@@ -25,7 +28,7 @@ public static class TextCosts
         switch (value)
         {
             case string or StringBuilder or char[]:
-                Costs.Copy(Sizes.Of(value));
+                Costs.Text(Sizes.Of(value));
                 break;
             case BigInteger number:
                 Costs.Repeat(Sizes.Of(number), 3); // digits for each byte
@@ -48,7 +51,17 @@ public static class TextCosts
                         + "Use its Message, or pass the exception itself to the logger."
                 );
                 break;
+            case not null:
+                Costs.Text(value is char ? 1 : CharsOfNumber);
+                break;
         }
+    }
+
+    /// <summary>At the end of a ToString. .NET may copy its result, even if that is no new string.</summary>
+    public static string? PrintResult(string? text)
+    {
+        Print(text);
+        return text;
     }
 
     /// <summary>Applies a format such as "D8". Each number in it may be a width.</summary>
@@ -63,7 +76,7 @@ public static class TextCosts
     {
         if (format is null || GrainMeter.Current is null)
             return;
-        Costs.Copy(format.Length);
+        Costs.Text(format.Length);
         foreach (var range in format.AsSpan().Split('{'))
         {
             var part = format.AsSpan(range);
@@ -106,7 +119,7 @@ public static class TextCosts
     {
         if (text is null || string.IsNullOrEmpty(oldValue) || GrainMeter.Current is null)
             return;
-        Costs.Copy(Sizes.Of(text));
+        Costs.Text(Sizes.Of(text));
         Costs.Pairs(Sizes.Of(text), oldValue.Length);
         var matches = 0;
         var rest = text.ToString().AsSpan();
@@ -119,7 +132,7 @@ public static class TextCosts
     {
         foreach (var value in values)
         {
-            Costs.Copy(separatorSize);
+            Costs.Text(separatorSize);
             Print(value);
             yield return value;
         }
@@ -145,7 +158,7 @@ public static class TextCosts
                 (sum, number) = (sum + number, 0);
         }
 
-        Costs.Copy(format.Length + sum + number);
+        Costs.Text(format.Length + sum + number + (value is double && !format.IsEmpty ? MaxCharsOfDouble : 0));
         if (
             value is DateTime { Kind: not DateTimeKind.Utc }
             && (format.Contains('z') || format is "U" or [.., ':', 'U'])

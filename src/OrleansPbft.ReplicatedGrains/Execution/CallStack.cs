@@ -62,6 +62,7 @@ internal sealed class CallStack(GrainTransaction transaction, GrainCount count, 
         var trace = operation?.Trace(call.Path, call.Name, _running.Count);
         var (savepoint, reentries, reader) = (transaction.State.Save(), _reentered.Count, ReadOnlyMethod);
         var (steps, methods, context) = (count.Steps, count.Depth, SynchronizationContext.Current);
+        var defaults = transaction.VaryingDefaults;
         var isReentry = _active.TryGetValue(call.Path, out var grain);
         var waiting = _running.FindAll(one => one.Path == call.Path);
         _running.Add(call);
@@ -86,8 +87,8 @@ internal sealed class CallStack(GrainTransaction transaction, GrainCount count, 
                 throw new OperationRejectedException(
                     $"{call} cannot go on after the failure of a call that had entered {call.Path} again. Let the exception pass."
                 );
-            if (call.IsReadOnly)
-                RollBack(); // what its activation did
+            if (call.IsReadOnly && transaction.VaryingDefaults == defaults)
+                RollBack(); // what its activation did, which the next call will do alike
             else
                 grain.Save();
             return result;
@@ -147,12 +148,13 @@ internal sealed class CallStack(GrainTransaction transaction, GrainCount count, 
 
     private GrainActivation Activate(Invocation call)
     {
-        var reader = ReadOnlyMethod;
-        ReadOnlyMethod = null; // a read drops what an activation changes
+        var (reader, reads) = (ReadOnlyMethod, transaction.VaryingReads);
+        ReadOnlyMethod = null; // an activation may write, also in a read
         var grain = _active[call.Path] = new(transaction, call.Class, call.Path);
         if (grain.NeedsActivation)
             Await(call, ((IGrainBase)grain.Instance).OnActivateAsync(CancellationToken.None));
         ReadOnlyMethod = reader;
+        transaction.OnLoaded(reads);
         return grain;
     }
 

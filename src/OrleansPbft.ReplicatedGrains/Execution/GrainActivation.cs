@@ -86,6 +86,10 @@ internal sealed class GrainActivation
     public void Deactivate()
     {
         RequireWriter("deactivate its grain");
+        if (Class.Fields.Members.Members.Length > 0)
+            throw new OperationRejectedException(
+                $"Deactivating {Path} would delete its stored fields. Remove DeactivateOnIdle(), or call DeleteGrain()."
+            );
         _isDeactivated = true;
     }
 

@@ -16,6 +16,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// <summary>What it costs to find one entry of the replicated state.</summary>
     public const int StepsOfEntry = 50;
 
+    private const int BytesOfReference = 256;
     private const int StepsOfCall = 200; // it takes some microseconds
     private const int StepsOfRecord = 1000; // a reminder, an event or a one-way call changes several entries
 
@@ -80,9 +81,22 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// <summary>False for code that was left running after the call, or runs on another thread.</summary>
     public bool IsOpen => !_isOver && Environment.CurrentManagedThreadId == _thread;
 
+    /// <summary>How often it has used what differs from call to call: the time, or random values.</summary>
+    public int VaryingReads { get; private set; }
+
+    /// <summary>How many grains and values got such a default when they were loaded. No later call could repeat it.</summary>
+    public int VaryingDefaults { get; private set; }
+
     // A client orders every read that is refused. The grain cannot catch this, and go on without the time.
-    private GrainOperation Ordered =>
-        _operation ?? throw _count.End("The read needs an agreed time or random values, so it must be ordered.");
+    private GrainOperation Ordered
+    {
+        get
+        {
+            VaryingReads++;
+            return _operation
+                ?? throw _count.End("The read needs an agreed time or random values, so it must be ordered.");
+        }
+    }
 
     public static OperationRejectedException IsOver() =>
         new("The call is over. A replicated grain must not go on in the background.");
@@ -125,6 +139,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// <summary>A reference has the grain's whole interface, whichever one is asked for.</summary>
     public override object CreateReference(Type contract, GrainPath grain)
     {
+        GrainMeter.Allocate(BytesOfReference);
         var (found, path) = Classes.Resolve(grain, contract);
         return GrainProxy.Create(this, found.Interface, path);
     }
@@ -153,6 +168,15 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         {
             return Task.FromException<object?>(problem);
         }
+    }
+
+    /// <summary>Notes that something was loaded. Returns true if it must be stored, because it has a varying default.</summary>
+    /// <param name="readsBefore">The <see cref="VaryingReads"/> before it was loaded.</param>
+    public bool OnLoaded(int readsBefore)
+    {
+        if (VaryingReads != readsBefore)
+            VaryingDefaults++;
+        return VaryingReads != readsBefore;
     }
 
     /// <exception cref="OperationRejectedException">A read-only method is running.</exception>

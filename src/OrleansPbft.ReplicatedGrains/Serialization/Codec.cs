@@ -9,8 +9,14 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </summary>
 internal abstract class Codec(Type type)
 {
+    /// <summary>The memory that any value takes in a parsed JSON document.</summary>
+    public const int TokenBytes = 16;
+
     /// <summary>The declared type.</summary>
     public Type Type { get; } = type;
+
+    /// <summary>The memory that reading a value takes, without its members, elements and characters.</summary>
+    public long Bytes { get; } = type.IsValueType || type.ContainsGenericParameters ? 0 : MemorySize.OfObject(type);
 
     /// <summary>Why no value of the type can be kept, as the end of a sentence about it; null if they can.</summary>
     public virtual string? Problem => null;

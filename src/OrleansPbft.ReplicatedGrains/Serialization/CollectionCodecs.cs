@@ -87,6 +87,12 @@ internal sealed class SequenceCodec<T>(Type type, Type created, Codecs codecs) :
         _ => static items => items.ToArray(),
     };
 
+    private readonly long _elementBytes =
+        created.IsArray
+        || created.Name.Split('`')[0] is nameof(List<>) or nameof(Queue<>) or nameof(Stack<>) or nameof(ImmutableArray)
+            ? MemorySize.InList(MemorySize.OfValue(typeof(T)))
+            : MemorySize.InNode(MemorySize.OfValue(typeof(T)));
+
     private Codec Element => field ??= codecs.Of(typeof(T));
 
     public override IEnumerable<(string Step, Codec Codec)> Children => [("[]", Element)];
@@ -98,13 +104,18 @@ internal sealed class SequenceCodec<T>(Type type, Type created, Codecs codecs) :
         Check(writer, value);
         writer.Json.WriteStartArray();
         foreach (var element in (IEnumerable<T>)value)
+        {
+            writer.RequireMemory(_elementBytes);
             writer.Write(Element, element, "[]");
+        }
+
         writer.Json.WriteEndArray();
     }
 
     public override object Read(ValueReader reader, JsonElement json)
     {
         Require(json, JsonValueKind.Array);
+        GrainMeter.Allocate(json.GetArrayLength() * _elementBytes);
         var items = new List<T>(json.GetArrayLength());
         foreach (var element in json.EnumerateArray())
             items.Add((T)reader.Read(Element, element, "[]")!);
@@ -127,6 +138,8 @@ internal sealed class DictionaryCodec<TKey, TValue>(Type type, Type created, Cod
         _ => static () => new Dictionary<TKey, TValue>(ArgumentFilters.Stable<TKey>(null)),
     };
 
+    private readonly long _entryBytes = MemorySize.InNode(MemorySize.OfValue(typeof(KeyValuePair<TKey, TValue>)));
+
     private Codec Key => field ??= codecs.Of(typeof(TKey));
 
     private Codec Value => field ??= codecs.Of(typeof(TValue));
@@ -143,7 +156,11 @@ internal sealed class DictionaryCodec<TKey, TValue>(Type type, Type created, Cod
         {
             writer.Json.WriteStartArray();
             foreach (var entry in entries)
+            {
+                writer.RequireMemory(_entryBytes);
                 writer.Write(Pair, entry, "[]");
+            }
+
             writer.Json.WriteEndArray();
             return;
         }
@@ -153,6 +170,7 @@ internal sealed class DictionaryCodec<TKey, TValue>(Type type, Type created, Cod
         {
             var name = NameOf(key);
             writer.RequireRoom(name.Length);
+            writer.RequireMemory(_entryBytes + (key is string ? 0 : TokenBytes + Key.Bytes));
             writer.Json.WritePropertyName(name);
             writer.Write(Value, element, "[]");
         }
@@ -165,6 +183,7 @@ internal sealed class DictionaryCodec<TKey, TValue>(Type type, Type created, Cod
         var dictionary = _create();
         foreach (var (key, value) in EntriesOf(reader, json))
         {
+            GrainMeter.Allocate(_entryBytes);
             if (key is null)
                 throw new CodecException("has a key that is null.");
             if (!dictionary.TryAdd(key, value))
@@ -249,8 +268,7 @@ internal sealed class MultidimensionalArrayCodec<T>(Type type, Codecs codecs) : 
             || lengths.Count != Type.GetArrayRank()
             || lengths.Exists(static length => length < 0)
             || lengths.Aggregate(1.0, static (product, length) => product * length) != elements.Count
-            || lengths.Aggregate(1.0, static (product, length) => product * Math.Max(1, length))
-                > GrainMeter.MaxElements
+            || lengths.Aggregate(1.0, static (product, length) => product * Math.Max(1, length)) > GrainMeter.MaxBytes
         )
         {
             throw Mismatch();

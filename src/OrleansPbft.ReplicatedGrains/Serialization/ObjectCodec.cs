@@ -16,6 +16,7 @@ internal sealed class ObjectCodec : Codec
     private readonly bool _hasIgnored;
     private readonly bool _isMutable;
     private readonly bool _isImmutable;
+    private readonly bool _hasIdentity;
 
     public ObjectCodec(Type type, Codecs codecs)
         : base(type)
@@ -24,6 +25,7 @@ internal sealed class ObjectCodec : Codec
         _members = new(all.Where(static member => !member.IsIgnored), codecs);
         _hasIgnored = all.Length > _members.Members.Length;
         _isMutable = !type.IsValueType && _members.Members.Any(static member => !member.Field.IsInitOnly);
+        _hasIdentity = !type.IsValueType && !TypeNames.IsOfPlatform(type) && !HasValueEquality(type);
         _isImmutable = type.IsDefined(typeof(ImmutableAttribute), inherit: false);
         _constructor = type.GetConstructors(AnyInstance)
             .Where(one => one.GetParameters().All(parameter => IndexOf(parameter) >= 0 || parameter.HasDefaultValue))
@@ -67,6 +69,7 @@ internal sealed class ObjectCodec : Codec
             );
         }
 
+        writer.RequireMemory(codec == this ? 0 : MemorySize.OfObject(codec.Type));
         writer.ReadingRunsCode |= codec._hasIgnored;
         if (codec._isImmutable)
         {
@@ -74,7 +77,7 @@ internal sealed class ObjectCodec : Codec
             return;
         }
 
-        if (codec._isMutable)
+        if (codec._isMutable || codec._hasIdentity)
             writer.Own(value);
         codec._members.Write(writer, value, name);
     }
@@ -94,6 +97,7 @@ internal sealed class ObjectCodec : Codec
             throw new CodecException(
                 $"needs a {MemberSet.Discriminator} that is one of: {string.Join(", ", _derived.Value.Select(static one => one.Name))}."
             );
+        GrainMeter.Allocate(codec == this ? 0 : MemorySize.OfObject(codec.Type));
         var values = codec._members.Read(reader, json);
         var created = codec.Create(values);
         codec._members.Assign(created, values);
@@ -117,6 +121,11 @@ internal sealed class ObjectCodec : Codec
             : throw Lacks(_members.Members[IndexOf(parameter)].Name));
         return _constructor.Invoke(BindingFlags.DoNotWrapExceptions, binder: null, arguments, culture: null);
     }
+
+    private static bool HasValueEquality(Type type) =>
+        type.GetMethod(nameof(Equals), [typeof(object)])?.DeclaringType != typeof(object)
+        && type.GetMethods(BindingFlags.Public | BindingFlags.Static | BindingFlags.FlattenHierarchy)
+            .Any(static one => one.Name == "op_Equality");
 
     private static CodecException Lacks(string member) => new($"lacks the member '{member}', which has no default.");
 

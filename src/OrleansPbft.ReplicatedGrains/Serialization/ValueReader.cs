@@ -38,6 +38,7 @@ internal sealed record ValueReader(IGrainReferenceFactory References, bool IsExa
     {
         try
         {
+            GrainMeter.Allocate(Codec.TokenBytes + (json.ValueKind == JsonValueKind.Null ? 0 : codec.Bytes));
             if (json.ValueKind != JsonValueKind.Null)
                 return codec.Read(this, json);
             return codec.Type.IsValueType && codec is not NullableCodec ? throw new CodecException("is null.") : null;

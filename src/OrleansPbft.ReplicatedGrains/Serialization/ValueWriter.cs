@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Text.Json;
 using OrleansPbft.Core;
+using OrleansPbft.ReplicatedGrains.CompilerServices;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -11,9 +12,13 @@ internal sealed class ValueWriter
     /// <summary>How deep a value may be. The JSON around it has up to four more levels.</summary>
     public const int MaxDepth = LimitedJson.MaxDepth - 4;
 
+    /// <summary>How much memory reading a state may take. The rest is left for the call.</summary>
+    private const long MaxStateMemory = GrainMeter.MaxBytes / 2;
+
     private readonly ObjectOwners? _owners;
     private readonly string _what;
     private int _immutableDepth;
+    private long _memory;
 
     private ValueWriter(Utf8JsonWriter json, ObjectOwners? owners, string what) =>
         (Json, _owners, _what) = (json, owners, what);
@@ -65,7 +70,7 @@ internal sealed class ValueWriter
     public static JsonElement ToElement(Codec codec, object? value, string what)
     {
         var json = ToBytes(codec, value, what);
-        GrainMeter.Allocate(json.Length);
+        Costs.Text(json.Length);
         return JsonElement.Parse(json.Span);
     }
 
@@ -78,6 +83,7 @@ internal sealed class ValueWriter
                 throw new CodecException(
                     $"is more than {MaxDepth} levels deep. If an object refers to its parent, keep the parent's key instead."
                 );
+            RequireMemory(Codec.TokenBytes + (value is null ? 0 : codec.Bytes));
             if (value is null)
                 Json.WriteNullValue();
             else
@@ -98,7 +104,7 @@ internal sealed class ValueWriter
         _immutableDepth--;
     }
 
-    /// <summary>Notes that the state holds an object that can change.</summary>
+    /// <summary>Notes that the state holds an object that can change, or is compared by reference.</summary>
     /// <param name="value">The object.</param>
     /// <param name="isWritable">False if the member's type lets nobody change it.</param>
     public void Own(object value, bool isWritable = true)
@@ -106,9 +112,18 @@ internal sealed class ValueWriter
         if (_immutableDepth > 0 || _owners?.TryAdd(value, isWritable) != false)
             return;
         throw new CodecException(
-            "is an object that another member holds too, and would be read back as two. Keep it in one place and its key elsewhere, copy it, or mark its class [Immutable]. "
+            "is an object that another member holds too, and would be read back as two. Keep it in one place and its key elsewhere, copy it, or mark its class [Immutable]. If it cannot change, make it a record. "
                 + "A record's 'with' shares its lists, so declare those as IReadOnlyList or ImmutableList."
         );
+    }
+
+    /// <summary>Notes what reading will be charged, so that no state is stored that a call cannot load.</summary>
+    public void RequireMemory(long bytes)
+    {
+        if (IsStored && (_memory += bytes) > MaxStateMemory)
+            throw new OperationRejectedException(
+                $"{_what} would take more than {MaxStateMemory} bytes of memory when it is read. Keep large collections in an IDurableDictionary or IDurableList."
+            );
     }
 
     /// <summary>Stops before this many more bytes would make the value too large.</summary>
@@ -119,7 +134,7 @@ internal sealed class ValueWriter
     }
 }
 
-/// <summary>The mutable objects in the states of one grain.</summary>
+/// <summary>The objects that must have only one place in the states of one grain.</summary>
 internal sealed class ObjectOwners
 {
     private readonly Dictionary<object, bool> _isWritable = new(ReferenceEqualityComparer.Instance);

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using OrleansPbft.Core;
+using OrleansPbft.ReplicatedGrains.CompilerServices;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -123,7 +124,8 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
     {
         if (key.Length > MaxKeyChars)
             throw new OperationRejectedException($"The key of an entry has at most {MaxKeyChars} characters.");
-        GrainMeter.Charge(GrainTransaction.StepsOfEntry + ((_prefix.Length + key.Length) / 64));
+        GrainMeter.Charge(GrainTransaction.StepsOfEntry);
+        Costs.Text(_prefix.Length + key.Length);
         return _prefix + key;
     }
 }

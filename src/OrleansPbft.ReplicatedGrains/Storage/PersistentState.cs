@@ -64,11 +64,7 @@ internal class PersistentState<TState>(GrainActivation activation, GrainFacet fa
     private TrackedValue Load()
     {
         var value = new TrackedValue(activation.RequireLoaded(), facet.Codec);
-        if (activation.Record.Find(facet.Name) is { } json)
-            return value.Load(json);
-        value.Value = CreateDefault();
-        value.Write(new());
-        return value;
+        return activation.Record.Find(facet.Name) is { } json ? value.Load(json) : value.LoadDefault(CreateDefault);
     }
 
     /// <summary>As in Orleans, a class without a constructor that needs no arguments begins with empty fields.</summary>

@@ -17,7 +17,22 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec)
     /// <summary>Sets the value to what these bytes say.</summary>
     public TrackedValue Load(ReadOnlyMemory<byte> json)
     {
+        var reads = activation.Transaction.VaryingReads;
         (Value, _clean) = (Read(json), json);
+        if (activation.Transaction.OnLoaded(reads))
+            Mark(); // a member that a new version has added
+        return this;
+    }
+
+    /// <summary>Sets the value to a default. That counts as unchanged, unless the next call would get another one.</summary>
+    public TrackedValue LoadDefault(Func<object?> create)
+    {
+        var reads = activation.Transaction.VaryingReads;
+        Value = create();
+        if (activation.Transaction.OnLoaded(reads))
+            Mark();
+        else
+            Write(new());
         return this;
     }
 

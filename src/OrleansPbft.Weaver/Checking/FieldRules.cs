@@ -8,14 +8,15 @@ namespace OrleansPbft.Weaver;
 internal sealed class FieldRules(TypeHierarchy types)
 {
     private readonly HashSet<TypeDefinition> _services = [];
+    private readonly HashSet<TypeDefinition> _injected = []; // services and options, with all that they hold
 
     /// <summary>Notes what dependency injection gives to a constructor, and what that gets in turn.</summary>
     public void AddServicesOf(TypeDefinition consumer)
     {
-        var injected = consumer
-            .Methods.Where(static method => method is { IsConstructor: true, IsPublic: true })
-            .SelectMany(static constructor => constructor.Parameters)
-            .Select(static parameter => parameter.ParameterType.Resolve())
+        var parameters = consumer.InjectedParameters().Select(static one => one.ParameterType).ToList();
+        _injected.UnionWith(types.HeldBy(parameters.Where(static type => !StoredFieldRules.IsFacet(type))));
+        var injected = parameters
+            .Select(static type => ServiceOf(type).Resolve())
             .Where(static type => type is { IsValueType: false } && !type.Module.IsPlatform());
         foreach (var service in injected.SelectMany(types.DescendantsOf).Where(one => !types.IsGrainClass(one)))
         {
@@ -26,6 +27,27 @@ internal sealed class FieldRules(TypeHierarchy types)
 
     public bool IsService(TypeReference type) => type.Resolve() is { } definition && _services.Contains(definition);
 
+    /// <summary>Refuses what the host makes, and grains could use unchecked: a delegate, or a mutable object of .NET.</summary>
+    public Violation? CheckInjected(ParameterDefinition parameter)
+    {
+        var type = ServiceOf(parameter.ParameterType);
+        var isUsable =
+            type.IsArray
+            || (
+                type.Namespace.Split('.')[0] == "System"
+                && type.Name != nameof(TimeProvider)
+                && AllowList.IsKnown(ListedMembers.TypeOf(type))
+            );
+        var isUnchecked = HoldsCode(type) || (isUsable && !IsImmutable(type, []));
+        return isUnchecked && !parameter.IsMarkedTrusted()
+            ? new(
+                Rules.ServiceState,
+                $"The build cannot check the {ListedMembers.NameOf(type)} that is injected as '{parameter.Name}', so it may differ between replicas. "
+                    + "Inject an interface of your own, a TimeProvider or IOptions<T>, or mark the parameter [Trusted]."
+            )
+            : null;
+    }
+
     public Violation? Check(MethodDefinition user, Instruction access, FieldDefinition field)
     {
         var isInitializing =
@@ -33,6 +55,7 @@ internal sealed class FieldRules(TypeHierarchy types)
         if (isInitializing || field.IsTrusted() || field.DeclaringType.IsUnspeakable())
             return null;
         return field.IsStatic ? CheckStatic(field)
+            : _injected.Contains(field.DeclaringType) && HoldsCode(field.FieldType) ? RefuseCode(field)
             : _services.Contains(field.DeclaringType) ? CheckService(access, field)
             : null;
     }
@@ -74,6 +97,27 @@ internal sealed class FieldRules(TypeHierarchy types)
             )
             : null;
     }
+
+    private static Violation RefuseCode(FieldDefinition field) =>
+        new(
+            Rules.ServiceState,
+            $"'{Rules.NameOf(field)}' of an injected object holds code that the build cannot see, so it may differ between replicas. "
+                + $"Use a method or an interface of your own, or mark {field.DeclaringType.PlainName()} [Trusted]."
+        );
+
+    private static bool HoldsCode(TypeReference type) =>
+        type.Parts()
+            .Any(static part =>
+                part.Resolve()?.IsDelegate() == true
+                || (
+                    part.Namespace == "System.Collections.Generic"
+                    && part.PlainName().EndsWith("Comparer", StringComparison.Ordinal)
+                )
+            );
+
+    /// <summary>The container gives all services of a type for an IEnumerable.</summary>
+    private static TypeReference ServiceOf(TypeReference parameter) =>
+        parameter.Name == "IEnumerable`1" ? parameter.TypeArguments()[0] : parameter;
 
     private static bool IsMutableCollection(TypeReference type) =>
         type.Namespace == "System.Collections.Generic"

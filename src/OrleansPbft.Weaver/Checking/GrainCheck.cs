@@ -7,6 +7,7 @@ namespace OrleansPbft.Weaver;
 internal sealed class GrainCheck
 {
     private readonly ModuleDefinition _project;
+    private readonly IReadOnlyList<TypeDefinition> _grains;
     private readonly TypeHierarchy _types;
     private readonly SourceMap _sources;
     private readonly ReachableCode _code;
@@ -14,13 +15,21 @@ internal sealed class GrainCheck
     private readonly PlatformRules _platform;
     private readonly UserCallRules _userCalls;
     private readonly FieldRules _fields;
+    private readonly StoredFieldRules _storedFields;
     private readonly StaticConstructorRules _staticConstructors;
     private readonly UnwovenCode _unwoven;
     private readonly Dictionary<(SourceLocation, string), BuildError> _errors = [];
 
-    public GrainCheck(ModuleDefinition project, TypeHierarchy types, RuntimeLibrary runtime, SourceMap sources)
+    public GrainCheck(
+        ModuleDefinition project,
+        IReadOnlyList<TypeDefinition> grains,
+        TypeHierarchy types,
+        RuntimeLibrary runtime,
+        SourceMap sources
+    )
     {
-        (_project, _types, _sources) = (project, types, sources);
+        (_project, _grains, _types, _sources) = (project, grains, types, sources);
+        _storedFields = new(types, grains);
         _code = new(types);
         _platform = new(runtime);
         _userCalls = new(types);
@@ -31,11 +40,13 @@ internal sealed class GrainCheck
 
     public bool Reaches(MethodDefinition method) => _code.Methods.ContainsKey(method);
 
-    public IEnumerable<BuildError> Run(IReadOnlyList<TypeDefinition> grains)
+    public IEnumerable<BuildError> Run()
     {
-        foreach (var grain in grains)
+        foreach (var grain in _grains)
             _fields.AddServicesOf(grain);
-        foreach (var grain in grains.Where(static grain => !grain.IsTrusted()))
+        foreach (var grain in _grains.Where(static grain => !grain.IsAbstract))
+            CheckClass(grain);
+        foreach (var grain in _grains.Where(static grain => !grain.IsTrusted()))
             AddGrain(grain);
         foreach (var method in _code.Drain().Where(static method => method.HasBody))
             Read(method);
@@ -46,6 +57,18 @@ internal sealed class GrainCheck
         }
 
         return _errors.Values;
+    }
+
+    private void CheckClass(TypeDefinition grain)
+    {
+        var origin = new Origin(grain, _sources.Find(grain));
+        foreach (var ((method, instruction), violation) in _storedFields.Check(grain))
+            Report(method, origin with { Location = _sources.Find(method, instruction) ?? origin.Location }, violation);
+        foreach (var parameter in grain.InjectedParameters())
+        {
+            if (parameter.Method is MethodDefinition constructor && !constructor.IsTrusted())
+                Report(constructor, origin, _fields.CheckInjected(parameter));
+        }
     }
 
     private void AddGrain(TypeDefinition grain)
@@ -155,7 +178,9 @@ internal sealed class GrainCheck
             && constructor != user
         )
             Follow(user, constructor, origin);
-        return PlatformRules.CheckType(field.FieldType) ?? _fields.Check(user, access, field);
+        return PlatformRules.CheckType(field.FieldType)
+            ?? _fields.Check(user, access, field)
+            ?? (user.IsStaticConstructor() ? null : _storedFields.CheckIdentity(field));
     }
 
     private Violation? ReadType(TypeReference type, Origin origin)
@@ -193,7 +218,10 @@ internal sealed class GrainCheck
             : $" (used by {origin.Grain.PlainName()})";
 
         // One call into a library can lead to hundreds of places that break the same rule.
-        var key = (origin.Location, isForeign ? violation.Rule : violation.Message);
+        var key = (
+            origin.Location,
+            isForeign && violation.Rule != Rules.LostValue ? violation.Rule : violation.Message
+        );
         _errors.TryAdd(key, new(origin.Location, violation.Rule, violation.Message + context));
     }
 }

@@ -62,9 +62,9 @@ internal sealed class ReachableCode(TypeHierarchy types)
     /// <summary>Adds a type whose objects come from a serializer: a state, an argument or a result.</summary>
     public void AddData(TypeReference data, Origin origin)
     {
-        foreach (var type in data.UserParts().Where(part => !IsGrain(part)).SelectMany(types.DescendantsOf))
+        foreach (var type in data.UserParts().Where(part => !types.IsGrain(part)).SelectMany(types.DescendantsOf))
         {
-            if (IsGrain(type) || !_deserialized.Add(type))
+            if (types.IsGrain(type) || !_deserialized.Add(type))
                 continue;
             AddInstance(type, origin);
             if (
@@ -88,9 +88,6 @@ internal sealed class ReachableCode(TypeHierarchy types)
         member is FieldDefinition || !member.DeclaringType.IsBeforeFieldInit
             ? member.DeclaringType.Methods.FirstOrDefault(static method => method.IsStaticConstructor())
             : null;
-
-    private bool IsGrain(TypeDefinition type) =>
-        types.IsGrainClass(type) || types.Inherits(type, "Orleans.Runtime.IAddressable");
 }
 
 /// <summary>Why code is checked.</summary>

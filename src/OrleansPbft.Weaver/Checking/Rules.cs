@@ -15,6 +15,7 @@ internal static class Rules
     public const string Uncounted = "PBFT012";
     public const string GrainClass = "PBFT013";
     public const string Orleans = "PBFT014";
+    public const string LostValue = "PBFT015";
 
     private const string Trust = "If it is equal at every replica and ends soon, mark the calling method [Trusted].";
 
@@ -57,7 +58,8 @@ internal static class Rules
             _ => $"{NameOf(Speakable(member.DeclaringType))}.{AllowList.NameOf(SourceNameOf(member))}",
         };
 
-    private static TypeReference Speakable(TypeReference type) =>
+    /// <summary>The type, or for a closure or a state machine the type whose code it has.</summary>
+    public static TypeReference Speakable(TypeReference type) =>
         type.IsUnspeakable() && type.DeclaringType is { } outer ? Speakable(outer) : type;
 
     private static string SourceNameOf(MemberReference member) =>

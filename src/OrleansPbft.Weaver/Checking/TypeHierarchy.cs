@@ -44,6 +44,37 @@ internal sealed class TypeHierarchy(ModuleDefinition project)
         ];
     }
 
+    /// <summary>The user's types that values of these types can hold, at any depth. Other grains are not held.</summary>
+    public HashSet<TypeDefinition> HeldBy(IEnumerable<TypeReference> roots)
+    {
+        HashSet<TypeDefinition> held = [];
+        for (var pending = new Stack<TypeReference>(roots); pending.TryPop(out var next); )
+        {
+            foreach (var type in next.UserParts().Where(part => !IsGrain(part)).SelectMany(DescendantsOf))
+            {
+                if (IsGrain(type) || !held.Add(type))
+                    continue;
+                foreach (var owner in ClassesOf(type))
+                {
+                    var fields = owner.InstanceFields().Where(static field => !field.IsNotSerialized);
+                    foreach (
+                        var part in fields.Select(static one => one.FieldType).Concat(owner.BaseType.TypeArguments())
+                    )
+                        pending.Push(part);
+                }
+            }
+        }
+
+        return held;
+    }
+
+    /// <summary>The type and its base classes, except those of the platform.</summary>
+    public IEnumerable<TypeDefinition> ClassesOf(TypeDefinition type) =>
+        AncestorsOf(type).Where(static one => !one.IsInterface && !one.Module.IsPlatform());
+
+    /// <summary>True for a grain's class, and for the interface of any grain.</summary>
+    public bool IsGrain(TypeDefinition type) => IsGrainClass(type) || Inherits(type, "Orleans.Runtime.IAddressable");
+
     /// <summary>The methods that a virtual call may run. Overloads with as many parameters are among them.</summary>
     public IEnumerable<MethodDefinition> ImplementationsOf(MethodDefinition method) =>
         DescendantsOf(method.DeclaringType)

@@ -51,11 +51,11 @@ internal sealed record Argument(string Name, TypeReference Type)
             _ => parameter.FullName == Type.FullName,
         };
 
-    /// <summary>What our method's type parameter stands for, if the value is passed for this parameter.</summary>
-    public TypeReference? InferTypeArgument(TypeReference parameter) =>
-        parameter is GenericParameter ? Type
-        : parameter.ContainsGenericParameter ? Type.TypeArguments()[0]
-        : null;
+    /// <summary>What our method's type parameters stand for, if the value is passed for this parameter.</summary>
+    public IEnumerable<TypeReference> InferTypeArguments(TypeReference parameter) =>
+        parameter is GenericParameter ? [Type]
+        : parameter.ContainsGenericParameter ? Type.TypeArguments()
+        : [];
 
     private bool IsRefStruct() =>
         Type is GenericParameter parameter

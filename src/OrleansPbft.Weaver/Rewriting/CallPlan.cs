@@ -92,14 +92,7 @@ internal sealed class CallPlan
     {
         if (method.IsStatic || method.IsConstructor)
             return [];
-        var type = constraint ?? call.DeclaringType;
-
-        // Only a signature tells Cecil that a referenced type is a struct, and this type may be in none yet.
-        if (
-            type is { IsValueType: false, IsArray: false, IsGenericParameter: false }
-            && type.Resolve()?.IsValueType == true
-        )
-            type.GetElementType().IsValueType = true;
+        var type = (constraint ?? call.DeclaringType).ForSignature();
         return [new("this", type) { IsAddress = constraint is not null || type.IsValueType }];
     }
 

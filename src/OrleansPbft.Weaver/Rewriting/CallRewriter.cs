@@ -7,8 +7,10 @@ namespace OrleansPbft.Weaver;
 /// Applies a <see cref="CallPlan"/> to one call. The arguments go from the stack into new variables, the hooks get
 /// them from there, and then they are loaded again.
 /// </summary>
-internal sealed class CallRewriter(MethodBody body, CallPlan plan)
+internal sealed class CallRewriter(MethodBody body, CallPlan plan, RuntimeLibrary runtime)
 {
+    private const long BytesOfChar = 4; // as in Costs
+
     private readonly ModuleDefinition _module = body.Method.Module;
     private readonly List<Instruction> _code = [];
     private readonly Dictionary<Argument, VariableDefinition> _variables = plan.Arguments.ToDictionary(
@@ -26,7 +28,7 @@ internal sealed class CallRewriter(MethodBody body, CallPlan plan)
 
         StoreArguments();
         foreach (var hook in plan.Hooks)
-            CallHook(hook);
+            CallHook(hook, called);
         var prefix = call.Previous?.OpCode == OpCodes.Constrained ? call.Previous : null;
         if (plan.Replacement is { } replacement)
             CallReplacement(replacement, called);
@@ -53,9 +55,9 @@ internal sealed class CallRewriter(MethodBody body, CallPlan plan)
         }
     }
 
-    private void CallHook(Hook hook)
+    private void CallHook(Hook hook, MethodReference called)
     {
-        var typeArguments = new List<TypeReference?>();
+        var typeArguments = new List<TypeReference>();
         foreach (var (input, parameter) in hook.Inputs.Zip(hook.Method.Parameters))
         {
             if (input.Argument is not { } argument)
@@ -66,16 +68,28 @@ internal sealed class CallRewriter(MethodBody body, CallPlan plan)
 
             LoadValue(argument);
             if (input.Measure is { } measure)
-                Call(measure, [argument.InferTypeArgument(measure.Parameters[0].ParameterType)]);
+                Call(measure, argument.InferTypeArguments(measure.Parameters[0].ParameterType));
             else if (parameter.ParameterType.MetadataType == MetadataType.Int64)
                 _code.Add(Instruction.Create(OpCodes.Conv_I8));
             else
-                typeArguments.Add(argument.InferTypeArgument(parameter.ParameterType));
+                typeArguments.AddRange(argument.InferTypeArguments(parameter.ParameterType));
         }
 
+        if (Hook.TakesElementBytes(hook.Method))
+            LoadElementBytes([.. called.DeclaringType.TypeArguments(), .. called.TypeArguments()]);
         Call(hook.Method, typeArguments);
         if (hook.Method.ReturnType.MetadataType != MetadataType.Void)
             _code.Add(Instruction.Create(OpCodes.Stloc, _variables[hook.Inputs[0].Argument!]));
+    }
+
+    private void LoadElementBytes(IReadOnlyList<TypeReference> types)
+    {
+        _code.Add(Instruction.Create(OpCodes.Ldc_I8, types.Count == 0 ? BytesOfChar : 0));
+        foreach (var type in types)
+        {
+            Call(runtime.Method("ElementBytes"), [type]);
+            _code.Add(Instruction.Create(OpCodes.Add));
+        }
     }
 
     private void CallReplacement(MethodDefinition replacement, MethodReference called)
@@ -99,7 +113,7 @@ internal sealed class CallRewriter(MethodBody body, CallPlan plan)
         {
             var overload = _module.ImportReference(plan.Overload);
             overload.DeclaringType = called.DeclaringType;
-            called = Instantiate(overload, called.TypeArguments());
+            called = overload.Instantiate(called.TypeArguments());
         }
 
         _code.Add(Instruction.Create(opCode, called));
@@ -112,21 +126,6 @@ internal sealed class CallRewriter(MethodBody body, CallPlan plan)
             _code.Add(Instruction.Create(OpCodes.Ldobj, argument.Type));
     }
 
-    private void Call(MethodDefinition method, IEnumerable<TypeReference?> typeArguments) =>
-        _code.Add(
-            Instruction.Create(
-                OpCodes.Call,
-                Instantiate(_module.ImportReference(method), typeArguments.OfType<TypeReference>())
-            )
-        );
-
-    private static MethodReference Instantiate(MethodReference method, IEnumerable<TypeReference> typeArguments)
-    {
-        if (!method.HasGenericParameters)
-            return method;
-        var instance = new GenericInstanceMethod(method);
-        foreach (var argument in typeArguments)
-            instance.GenericArguments.Add(argument);
-        return instance;
-    }
+    private void Call(MethodDefinition method, IEnumerable<TypeReference> typeArguments) =>
+        _code.Add(Instruction.Create(OpCodes.Call, _module.ImportReference(method).Instantiate(typeArguments)));
 }

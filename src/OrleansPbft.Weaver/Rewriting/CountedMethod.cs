@@ -3,7 +3,7 @@ using Mono.Cecil.Cil;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>Has one method count its own work: its call, its loops, its arrays and its exceptions.</summary>
+/// <summary>Has one method count its own work: its call, its loops, its memory and its exceptions.</summary>
 internal sealed class CountedMethod(MethodDefinition method, RuntimeLibrary runtime)
 {
     private readonly MethodBody _body = method.Body;
@@ -28,14 +28,23 @@ internal sealed class CountedMethod(MethodDefinition method, RuntimeLibrary runt
         {
             switch (instruction.OpCode.Code)
             {
+                case Code.Ret when method is { Name: nameof(ToString), ReturnType.MetadataType: MetadataType.String }:
+                    _il.Prepend(instruction, Call("PrintResult"), Load(depth), Call("Leave"));
+                    break;
                 case Code.Ret:
                     _il.Prepend(instruction, Load(depth), Call("Leave"));
                     break;
-                case Code.Newarr when !IsKeptForever(instruction):
-                    _il.Prepend(instruction, Call("Allocate"));
+                case Code.Newarr when !IsCachedArray(instruction):
+                    _il.Prepend(instruction, Call("NewArray", (TypeReference)instruction.Operand));
                     break;
-                case Code.Newobj when instruction.Operand is MethodReference { DeclaringType: ArrayType } constructor:
-                    _il.Prepend(instruction, ChargeDimensions(constructor.Parameters.Count));
+                case Code.Newobj when instruction.Operand is MethodReference { DeclaringType: ArrayType array }:
+                    _il.Prepend(instruction, ChargeDimensions(array));
+                    break;
+                case Code.Newobj or Code.Call or Code.Callvirt when FindNewObject(instruction) is { } created:
+                    _il.InsertAfter(instruction, Call("NewObject", created));
+                    break;
+                case Code.Box when !IsOnlyTested(instruction):
+                    _il.Prepend(instruction, Call("NewBox", (TypeReference)instruction.Operand));
                     break;
                 case Code.Localloc:
                     var isInLoop = loops.Any(loop => loop.From <= place && place < loop.To);
@@ -97,21 +106,47 @@ internal sealed class CountedMethod(MethodDefinition method, RuntimeLibrary runt
     }
 
     /// <summary>Charges the product of the lengths on the stack, and leaves them there.</summary>
-    private List<Instruction> ChargeDimensions(int rank)
+    private List<Instruction> ChargeDimensions(ArrayType array)
     {
-        var lengths = Enumerable.Range(0, rank).Select(_ => AddVariable(method.Module.TypeSystem.Int32)).ToArray();
+        var lengths = array.Dimensions.Select(_ => AddVariable(method.Module.TypeSystem.Int32)).ToArray();
         return
         [
             .. Enumerable.Reverse(lengths).Select(length => _il.Create(OpCodes.Stloc, length)),
             _il.Create(OpCodes.Ldc_R8, 1.0), // a product of doubles cannot wrap around
-            .. lengths.SelectMany(length =>
-                new[] { Load(length), _il.Create(OpCodes.Conv_R8), _il.Create(OpCodes.Mul) }
-            ),
-            _il.Create(OpCodes.Conv_I),
-            Call("Allocate"),
-            _il.Create(OpCodes.Pop),
+            .. lengths.SelectMany(length => new[] { Load(length), Call("TimesLength") }),
+            Call("NewElements", array.ElementType),
             .. lengths.Select(Load),
         ];
+    }
+
+    /// <summary>The type of the object that a call makes, or may make in code that is not woven; null for none.</summary>
+    private TypeReference? FindNewObject(Instruction call)
+    {
+        var called = (MethodReference)call.Operand;
+        if (call.OpCode == OpCodes.Newobj)
+        {
+            var isCached = call.Next.OpCode == OpCodes.Dup && IsKeptForever(call.Next.Next);
+            return isCached || called.DeclaringType.ForSignature().IsValueType ? null : called.DeclaringType;
+        }
+
+        if (called is { DeclaringType.FullName: "System.Activator", IsGenericInstance: true })
+            return called.TypeArguments()[0];
+        var result = called.ReturnType;
+        var isObject =
+            result.MetadataType is MetadataType.Class or MetadataType.String or MetadataType.Array
+            || (result.IsGenericInstance && (!result.IsValueType || result.Name == "ImmutableArray`1"));
+        var isExisting =
+            (called.Name.StartsWith("get_", StringComparison.Ordinal) && called.Name != "get_Task")
+            || called.Name == "Empty"
+            || result.FullName is "System.Type" or "System.Text.StringBuilder";
+        var isUnwoven =
+            isObject
+            && !called.DeclaringType.IsArray
+            && called.Resolve()?.Module is { } module
+            && module != method.Module
+            && module.Assembly.Name.Name != RuntimeLibrary.Name
+            && !ModuleRewriter.IsRewritten(module);
+        return isUnwoven && !isExisting ? result.Close(called) : null;
     }
 
     private VariableDefinition AddVariable(TypeReference type)
@@ -121,18 +156,32 @@ internal sealed class CountedMethod(MethodDefinition method, RuntimeLibrary runt
         return variable;
     }
 
-    private Instruction Call(string name) =>
-        _il.Create(OpCodes.Call, method.Module.ImportReference(runtime.Method(name)));
+    private Instruction Call(string name, params IEnumerable<TypeReference> types)
+    {
+        // A pointer cannot be a type argument.
+        var arguments = types.Select(type =>
+            type.IsPointer || type.IsFunctionPointer ? method.Module.TypeSystem.IntPtr : type.ForSignature()
+        );
+        return _il.Create(OpCodes.Call, method.Module.ImportReference(runtime.Method(name)).Instantiate(arguments));
+    }
 
     private Instruction Load(VariableDefinition variable) => _il.Create(OpCodes.Ldloc, variable);
 
-    /// <summary>True for an array that the compiler makes once and keeps in a field of its own.</summary>
-    private static bool IsKeptForever(Instruction array)
+    /// <summary>True if generic code only compares the box with null, or tests its type. Then .NET makes none.</summary>
+    private static bool IsOnlyTested(Instruction box) =>
+        box.Next.OpCode.Code is Code.Brtrue or Code.Brfalse or Code.Isinst or Code.Unbox_Any or Code.Ldnull
+        && box.Operand is GenericParameter;
+
+    /// <summary>True if the compiler stores a lambda or an array that it makes once in a process.</summary>
+    private static bool IsKeptForever(Instruction store) =>
+        store.OpCode == OpCodes.Stsfld && ((FieldReference)store.Operand).DeclaringType.IsUnspeakable();
+
+    private static bool IsCachedArray(Instruction array)
     {
         for (var next = array.Next; next is not null; next = next.Next)
         {
             if (next.OpCode == OpCodes.Stsfld)
-                return ((FieldReference)next.Operand).DeclaringType.Name == "<PrivateImplementationDetails>";
+                return IsKeptForever(next);
             if (next.OpCode.FlowControl is FlowControl.Branch or FlowControl.Cond_Branch or FlowControl.Return)
                 break;
         }

@@ -24,6 +24,10 @@ internal sealed record Hook(MethodDefinition Method, IReadOnlyList<HookInput> In
             .OfType<Hook>();
     }
 
+    /// <summary>True if the method also gets the bytes of the call's type arguments, after its inputs.</summary>
+    public static bool TakesElementBytes(MethodDefinition method) =>
+        method.Parameters is [.., { Name: "elementBytes" }];
+
     public override string ToString() =>
         $"{Method.Name}({string.Join(',', Inputs.Select(static one => one.Argument?.Name ?? "0"))})";
 
@@ -34,7 +38,7 @@ internal sealed record Hook(MethodDefinition Method, IReadOnlyList<HookInput> In
         RuntimeLibrary runtime
     )
     {
-        if (method.Parameters.Count != selectors.Count)
+        if (method.Parameters.Count != selectors.Count + (TakesElementBytes(method) ? 1 : 0))
             return null;
         var inputs = new List<HookInput>();
         foreach (var (selector, parameter) in selectors.Zip(method.Parameters))

@@ -34,7 +34,7 @@ internal sealed class ModuleRewriter(ModuleDefinition module, RuntimeLibrary run
             if (CallPlan.Of(instruction, runtime) is not { } plan)
                 continue;
             if (!MethodGroups.IsMethodGroup(instruction))
-                new CallRewriter(method.Body, plan).Rewrite(instruction);
+                new CallRewriter(method.Body, plan, runtime).Rewrite(instruction);
             else if (MethodGroups.CanWrap(instruction, plan))
                 Rewrite(MethodGroups.Wrap(method, instruction, plan), isUsedByGrains);
         }

@@ -1,0 +1,66 @@
+using System.ComponentModel;
+using System.Diagnostics.CodeAnalysis;
+
+namespace OrleansPbft.ReplicatedGrains.CompilerServices;
+
+/// <summary>Charges for the arrays and objects that woven code makes, or gets from code that is not woven.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
+[Experimental("PBFT903")]
+public static class Allocations
+{
+    /// <summary>The bytes of one element of an array.</summary>
+    public static long ElementBytes<T>()
+        where T : allows ref struct => SizeOf<T>.Value;
+
+    /// <summary>For a new object.</summary>
+    public static void NewObject<T>()
+        where T : allows ref struct
+    {
+        if (GrainMeter.Current is not null)
+            GrainMeter.Allocate(SizeOf<T>.Object);
+    }
+
+    /// <summary>Before a value is converted to an object.</summary>
+    public static void NewBox<T>()
+        where T : allows ref struct
+    {
+        if (typeof(T).IsValueType)
+            NewObject<T>();
+    }
+
+    /// <summary>Before a new array.</summary>
+    public static nint NewArray<T>(nint length)
+    {
+        NewElements<T>(length);
+        return length;
+    }
+
+    /// <summary>Before a new array with this many elements in all dimensions.</summary>
+    public static void NewElements<T>(double count)
+    {
+        if (GrainMeter.Current is not null)
+            GrainMeter.Allocate(SizeOf<T[]>.Object + (Math.Max(count, 0) * SizeOf<T>.Value));
+    }
+
+    /// <summary>Multiplies the lengths of an array. .NET refuses huge ones even beside an empty one.</summary>
+    public static double TimesLength(double product, int length) => product * Math.Max(length, 1);
+
+    /// <summary>Before an array or another object is cloned.</summary>
+    public static void Clone(object? original)
+    {
+        if (original is null || GrainMeter.Current is null)
+            return;
+        GrainMeter.Allocate(
+            original is Array array
+                ? array.Length * MemorySize.OfValue(array.GetType().GetElementType()!)
+                : MemorySize.OfObject(original.GetType())
+        );
+    }
+
+    private static class SizeOf<T>
+        where T : allows ref struct
+    {
+        public static readonly long Value = MemorySize.OfValue(typeof(T));
+        public static readonly long Object = MemorySize.OfObject(typeof(T));
+    }
+}

@@ -1,0 +1,70 @@
+using System.Collections.Concurrent;
+using System.Collections.Immutable;
+using System.Reflection;
+using System.Runtime.CompilerServices;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// Estimates how many bytes a type takes, generously and for a 64-bit process (ADR 0030). It reads only declarations, and
+/// no private field of .NET, so all machines get the same numbers.
+/// </summary>
+internal static class MemorySize
+{
+    private const int Word = 8;
+    private const int Header = 16;
+    private const int PlatformObject = 64;
+    private const int Growth = 3; // a full array is copied into one of twice its size
+    private const int FirstCapacity = 4;
+
+    private static readonly ConcurrentDictionary<Type, long> Values = new();
+    private static readonly ConcurrentDictionary<Type, long> Objects = new();
+
+    /// <summary>An element of an array: a struct, or a reference.</summary>
+    public static long OfValue(Type type) => Values.GetOrAdd(type, MeasureValue);
+
+    /// <summary>An object on the heap, without the objects that it refers to. For a struct, that is its box.</summary>
+    public static long OfObject(Type type) => Objects.GetOrAdd(type, MeasureObject);
+
+    /// <summary>An element of a list, a queue or a stack, with the room to grow.</summary>
+    public static long InList(long valueBytes) => Growth * valueBytes;
+
+    /// <summary>An element of a hash table, a tree or a linked list.</summary>
+    public static long InNode(long valueBytes) => PlatformObject + InList(valueBytes);
+
+    private static long MeasureValue(Type type) =>
+        Type.GetTypeCode(type) switch
+        {
+            _ when !type.IsValueType => Word,
+            TypeCode.Boolean or TypeCode.Byte or TypeCode.SByte => 1,
+            TypeCode.Char or TypeCode.Int16 or TypeCode.UInt16 => 2,
+            TypeCode.Int32 or TypeCode.UInt32 or TypeCode.Single => 4,
+            TypeCode.Int64 or TypeCode.UInt64 or TypeCode.Double or TypeCode.DateTime => 8,
+            _ when !TypeNames.IsOfPlatform(type) => Math.Max(
+                Math.Max(Word, type.StructLayoutAttribute?.Size ?? 0),
+                OfFields(type) * (type.GetCustomAttribute<InlineArrayAttribute>()?.Length ?? 1)
+            ),
+            _ when Is(type, typeof(Nullable<>)) => Word + OfTypeArguments(type),
+            _ when Is(type, typeof(KeyValuePair<,>)) || type.IsAssignableTo(typeof(ITuple)) => OfTypeArguments(type),
+            _ => 2 * Word, // decimal, Guid, DateTimeOffset and their like
+        };
+
+    private static long MeasureObject(Type type) =>
+        type == typeof(object) ? Header
+        : type == typeof(string) || type.IsArray ? 2 * Header
+        : type == typeof(Random) ? 5 * PlatformObject
+        : type.IsValueType && !Is(type, typeof(ImmutableArray<>)) ? Header + Align(OfValue(type))
+        : type.BaseType is null || TypeNames.IsOfPlatform(type)
+            ? PlatformObject + (FirstCapacity * OfTypeArguments(type))
+        : OfObject(type.BaseType) + OfFields(type);
+
+    private static long OfFields(Type type) =>
+        type.GetFields(BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly)
+            .Sum(static field => Align(OfValue(field.FieldType)));
+
+    private static long OfTypeArguments(Type type) => type.GenericTypeArguments.Sum(static one => Align(OfValue(one)));
+
+    private static long Align(long bytes) => (bytes + Word - 1) / Word * Word;
+
+    private static bool Is(Type type, Type generic) => type.IsGenericType && type.GetGenericTypeDefinition() == generic;
+}

@@ -1,0 +1,125 @@
+using Mono.Cecil;
+using Mono.Cecil.Cil;
+
+namespace OrleansPbft.Weaver;
+
+/// <summary>Finds the stored values of grains that would silently mean something else than in Orleans.</summary>
+internal sealed class StoredFieldRules
+{
+    private static readonly string[] Infrastructure = ["IGrainFactory", "IGrainContext", "TimeProvider", "ILogger"];
+
+    private readonly TypeHierarchy _types;
+    private readonly FieldChanges _changes;
+    private readonly HashSet<TypeDefinition> _stored;
+
+    public StoredFieldRules(TypeHierarchy types, IReadOnlyList<TypeDefinition> grains)
+    {
+        _types = types;
+        _changes = new(types, grains.SelectMany(types.ClassesOf).Select(static one => one.Module).Distinct());
+        _stored = types.HeldBy(grains.SelectMany(StoredTypesOf));
+    }
+
+    /// <summary>True for a state or a durable collection.</summary>
+    public static bool IsFacet(TypeReference type) =>
+        type.PlainName() is "IPersistentState" or "ITransactionalState" or "IDurableList" or "IDurableDictionary";
+
+    /// <summary>Checks a class that is not abstract.</summary>
+    public IEnumerable<(Place Place, Violation Violation)> Check(TypeDefinition grain)
+    {
+        var fields = StoredFieldsOf(grain).ToList();
+        foreach (var field in fields.Where(static field => !IsMarked(field, "IdAttribute")))
+        {
+            var assignment = _changes
+                .UsesOf(field)
+                .FirstOrDefault(use => use.Instruction.OpCode == OpCodes.Stfld && IsRunByConstructor(use.Method));
+            if (assignment is not null && !_changes.IsChanged(field))
+                yield return (assignment, AskWhatIsMeant(field));
+        }
+
+        var deactivations = _changes
+            .UsesOf("DeactivateOnIdle")
+            .Where(use => _types.ClassesOf(grain).Contains(Rules.Speakable(use.Method.DeclaringType)));
+        foreach (var use in fields.Count == 0 ? [] : deactivations)
+        {
+            var message =
+                $"DeactivateOnIdle() would delete the stored field '{Rules.NameOf(fields[0])}', and saves no memory. "
+                + "Remove the call, or call DeleteGrain() to delete all that the grain has stored.";
+            yield return (use, new(Rules.LostValue, message));
+        }
+    }
+
+    /// <summary>Refuses a static object that a state could hold, and that its copy would not be equal to.</summary>
+    public Violation? CheckIdentity(FieldDefinition field) =>
+        field.IsStatic
+        && !field.IsTrusted()
+        && !field.DeclaringType.IsUnspeakable()
+        && _types.HeldBy([field.FieldType]).FirstOrDefault(one => _stored.Contains(one) && HasIdentity(one)) is { } type
+            ? new(
+                Rules.LostValue,
+                $"The static '{Rules.NameOf(field)}' holds a {type.PlainName()}, which is compared by reference. Grains store that class, and "
+                    + "read back a copy that is not equal to it. Make it a record or an enum, or give it Equals and ==."
+            )
+            : null;
+
+    private bool IsRunByConstructor(MethodDefinition method) =>
+        _changes.IsConstruction(method) && (method.IsConstructor || _changes.UsesOf(method).Any());
+
+    private bool HasIdentity(TypeDefinition type)
+    {
+        var methods = _types.ClassesOf(type).SelectMany(static one => one.Methods).ToList();
+        return type is { IsValueType: false, IsAbstract: false }
+            && !(
+                methods.Exists(static one => one is { Name: nameof(Equals), IsVirtual: true, IsNewSlot: false })
+                && methods.Exists(static one => one.Name == "op_Equality")
+            );
+    }
+
+    private IEnumerable<TypeReference> StoredTypesOf(TypeDefinition grain) =>
+        [
+            .. StoredFieldsOf(grain).Select(static field => field.FieldType),
+            .. _types.ClassesOf(grain).SelectMany(static one => one.BaseType.TypeArguments()),
+            .. grain.InjectedParameters().Select(static one => one.ParameterType).Where(IsFacet),
+        ];
+
+    /// <summary>The fields that GrainClass stores.</summary>
+    private IEnumerable<FieldDefinition> StoredFieldsOf(TypeDefinition grain) =>
+        _types
+            .ClassesOf(grain)
+            .SelectMany(static one => one.InstanceFields())
+            .Where(field =>
+                !field.IsNotSerialized
+                && (IsMarked(field, "IdAttribute") || !IsMarked(field, "JsonIgnoreAttribute"))
+                && !IsInjected(grain, field)
+            );
+
+    private bool IsInjected(TypeDefinition grain, FieldDefinition field)
+    {
+        var type = field.FieldType;
+        if (
+            type.Resolve() is { } known
+            && _types.AncestorsOf(known).Any(static one => Infrastructure.Contains(one.Name))
+        )
+            return true;
+        var owner = type.ContainsGenericParameter ? field.DeclaringType : grain;
+        return type is { IsValueType: false, MetadataType: not MetadataType.String }
+            && owner
+                .Methods.Where(method => method.IsConstructor && (method.IsPublic || owner != grain))
+                .SelectMany(static constructor => constructor.Parameters)
+                .Any(one => one.ParameterType.FullName == type.FullName);
+    }
+
+    /// <summary>True if the attribute is on the field, or on the property or parameter that the compiler made it for.</summary>
+    private static bool IsMarked(FieldDefinition field, string attribute) =>
+        field.Has(attribute)
+        || field.DeclaringType.Properties.Any(one => field.Name == $"<{one.Name}>k__BackingField" && one.Has(attribute))
+        || field.DeclaringType.InjectedParameters().Any(one => field.Name == $"<{one.Name}>P" && one.Has(attribute));
+
+    private static Violation AskWhatIsMeant(FieldDefinition field) =>
+        new(
+            Rules.LostValue,
+            $"The constructor assigns '{Rules.NameOf(field)}', and the build sees no method that changes it. Say which is meant"
+                + $"{(field.Name.EndsWith(">P", StringComparison.Ordinal) ? ", on a field that you declare for it" : "")}. "
+                + $"With [{(field.Name.EndsWith("k__BackingField", StringComparison.Ordinal) ? "field: " : "")}NonSerialized], each call computes it anew, so it follows the code and its settings. "
+                + "With an [Id(n)], each grain keeps its first value, as an id or a time of creation needs."
+        );
+}

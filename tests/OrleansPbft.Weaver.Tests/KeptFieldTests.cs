@@ -1,0 +1,170 @@
+using Microsoft.CodeAnalysis;
+
+namespace OrleansPbft.Weaver.Tests;
+
+/// <summary>The build refuses fields and services that would silently mean something else than in Orleans.</summary>
+public sealed class KeptFieldTests : IDisposable
+{
+    private const string Types = """
+
+        public class Fees { public decimal Rate { get; set; } public List<string> Exempt { get; } = []; }
+        public class Basket { readonly List<int> _items = []; public void Put(int item) => _items.Add(item); }
+        public struct Tally { public int Count; public void Increment() => Count++; }
+        """;
+
+    private readonly TestProject _project = new();
+
+    public void Dispose() => _project.Dispose();
+
+    [Theory]
+    [InlineData(OptimizationLevel.Debug)]
+    [InlineData(OptimizationLevel.Release)]
+    public void The_build_asks_about_what_only_a_constructor_assigns(OptimizationLevel level)
+    {
+        _project.Optimization = level;
+        var errors = _project.Check(
+            """
+            public class Sample : ReplicatedGrain
+            {
+                readonly decimal _fee = 0.012m; // PBFT015
+                readonly string[] _blocked = ["XA"]; // PBFT015
+                readonly List<string> _copied = ["XA"]; // PBFT015
+                decimal _notReadonly = 0.012m; // PBFT015
+                readonly Guid _id = Guid.NewGuid(); // PBFT015
+                Dictionary<string, int> Limits { get; } = new(); // PBFT015
+                int Days { get; set; } = 30; // PBFT015
+                readonly Fees _fees;
+                int _prepared;
+
+                public Sample(IOptions<Fees> options)
+                {
+                    _fees = options.Value; // PBFT015
+                    Limits["a"] = 1;
+                    Prepare();
+                }
+
+                void Prepare() => _prepared = 1; // PBFT015
+
+                public virtual object Run(List<string> names)
+                {
+                    _copied.ToList().Add("XB");
+                    names.AddRange(_copied);
+                    return (_fee, _blocked[0], _notReadonly.ToString(), _id, Limits["a"], Days, _fees.Exempt.Count, _prepared);
+                }
+            }
+            """ + Types
+        );
+
+        Assert.Contains("With [NonSerialized], each call computes it anew", errors[0].Message);
+        Assert.Contains("[field: NonSerialized]", errors[5].Message);
+    }
+
+    [Theory]
+    [InlineData(OptimizationLevel.Debug)]
+    [InlineData(OptimizationLevel.Release)]
+    public void It_does_not_ask_about_what_is_marked_injected_or_changed(OptimizationLevel level)
+    {
+        _project.Optimization = level;
+        _project.Check(
+            """
+            public class Sample(Fees fees, ILogger<Sample> log, IPersistentState<Fees> state) : ReplicatedGrain
+            {
+                [NonSerialized] readonly decimal _fee = 0.012m;
+                [field: NonSerialized] int Days { get; } = 30;
+                [Id(0)] readonly Guid _id = Guid.NewGuid();
+                [Id(1)] DateTime Created { get; } = DateTime.UtcNow;
+                readonly Fees _fees = fees;
+                readonly ILogger _log = log;
+                readonly IPersistentState<Fees> _state = state;
+                readonly List<string> _names = [], _awaited = [], _passed = [], _captured = [];
+                readonly Dictionary<string, List<int>> _nested = new() { ["a"] = [] };
+                readonly int[] _counts = new int[3];
+                readonly int[,] _board = new int[3, 3];
+                readonly Basket _basket = new(), _aliased = new();
+                Queue<int> Waiting { get; } = [];
+                int Version { get; set; } = 1;
+                long _next = 1;
+                Tally _tally = new() { Count = 1 };
+
+                public virtual async Task Run(string text, Task<string> later)
+                {
+                    _names.Add(text ?? throw new ArgumentException("No text."));
+                    _awaited.Add(await later);
+                    AddTo(_passed);
+                    _names.ForEach(name => _captured.Add(name));
+                    _nested["a"].Add(1);
+                    _counts[0]++;
+                    _board[0, 0] = 1;
+                    _basket.Put(1);
+                    var basket = _aliased;
+                    basket.Put(2);
+                    Waiting.Enqueue(Version++);
+                    Interlocked.Increment(ref _next);
+                    _tally.Increment();
+                }
+
+                static void AddTo(List<string> names) => names.Add("");
+            }
+            """ + Types
+        );
+    }
+
+    [Fact]
+    public void A_static_object_that_is_compared_by_reference_cannot_be_stored() =>
+        _project.Check(
+            """
+            public sealed class Port { public override bool Equals(object? other) => true; public override int GetHashCode() => 0; }
+            public sealed record Currency(string Code) { public static readonly Currency Euro = new("EUR"); }
+            public sealed class Rule { public static readonly Rule Default = new(); }
+            public class Credit { public List<Port> Ports = []; public Currency Currency; }
+            public class Sample : ReplicatedGrain<Credit>
+            {
+                static readonly ImmutableArray<Port> Ports = [new()];
+                Unit _unit;
+                void A() => _unit = Unit.Piece; // PBFT015
+                void B() => State.Ports.Add(Ports[0]); // PBFT015
+                object C() => (State.Currency = Currency.Euro, Rule.Default);
+            }
+            public sealed class Unit { public static readonly Unit Piece = new(); }
+            """
+        );
+
+    [Fact]
+    public void A_grain_with_stored_fields_cannot_deactivate_itself()
+    {
+        var errors = _project.Check(
+            """
+            public class Sample : ReplicatedGrain
+            {
+                long _cents;
+                void Rest() => DeactivateOnIdle(); // PBFT015
+                async Task RestLater() => ((IGrainBase)this).DeactivateOnIdle(); // PBFT015
+            }
+            public class WithState : ReplicatedGrain<Fees> { void Rest() => DeactivateOnIdle(); }
+            """ + Types
+        );
+
+        Assert.Contains("DeleteGrain()", errors[0].Message);
+    }
+
+    [Fact]
+    public void Injected_code_and_mutable_objects_of_dotnet_are_refused_unless_they_are_trusted() =>
+        _project.Check(
+            """
+            public delegate long Clock();
+            public class A(Func<DateTime> clock) : ReplicatedGrain; // PBFT010
+            public class B(IEnumerable<Clock> clocks) : ReplicatedGrain; // PBFT010
+            public class C(Random random) : ReplicatedGrain; // PBFT010
+            public class D(List<int> shared) : ReplicatedGrain; // PBFT010
+            public class E(IComparer<string> order) : ReplicatedGrain; // PBFT010
+            public class F([Trusted] Func<int> fee, ImmutableArray<string> codes, TimeProvider time) : ReplicatedGrain;
+            public class Stamper(Func<long> clock) { public long Stamp() => clock(); } // PBFT010
+            public class Settings { public Func<long> Clock { get; set; } } // PBFT010
+            public class Counter { int _count; public int Next() => ++_count; } // PBFT010
+            public class Sample(Stamper stamper, IOptions<Settings> options, IEnumerable<Counter> counters) : ReplicatedGrain
+            {
+                long Run() => stamper.Stamp() + options.Value.Clock() + counters.First().Next();
+            }
+            """
+        );
+}
