@@ -73,9 +73,9 @@ internal sealed class ClusterStart(StartOptions options, ParseResult parse, Cons
         }
     }
 
+    /// <summary>Goes by the silo's own words, because those of .NET may change.</summary>
     private static string AdviceFor(string failure) =>
-        failure.Contains("address already in use", StringComparison.Ordinal)
-        || failure.Contains("uses port", StringComparison.Ordinal)
+        failure.Contains("Another program uses", StringComparison.Ordinal)
             ? " For other ports, add: --port 7100 --http-port 5180. An address in a --setting is the same for all silos, so put that into each member's appsettings.json."
         : failure.Contains("Service ('", StringComparison.Ordinal) ? " Name the silo's services with --service."
         : "";

@@ -2,7 +2,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Orleans.TestingHost;
-using OrleansPbft.Client;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Silo;
 using OrleansPbft.Tests;
@@ -20,7 +19,7 @@ public sealed class TestClusterTests
     {
         var builder = new TestClusterBuilder(initialSilosCount: 1);
         await using var cluster = builder.AddSiloBuilderConfigurator<Replicas>().Build();
-        await cluster.DeployAsync();
+        await cluster.DeployAsync(Cancelled);
         await using var authority = await cluster.Client.CreatePbftClientAsync(Replicas.Authority);
         await authority.SetRolesAsync(authority.Id, "tess", ["teller"], Cancelled);
 

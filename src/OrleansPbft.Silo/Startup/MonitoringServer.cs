@@ -73,7 +73,7 @@ internal sealed class MonitoringServer : IHostedService, IAsyncDisposable, IDisp
         catch (IOException taken) when (taken.InnerException is AddressInUseException)
         {
             throw new CannotJoinException(
-                $"{taken.Message} Stop the program that uses it, or give Pbft:Monitoring:Urls another port.",
+                $"{taken.Message} Another program uses that port. Stop it, or give Pbft:Monitoring:Urls another port.",
                 taken
             );
         }

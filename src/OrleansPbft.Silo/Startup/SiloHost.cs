@@ -95,7 +95,7 @@ internal static class SiloHost
         catch (IOException taken) when (taken.InnerException is AddressInUseException)
         {
             await errors.WriteLineAsync(
-                $"{taken.Message.TrimEnd('.')}. Is a silo already running? Stop it, or give this one another address: --Urls=http://127.0.0.1:5081"
+                $"{taken.Message.TrimEnd('.')}. Another program uses that port. Is a silo already running? Stop it, or give this one another address: --Urls=http://127.0.0.1:5081"
             );
             return Failure;
         }

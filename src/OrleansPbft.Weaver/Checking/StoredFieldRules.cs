@@ -27,7 +27,7 @@ internal sealed class StoredFieldRules
     public IEnumerable<(Place Place, Violation Violation)> Check(TypeDefinition grain)
     {
         var fields = StoredFieldsOf(grain).ToList();
-        foreach (var field in fields.Where(static field => !IsMarked(field, "IdAttribute")))
+        foreach (var field in fields.Where(static field => !HasId(field)))
         {
             var assignment = _changes
                 .UsesOf(field)
@@ -87,9 +87,7 @@ internal sealed class StoredFieldRules
             .ClassesOf(grain)
             .SelectMany(static one => one.InstanceFields())
             .Where(field =>
-                !field.IsNotSerialized
-                && (IsMarked(field, "IdAttribute") || !IsMarked(field, "JsonIgnoreAttribute"))
-                && !IsInjected(grain, field)
+                !field.IsNotSerialized && (HasId(field) || !HasJsonIgnore(field)) && !IsInjected(grain, field)
             );
 
     private bool IsInjected(TypeDefinition grain, FieldDefinition field)
@@ -108,11 +106,23 @@ internal sealed class StoredFieldRules
                 .Any(one => one.ParameterType.FullName == type.FullName);
     }
 
-    /// <summary>True if the attribute is on the field, or on the property or parameter that the compiler made it for.</summary>
-    private static bool IsMarked(FieldDefinition field, string attribute) =>
-        field.Has(attribute)
-        || field.DeclaringType.Properties.Any(one => field.Name == $"<{one.Name}>k__BackingField" && one.Has(attribute))
-        || field.DeclaringType.InjectedParameters().Any(one => field.Name == $"<{one.Name}>P" && one.Has(attribute));
+    private static bool HasId(FieldDefinition field) => AttributesOf(field, "IdAttribute").Any();
+
+    /// <summary>With a condition, the attribute says nothing about what is stored.</summary>
+    private static bool HasJsonIgnore(FieldDefinition field) =>
+        AttributesOf(field, "JsonIgnoreAttribute").Any(static one => !one.HasProperties);
+
+    /// <summary>The attributes of a field, and of the property or parameter that the compiler made it for.</summary>
+    private static IEnumerable<CustomAttribute> AttributesOf(FieldDefinition field, string name)
+    {
+        ICustomAttributeProvider[] declarations =
+        [
+            field,
+            .. field.DeclaringType.Properties.Where(one => field.Name == $"<{one.Name}>k__BackingField"),
+            .. field.DeclaringType.InjectedParameters().Where(one => field.Name == $"<{one.Name}>P"),
+        ];
+        return declarations.SelectMany(static one => one.CustomAttributes).Where(one => one.AttributeType.Name == name);
+    }
 
     private static Violation AskWhatIsMeant(FieldDefinition field) =>
         new(

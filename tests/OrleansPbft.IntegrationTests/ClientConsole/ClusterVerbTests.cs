@@ -92,7 +92,7 @@ public sealed class ClusterVerbTests : IAsyncDisposable
             $"""
             cd '{_temporary}'
             case $2 in *-2) until [ -e replica-0 -a -e replica-1 -a -e replica-3 ]; do sleep 0.1; done
-              echo '12:00:00 info: noise'; echo 'address already in use' >&2; exit 1;; esac
+              echo '12:00:00 info: noise'; echo 'Another program uses that port.' >&2; exit 1;; esac
             name=$(basename "$2"); trap 'mv $name $name.stopped; exit 0' TERM; touch $name; echo Serving.;{Wait}
             """
         );
@@ -101,7 +101,7 @@ public sealed class ClusterVerbTests : IAsyncDisposable
         Assert.EndsWith(
             """
             replica-2 did not start. From its log:
-              address already in use
+              Another program uses that port.
               The silo ended with exit code 1
             No silo was started, and the new keys are deleted. For other ports, add: --port 7100 --http-port 5180. An address in a --setting is the same for all silos, so put that into each member's appsettings.json.
 
