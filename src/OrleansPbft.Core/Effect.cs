@@ -7,7 +7,7 @@ internal enum EffectKind : byte
     None = 0,
 
     /// <summary>Make <see cref="Effect.Record"/> durable before performing any later <see cref="Broadcast"/>,
-    /// <see cref="Send"/>, <see cref="Reply"/> or <see cref="AnswerRead"/>. The last two need not wait for a
+    /// <see cref="Send"/>, <see cref="Reply"/>, <see cref="AnswerRead"/> or <see cref="Report"/>. The last three need not wait for a
     /// <see cref="JournalRecordKind.Committed"/>.</summary>
     Persist,
 

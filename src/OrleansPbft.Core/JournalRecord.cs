@@ -30,8 +30,9 @@ internal enum JournalRecordKind : byte
     ViewEntered,
 
     /// <summary>
-    /// The state at the stable checkpoint n was fetched. The records before it do not lead there, so it is saved at
-    /// once. The replica says nothing that relies on it before <see cref="InputKind.StateSaved"/>.
+    /// Pages of the state at the stable checkpoint n were fetched, in a transfer or a repair. They are durable with
+    /// this record. The records before it may not lead to that state, so it is saved at once, and
+    /// <see cref="InputKind.StateSaved"/> follows.
     /// </summary>
     StateFetched,
 

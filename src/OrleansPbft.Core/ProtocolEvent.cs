@@ -45,7 +45,7 @@ internal enum ProtocolEventKind : byte
     TransferStarted,
 
     /// <summary>
-    /// The state at n was fetched; <see cref="ProtocolEvent.Amount"/> is how many bytes were transferred.
+    /// The state at n was fetched and saved; <see cref="ProtocolEvent.Amount"/> is how many bytes were transferred.
     /// </summary>
     TransferCompleted,
 
@@ -102,7 +102,7 @@ internal enum ProtocolEventKind : byte
     /// <summary>A page of this replica's state is missing or damaged. It verifies all pages of the state at n.</summary>
     StateDamaged,
 
-    /// <summary>All pages of the state at n are there again. <see cref="ProtocolEvent.Amount"/> is how many were fetched.</summary>
+    /// <summary>All pages of the state at n are there again, and saved. <see cref="ProtocolEvent.Amount"/> is how many were fetched.</summary>
     StateRepaired,
 }
 

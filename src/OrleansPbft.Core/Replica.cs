@@ -118,7 +118,7 @@ internal sealed class Replica : IReplicaState
     public ReplicaCondition Condition =>
         _checkpointer.IsDiverged ? ReplicaCondition.Diverged
         : !IsActive ? ReplicaCondition.ViewChanging
-        : _checkpointer.NeedsState ? ReplicaCondition.Behind
+        : _checkpointer.NeedsState || !_checkpointer.IsStateDurable ? ReplicaCondition.Behind
         : ReplicaCondition.Normal;
 
     NewView? IReplicaState.LastNewView => _agreement.LastNewView;
@@ -329,6 +329,7 @@ internal sealed class Replica : IReplicaState
                 break;
             case InputKind.StateSaved:
                 _checkpointer.OnStateSaved(input.Saved);
+                _stateTransfer.OnStateSaved(input.Saved);
                 break;
             case InputKind.Resign:
                 _pacemaker.Resign();

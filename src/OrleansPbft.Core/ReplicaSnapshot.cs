@@ -8,7 +8,8 @@ internal enum ReplicaCondition
     Normal = 0,
 
     /// <summary>
-    /// It fetches its peers' state, because they dropped log that it still needs. It goes on voting meanwhile.
+    /// It fetches its peers' state, because they dropped log that it still needs, or has not saved that state yet. It
+    /// goes on voting meanwhile.
     /// </summary>
     Behind,
 

@@ -109,6 +109,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
             _codec.Write(body, record, message);
             _collecting.ComputeChecksum();
             _collecting.SetsJournalAside |= record.Kind == JournalRecordKind.StateDiverged;
+            _collecting.HasFetchedPages |= record.Kind == JournalRecordKind.StateFetched;
             _recordsAppended++;
             _bytesAppended += RecordHead.FrameBytesOf(bodyBytes);
         }
@@ -286,6 +287,13 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         {
             _log.SetAside(_pages);
             _written.SetsJournalAside = false;
+        }
+
+        // No snapshot can do this: the one of a repaired state may be saved already, or be under way without these pages.
+        if (_written.HasFetchedPages)
+        {
+            _pages.Flush();
+            _written.HasFetchedPages = false;
         }
 
         var (began, before) = (JournalMetrics.Begin(), _log.WrittenBytes);

@@ -140,13 +140,20 @@ internal sealed class CheckedObserver : Observer
                 break;
             case EffectKind.Persist
                 when effect.Record is { Kind: JournalRecordKind.StateFetched, Subject: StateSnapshot restored }
-                    && IsHonest(replica.Id):
+                    && IsHonest(replica.Id)
+                    && _restores[replica.Id] < replica.Service.Restores: // a repair may leave the state as it is
                 OnRestored(replica.Id, restored);
                 break;
             case EffectKind.Relay when effect.Request is not null:
                 _report.Count(Occurrence.RequestsRelayed);
                 break;
         }
+    }
+
+    public override void OnStateReported(SimulatedReplica replica, in ProtocolEvent what)
+    {
+        if (!_plan.IsFaulty(replica.Id))
+            Pages.Reported(replica, what);
     }
 
     public override void OnApplied(
@@ -173,6 +180,7 @@ internal sealed class CheckedObserver : Observer
     {
         _report.Count(Occurrence.Restarts);
         Shadows.Restarted(replica.Id);
+        Pages.Restarted(replica.Id);
         if (replica.Machine.LastExecuted > SequenceNumber.Zero)
             _report.Count(Occurrence.RestartsFromSnapshot);
         if (replica.Machine is { IsActive: true, View.Number: > 0 })
@@ -386,7 +394,7 @@ internal sealed class CheckedObserver : Observer
                 _report.Count(Occurrence.TransfersCompleted);
                 break;
             case ProtocolEventKind.StateDamaged when !_plan.IsFaulty(replica.Id):
-                PageChecker.FoundDamage(replica);
+                Pages.FoundDamage(replica, _time.Now);
                 break;
             case ProtocolEventKind.StateRepaired when what.Amount > 0:
                 _report.Count(Occurrence.PagesRepaired);

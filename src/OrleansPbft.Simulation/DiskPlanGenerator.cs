@@ -44,7 +44,7 @@ internal sealed class DiskPlanGenerator
             faults[faults.First().Key] = FaultKind.DamagedDisk;
     }
 
-    /// <summary>One, some or all replicas lose power while a disk is working.</summary>
+    /// <summary>One, some or all replicas lose power while a disk is working, or right after one has fetched a state.</summary>
     public IEnumerable<Incident> DrawCrashes(ClusterSize cluster, TimeSpan safetyPhase)
     {
         var every = Math.Max(1, (int)(safetyPhase.TotalSeconds / 3));
@@ -69,6 +69,15 @@ internal sealed class DiskPlanGenerator
                     CrashOutcome.Killed
                 ),
                 _crashes.Chance(300) ? _crashes.Between(0, 12) : null
+            );
+        }
+
+        for (var i = _crashes.Between(0, 3); i > 0; i--)
+        {
+            yield return new CrashAfterReport(
+                _crashes.Between(TimeSpan.Zero, safetyPhase / 2),
+                _crashes.Between(TimeSpan.FromMilliseconds(10), TimeSpan.FromMilliseconds(200)),
+                _crashes.Pick(ReplicaSet.Empty, cluster.All)
             );
         }
     }

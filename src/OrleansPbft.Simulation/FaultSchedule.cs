@@ -20,6 +20,7 @@ internal sealed class FaultSchedule(
     private readonly SimulationReport _report = cluster.Report;
     private readonly DiskFaults _disks = new(plan, cluster, line => trace?.Note(line));
     private readonly Prng _rot = new(plan.Seed ^ 0x2077_E9A6);
+    private readonly Queue<CrashAfterReport> _awaitingReports = [];
     private bool _isCorrupted; // the replica of the plan's DiskLoss
 
     /// <summary>The replicas that the plan never makes faulty.</summary>
@@ -38,6 +39,9 @@ internal sealed class FaultSchedule(
                 _time.After(plan.FaultsBegin, () => Spoil(replica, kind, random));
         }
 
+        foreach (var replica in Correct)
+            replica.OnStateReported = () => OnStateReported(replica.Id);
+
         if (plan.DiskLoss is { } loss)
             _time.After(loss.At, () => SetBack(loss));
 
@@ -50,6 +54,7 @@ internal sealed class FaultSchedule(
     {
         links.Heal();
         _disks.End();
+        _awaitingReports.Clear();
         foreach (var replica in Correct)
             Restart(replica);
     }
@@ -61,6 +66,9 @@ internal sealed class FaultSchedule(
         {
             case PowerLost lost:
                 _disks.Begin(lost);
+                break;
+            case CrashAfterReport crash:
+                _awaitingReports.Enqueue(crash);
                 break;
             case Outage outage:
                 if (outage.Replicas == plan.Options.Cluster.All)
@@ -122,6 +130,14 @@ internal sealed class FaultSchedule(
         replica.SpoilPages(incident.PerMille, _rot);
         if (incident.For > TimeSpan.Zero)
             TakeDown(ReplicaSet.Empty.With(replica.Id), incident.For);
+    }
+
+    private void OnStateReported(ReplicaId replica)
+    {
+        if (!_awaitingReports.TryDequeue(out var crash))
+            return;
+        _report.Count(crash.With.Count == 0 ? Occurrence.CrashedAfterReport : Occurrence.AllCrashedAfterReport);
+        _time.After(TimeSpan.Zero, () => TakeDown(crash.With.With(replica), crash.For));
     }
 
     private void AwaitReturn(DiskLoss loss, SimulatedReplica replica)

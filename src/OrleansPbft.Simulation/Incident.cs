@@ -120,3 +120,12 @@ internal sealed record PagesSpoiled(TimeSpan At, TimeSpan For, ReplicaId Replica
     public override string ToString() =>
         $"{PerMille}‰ of the pages of {Replica} spoiled{(For > TimeSpan.Zero ? ", and then down" : "")} {When}";
 }
+
+/// <summary>The next replica that reports a transfer or a repair as done crashes right after that.</summary>
+/// <param name="At">From when on reports count.</param>
+/// <param name="For">How long the replicas are down.</param>
+/// <param name="With">The replicas that crash at the same moment.</param>
+internal sealed record CrashAfterReport(TimeSpan At, TimeSpan For, ReplicaSet With) : Incident(At, For)
+{
+    public override string ToString() => $"the next replica that reports a fetched state down, with {With}, {When}";
+}

@@ -398,6 +398,12 @@ internal enum Occurrence
     /// <summary>All machines lost power at the same moment.</summary>
     PowerLostByAll,
 
+    /// <summary>A replica crashed right after it had reported a transfer or a repair as done.</summary>
+    CrashedAfterReport,
+
+    /// <summary>All replicas crashed right after one had reported that.</summary>
+    AllCrashedAfterReport,
+
     /// <summary>The end of a journal was torn, and was cut off.</summary>
     TornTailsCut,
 

@@ -178,9 +178,6 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
         _certified.Clear();
         _certified.Add(snapshot);
         (_lastFetched, _saved, IsStateDurable) = (snapshot.Sequence, null, false);
-        Emit(
-            Effect.Persist(JournalRecordKind.StateFetched, Replica.View, snapshot.Sequence, snapshot.Digest, snapshot)
-        );
     }
 
     /// <summary>

@@ -5,9 +5,12 @@ namespace OrleansPbft.Core;
 /// <summary>
 /// Fetches the state at the stable checkpoint when this replica lacks it, or the pages of it that are damaged.
 /// </summary>
-/// <remarks>Chunks come from several donors at once, and each is verified against the certified digest (TOCS 2002,
+/// <remarks>
+/// <para>The promise: a transfer or repair is reported only when the journal has saved its state.</para>
+/// <para>Chunks come from several donors at once, and each is verified against the certified digest (TOCS 2002,
 /// section 6.2). Meanwhile the replica goes on voting. If the checkpoint moves on, the download is finished all the same.
-/// The next one then needs only what has changed since, so they get shorter while pages come faster than they change.</remarks>
+/// The next one then needs only what has changed since, so they get shorter while pages come faster than they change.</para>
+/// </remarks>
 internal sealed class StateTransfer(ReplicaContext context, ReplicatedState state) : ReplicaComponent(context)
 {
     /// <summary>
@@ -29,6 +32,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     [
         .. context.Options.Cluster.All.Without(context.Self).ToIndexes().Select(static index => new Donor(new(index))),
     ];
+    private readonly Queue<Finished> _unsaved = [];
     private StateDownload? _download;
     private Instant _intervalBegan = new(long.MinValue / 2);
     private int _nextDonor;
@@ -42,10 +46,11 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     private Instant? _nextSliceAt; // null until a later step shows how long that took
 
     /// <inheritdoc cref="IReplicaState.IsFetchingState"/>
-    public bool IsFetching => Replica.NeedsState || IsDamaged;
+    public bool IsFetching => Replica.NeedsState || LacksPages;
 
-    /// <summary>True from when a damaged page is found, until all are repaired.</summary>
-    public bool IsDamaged => state.Pages.Damage != _repairedDamage;
+    /// <summary>True from when a damaged page is found, until all are repaired and saved.</summary>
+    public bool IsDamaged =>
+        LacksPages || (_unsaved.Count > 0 && _unsaved.Any(static one => one.Kind == ProtocolEventKind.StateRepaired));
 
     /// <summary>The state that it fetches or verifies, if it has the header.</summary>
     public StateSnapshot? Target => _download?.Target;
@@ -67,10 +72,21 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     /// </summary>
     private bool LacksDonors => _donors.Count(static donor => donor.Helps) <= Cluster.MaxFaulty;
 
+    private bool LacksPages => state.Pages.Damage != _repairedDamage;
+
     /// <summary>Empties the cache, because damaged memory may be the cause.</summary>
     public void OnStateDiverged() => state.Pages.Clear();
 
     public void OnStalled() => _hasFailed = false;
+
+    public void OnStateSaved(SequenceNumber saved)
+    {
+        while (_unsaved.TryPeek(out var finished) && finished.State.Sequence <= saved)
+        {
+            _unsaved.Dequeue();
+            Report(finished.Kind, finished.State.Sequence, finished.State.Digest, amount: finished.Amount);
+        }
+    }
 
     public override void Poll()
     {
@@ -159,13 +175,13 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
         (_damage, _taken) = (state.Pages.Damage, default);
         (_sliceLeft, _nextSliceAt) = (PagesPerSlice, null);
         Report(
-            IsDamaged ? ProtocolEventKind.StateDamaged : ProtocolEventKind.TransferStarted,
+            LacksPages ? ProtocolEventKind.StateDamaged : ProtocolEventKind.TransferStarted,
             LowWatermark,
             Replica.Stable.Digest
         );
         foreach (var donor in _donors)
             (donor.HasLied, donor.Unanswered) = (false, 0);
-        Begin(IsDamaged || Replica.IsDiverged ? null : Replica.LastCertified);
+        Begin(LacksPages || Replica.IsDiverged ? null : Replica.LastCertified);
     }
 
     /// <summary>Begins a download of the state at the stable checkpoint.</summary>
@@ -280,10 +296,12 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
         (_download, _repairedDamage) = (null, _damage);
         if (Replica.NeedsState && !TryRestore(target))
             return;
-        if (isRepair)
-            Report(ProtocolEventKind.StateRepaired, target.Sequence, target.Digest, amount: taken.Chunks);
-        else
-            Report(ProtocolEventKind.TransferCompleted, target.Sequence, target.Digest, amount: taken.Bytes);
+        Emit(Effect.Persist(JournalRecordKind.StateFetched, Replica.View, target.Sequence, target.Digest, target));
+        _unsaved.Enqueue(
+            isRepair
+                ? new(ProtocolEventKind.StateRepaired, target, taken.Chunks)
+                : new(ProtocolEventKind.TransferCompleted, target, taken.Bytes)
+        );
     }
 
     private bool TryRestore(StateSnapshot target)
@@ -310,6 +328,9 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
         : Instant.Never;
 
     private void ReportDropped(ReplicaId donor) => Report(ProtocolEventKind.DonorDropped, LowWatermark, about: donor);
+
+    /// <summary>What to report once the state is saved.</summary>
+    private sealed record Finished(ProtocolEventKind Kind, StateSnapshot State, long Amount);
 
     /// <summary>A peer as a source of chunks.</summary>
     private sealed class Donor(ReplicaId id)

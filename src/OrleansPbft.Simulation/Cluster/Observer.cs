@@ -13,6 +13,9 @@ internal abstract class Observer
     /// </summary>
     public virtual void OnEffect(SimulatedReplica replica, in Effect effect) { }
 
+    /// <summary>A replica has told its operator that a transfer or a repair is done.</summary>
+    public virtual void OnStateReported(SimulatedReplica replica, in ProtocolEvent what) { }
+
     /// <summary>A replica's machine finished a step.</summary>
     public virtual void OnStepped(SimulatedReplica replica, in Input input) { }
 

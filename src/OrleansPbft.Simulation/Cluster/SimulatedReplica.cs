@@ -3,6 +3,7 @@ using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 using OrleansPbft.EventLoop;
 using OrleansPbft.Journal;
+using OrleansPbft.Journal.Pages;
 using OrleansPbft.Simulation.Network;
 using OrleansPbft.Simulation.Storage;
 
@@ -74,8 +75,8 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
     /// <summary>The part that survives a crash.</summary>
     public ReplicaDisk Disk { get; }
 
-    /// <summary>The pages that the plan has ever damaged or deleted. They may have been repaired since.</summary>
-    public HashSet<PageId> SpoiledPages { get; } = [];
+    /// <summary>The pages that the plan has damaged or deleted, and when it last did. They may have been repaired since.</summary>
+    public Dictionary<PageId, Instant> SpoiledPages { get; } = [];
 
     /// <summary>The other running replica with the same key; null if there is none.</summary>
     public SimulatedReplica? Twin { get; set; }
@@ -89,6 +90,9 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
 
     /// <summary>Called when the replica crashed because its disk did, not because of <see cref="Crash"/>.</summary>
     public Action<SimulatedReplica> OnPowerLost { get; set; } = static _ => { };
+
+    /// <summary>Called when it has reported that a transfer or a repair is done.</summary>
+    public Action OnStateReported { get; set; } = static () => { };
 
     /// <summary>True while something is being written to the disk.</summary>
     public bool IsFlushing => _replicaDriver.IsFlushing || _leaderDriver.IsFlushing;
@@ -151,7 +155,7 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
             if (!random.Chance(perMille) || storage.Read(id) is not { } page)
                 continue;
 
-            SpoiledPages.Add(id);
+            SpoiledPages[id] = _time.Now;
             _cluster.Report.Count(Occurrence.PagesSpoiled);
             byte[] rotten = [.. page];
             rotten[random.Between(0, page.Length - 1)] ^= 1;
@@ -159,6 +163,15 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
                 storage.Write(id, rotten);
             else
                 storage.Delete(id);
+        }
+
+        try
+        {
+            (storage as BufferedPageStorage)?.Flush(); // or a crash would undo the damage
+        }
+        catch (SimulatedCrashException)
+        {
+            LosePower();
         }
     }
 
@@ -226,6 +239,23 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
         if (arrival.Input.Kind != InputKind.None)
             _cluster.Observer.OnStepped(this, arrival.Input);
         OnEffects(effects);
+    }
+
+    string? ILoopObserver.OnPerforming(Instant now, in Effect effect)
+    {
+        if (
+            effect is
+            {
+                Kind: EffectKind.Report,
+                Event.Kind: ProtocolEventKind.TransferCompleted or ProtocolEventKind.StateRepaired,
+            }
+        )
+        {
+            _cluster.Observer.OnStateReported(this, effect.Event);
+            OnStateReported();
+        }
+
+        return null;
     }
 
     void ILoopObserver.OnSending(Instant now, ReplicaSet to, in Effect effect) =>

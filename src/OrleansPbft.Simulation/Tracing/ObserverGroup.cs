@@ -12,6 +12,12 @@ internal sealed class ObserverGroup(params IReadOnlyList<Observer> observers) : 
             one.OnEffect(replica, effect);
     }
 
+    public override void OnStateReported(SimulatedReplica replica, in ProtocolEvent what)
+    {
+        foreach (var one in observers)
+            one.OnStateReported(replica, what);
+    }
+
     public override void OnStepped(SimulatedReplica replica, in Input input)
     {
         foreach (var one in observers)

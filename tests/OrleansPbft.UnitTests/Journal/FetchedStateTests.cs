@@ -157,32 +157,47 @@ public sealed class FetchedStateTests
         }
     }
 
-    /// <summary>
-    /// Without room, voting continues and the replica gets no report. When there is room, it gets the report without
-    /// any later checkpoint.
-    /// </summary>
+    /// <summary>When there is room, the replica gets the report without any later checkpoint.</summary>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
     public async Task Saving_a_fetched_state_is_retried_until_the_disk_has_room(bool isInline)
     {
         var storage = new SimulatedStorage();
-        var journal = Disk.Open(storage, Disk.Options(segmentBytes: 64 << 10) with { Inline = isInline }).Journal;
+        var opened = Disk.Open(storage, Disk.Options(segmentBytes: 64 << 10) with { Inline = isInline });
+        var (journal, fetched) = (opened.Journal, Fetch(Fetched));
         var kept = new TaskCompletionSource<SequenceNumber>(TaskCreationOptions.RunContinuationsAsynchronously);
         journal.OnStateSaved = kept.SetResult;
         storage.MaxBytes = storage.BytesUsed + 100;
 
-        journal.Append(Fetch(Fetched));
-        await journal.FlushAsync(TestContext.Current.CancellationToken);
-        journal.Append(Make.Prepared(17));
-        await journal.FlushAsync(TestContext.Current.CancellationToken);
-        Assert.Equal((false, JournalState.Healthy), (kept.Task.IsCompleted, journal.State));
+        journal.Append(fetched with { Subject = ((StateSnapshot)fetched.Subject!).CopyTo(opened.Pages) });
+        await Assert.ThrowsAsync<JournalOutOfSpaceException>(() =>
+            journal.FlushAsync(TestContext.Current.CancellationToken).AsTask()
+        );
+        Assert.False(kept.Task.IsCompleted);
 
         storage.MaxBytes = long.MaxValue;
-        journal.Append(Make.Prepared(18));
         await journal.FlushAsync(TestContext.Current.CancellationToken);
         Assert.Equal(new(Fetched), await kept.Task.WaitAsync(TestContext.Current.CancellationToken));
         await journal.DisposeAsync();
+    }
+
+    /// <summary>The fetched pages are durable, but those that the snapshot flushes with them find no room.</summary>
+    [Fact]
+    public void Voting_continues_while_only_the_snapshot_of_a_fetched_state_lacks_room()
+    {
+        var storage = new SimulatedStorage();
+        var journal = Disk.Open(storage, Disk.Options(segmentBytes: 64 << 10)).Journal;
+        var kept = new List<SequenceNumber>();
+        journal.OnStateSaved = kept.Add;
+        storage.MaxBytes = storage.BytesUsed + 100;
+
+        journal.SaveEach([Fetch(Fetched), Make.Prepared(17)]);
+        Assert.Equal((0, JournalState.Healthy), (kept.Count, journal.State));
+
+        storage.MaxBytes = long.MaxValue;
+        journal.Save(Make.Prepared(18));
+        Assert.Equal([new(Fetched)], kept);
     }
 
     /// <summary>

@@ -104,6 +104,36 @@ public sealed class DamagedPageTests
         cluster.AssertAllEqual();
     }
 
+    /// <summary>A call that meets the page makes the replica restore its state. The scrubber does not.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_replica_counts_as_damaged_until_its_journal_has_saved_the_repair(bool isMetByCall)
+    {
+        var cluster = new StoreCluster().Fill(Keys);
+        var (replicas, stable) = (cluster.Replicas, cluster.StableAt(3));
+        (cluster.Saves, replicas[3].KeepsStates) = (false, false);
+        cluster.Disks[3].Rot(PathTo(stable, Damaged)[^1].Id);
+        if (isMetByCall)
+            cluster.Submit(Put(Damaged));
+
+        Assert.True(
+            replicas.Pass(TimeSpan.FromSeconds(30), () =>
+                replicas[3].Journal.Exists(static record => record.Kind == JournalRecordKind.StateFetched)
+            )
+        );
+
+        Assert.Empty(replicas.Events(3, ProtocolEventKind.StateRepaired));
+        Assert.True(replicas[3].Replica.IsStateDamaged);
+        Assert.Equal(isMetByCall ? ReplicaCondition.Behind : ReplicaCondition.Normal, replicas[3].Replica.Condition);
+        replicas.Give(3, Input.StateSaved(stable.Sequence));
+        Assert.Single(replicas.Events(3, ProtocolEventKind.StateRepaired));
+        Assert.Equal(
+            (false, ReplicaCondition.Normal),
+            (replicas[3].Replica.IsStateDamaged, replicas[3].Replica.Condition)
+        );
+    }
+
     /// <summary>No certificate names this state.</summary>
     [Fact]
     public void The_state_before_the_first_checkpoint_is_repaired_too()

@@ -46,7 +46,10 @@ public sealed class DurableSweepTests(ITestOutputHelper output)
             Assert.Null(plain.Disks);
             Assert.NotNull(durable.Disks);
             Assert.Equal($"{plain.Options}", $"{durable.Options}");
-            Assert.Equal(plain.Incidents, durable.Incidents.Where(static one => one.Incident is not PowerLost));
+            Assert.Equal(
+                plain.Incidents,
+                durable.Incidents.Where(static one => one.Incident is not (PowerLost or CrashAfterReport))
+            );
             Assert.Contains(durable.Incidents, static one => one.Incident is PowerLost);
             Assert.InRange(
                 durable.Faults.Count,
