@@ -101,12 +101,19 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         if (record.Kind == JournalRecordKind.None)
             throw new ArgumentException("The record records nothing.", nameof(record));
         var message = _codec.MessageOf(record, out var bodyBytes);
+        // Each view proposes all batches since the stable checkpoint again, without signatures of their own.
+        var isReference = message is PrePrepare { Envelope.IsEmpty: true } && _snapshots.HasBatch(record);
+        if (isReference)
+            bodyBytes = RecordCodec.ReferenceBytes;
         lock (_gate)
         {
             if (IsOver)
                 throw Refusal();
             var body = _collecting.Add((byte)record.Kind, bodyBytes, record.Sequence.Value);
-            _codec.Write(body, record, message);
+            if (isReference)
+                _codec.WriteReference(body, record, message!.Sender);
+            else
+                _codec.Write(body, record, message);
             _collecting.ComputeChecksum();
             _collecting.SetsJournalAside |= record.Kind == JournalRecordKind.StateDiverged;
             _collecting.HasFetchedPages |= record.Kind == JournalRecordKind.StateFetched;

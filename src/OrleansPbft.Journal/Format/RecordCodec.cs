@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using System.Runtime.InteropServices;
 using OrleansPbft.Core;
 
@@ -10,12 +11,16 @@ namespace OrleansPbft.Journal.Format;
 /// <remarks>
 /// A message of this replica may have no tag yet. It is stored with tag type 0, and the replica authenticates it again
 /// when it sends it again. Everything in a journal was verified before it was written, so signatures are not verified
-/// again when it is read. Digests of batches are.
+/// again when it is read. Digests of batches are. A proposal without a tag whose batch is in an earlier record has only
+/// its sender (i32) in place of the envelope.
 /// </remarks>
 internal sealed class RecordCodec(ClusterId cluster)
 {
     /// <summary>Bytes before the message.</summary>
     public const int HeadBytes = (2 * sizeof(long)) + Digest.Bytes;
+
+    /// <summary>Bytes of a body that refers to the batch of an earlier record.</summary>
+    public const int ReferenceBytes = HeadBytes + sizeof(int);
 
     private const int NoTagBytes = sizeof(byte);
 
@@ -73,8 +78,30 @@ internal sealed class RecordCodec(ClusterId cluster)
             WriteUnsigned(ref writer, message);
     }
 
+    /// <summary>Writes the body of a record whose batch an earlier record has, with the same n and d.</summary>
+    public void WriteReference(Span<byte> destination, in JournalRecord record, ReplicaId proposer)
+    {
+        Write(destination, record, message: null);
+        BinaryPrimitives.WriteInt32LittleEndian(destination[HeadBytes..], proposer.Index);
+    }
+
+    /// <summary>Reads what <see cref="WriteReference"/> wrote. Returns false for any other record.</summary>
+    public static bool TryReadReference(
+        JournalRecordKind kind,
+        ReadOnlyMemory<byte> body,
+        out JournalRecord record,
+        out ReplicaId proposer
+    )
+    {
+        (record, proposer) = (default, default);
+        if (kind is not (JournalRecordKind.PrePrepared or JournalRecordKind.Committed) || body.Length != ReferenceBytes)
+            return false;
+        proposer = new(BinaryPrimitives.ReadInt32LittleEndian(body.Span[HeadBytes..]));
+        return proposer.Index is >= 0 and < ClusterSize.MaxReplicas && TryReadHead(kind, body, out record);
+    }
+
     /// <summary>Returns true when the record of a proposal or a commit has the batch. Its length shows that.</summary>
-    public static bool HasBatch(ReadOnlyMemory<byte> body) => body.Length > HeadBytes;
+    public static bool HasBatch(ReadOnlyMemory<byte> body) => body.Length > ReferenceBytes;
 
     /// <summary>Reads view, sequence and digest.</summary>
     public static bool TryReadHead(JournalRecordKind kind, ReadOnlyMemory<byte> body, out JournalRecord record)

@@ -13,6 +13,9 @@ internal static class RecordKinds
     /// <summary>A record without a body. Like every record, it says how far the journal is durable.</summary>
     public const byte Mark = 17;
 
+    /// <summary>The last bytes of a segment, once the next one exists.</summary>
+    public const byte Seal = 18;
+
     /// <summary>Set on a record that repeats one of an earlier segment, in case that segment is deleted.</summary>
     public const byte Repeated = 0x80;
 

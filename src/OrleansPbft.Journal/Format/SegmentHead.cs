@@ -38,7 +38,13 @@ internal readonly record struct SegmentHead(
     public const int Bytes = 4096;
 
     /// <summary>The version of the format. Journals of other versions are refused.</summary>
-    public const int Version = 6;
+    public const int Version = 7;
+
+    /// <summary>The room behind the last record: for a mark, and for the seal at the end of the file.</summary>
+    public const int ReservedBytes = 2 * RecordHead.Bytes;
+
+    /// <summary>Where the seal is, which says that the next segment exists.</summary>
+    public long SealOffset => Length - RecordHead.Bytes;
 
     private static ReadOnlySpan<byte> Magic => "PBFTSEG\0"u8;
 
@@ -53,6 +59,14 @@ internal readonly record struct SegmentHead(
         BinaryPrimitives.WriteUInt64LittleEndian(block[64..], Nonce);
         BinaryPrimitives.WriteInt32LittleEndian(block[72..], Repeats);
         FileHead.WriteChecksum(block);
+    }
+
+    /// <summary>Makes the seal of this segment. It has the form of a record, but no place among their numbers.</summary>
+    public byte[] MakeSeal()
+    {
+        var seal = new byte[RecordHead.Bytes];
+        new RecordHead(RecordKinds.Seal, Length: 0, Crc32C.Of([]), Number: -1, Durable: 0).Write(seal, Nonce);
+        return seal;
     }
 
     /// <summary>Returns true for the head of a segment of an older version.</summary>

@@ -60,7 +60,7 @@ internal sealed class JournalInspector
         {
             var codec = new RecordCodec(segments[i].Head.Cluster);
             foreach (var (offset, head, body) in segments[i].Records(EndOf(segments, i)))
-                yield return Describe(codec, segments[i].Name, offset, head, body, out _);
+                yield return Describe(codec, segments[i].Name, offset, head, body);
         }
     }
 
@@ -72,70 +72,39 @@ internal sealed class JournalInspector
         string file,
         long offset,
         RecordHead head,
-        ReadOnlyMemory<byte> body,
-        out bool isBad
+        ReadOnlyMemory<byte> body
     )
     {
         var kind = (byte)(head.Kind & ~RecordKinds.Repeated);
-        var name = RecordKinds.NameOf(kind);
-        var isRepeated = kind != head.Kind;
-        isBad = false;
         if (SnapshotReference.Read(kind, body.Span) is { } snapshot)
         {
-            return new(
-                head.Number,
-                file,
-                offset,
-                name,
-                isRepeated,
-                View.Initial,
-                snapshot.Sequence,
-                snapshot.Digest,
-                head.FrameBytes,
+            return Of(
+                new(default, View.Initial, snapshot.Sequence, snapshot.Digest, null),
                 $"segments from {snapshot.OldestSegment} on are needed"
             );
         }
 
         if (kind == RecordKinds.Mark)
-            return new(
+            return Of(default, $"durable below {head.Durable}");
+        if (RecordCodec.TryReadReference((JournalRecordKind)kind, body, out var record, out var proposer))
+            return Of(record, $"the batch of an earlier record, from {proposer}");
+        return RecordKinds.IsOfReplica(kind) && codec.TryRead((JournalRecordKind)kind, body, out record)
+            ? Of(record, DetailOf(record))
+            : Of(default, "cannot be read by this version");
+
+        InspectedRecord Of(in JournalRecord read, string detail) =>
+            new(
                 head.Number,
                 file,
                 offset,
-                name,
-                isRepeated,
-                default,
-                default,
-                default,
+                RecordKinds.NameOf(kind),
+                kind != head.Kind,
+                read.View,
+                read.Sequence,
+                read.Digest,
                 head.FrameBytes,
-                $"durable below {head.Durable}"
+                detail
             );
-        var record = default(JournalRecord);
-        isBad = !RecordKinds.IsOfReplica(kind) || !codec.TryRead((JournalRecordKind)kind, body, out record);
-        if (isBad)
-            return new(
-                head.Number,
-                file,
-                offset,
-                name,
-                isRepeated,
-                default,
-                default,
-                default,
-                head.FrameBytes,
-                "cannot be read by this version"
-            );
-        return new(
-            head.Number,
-            file,
-            offset,
-            name,
-            isRepeated,
-            record.View,
-            record.Sequence,
-            record.Digest,
-            head.FrameBytes,
-            DetailOf(record)
-        );
     }
 
     private static string DetailOf(in JournalRecord record) =>
@@ -264,33 +233,20 @@ internal sealed class JournalInspector
         return (segments, problem);
     }
 
-    /// <summary>Finds problems that show only when every message and every page is read.</summary>
+    /// <summary>Finds problems that show only when every message and every page is read that a start needs.</summary>
     private string? FindProblem(JournalLayout layout)
     {
-        var codec = new RecordCodec(layout.Segments[0].Cluster);
-        for (var i = 0; i < layout.Segments.Count; i++)
-        {
-            var segment = SegmentFile.Read(_storage, layout.Segments[i].Segment);
-            foreach (var (offset, head, body) in segment.Records(layout.EndOf(i)))
-            {
-                var record = Describe(codec, segment.Name, offset, head, body, out var isBad);
-                var what = $"record {record.Number} of {record.Kind} {record.Detail}";
-                if (isBad)
-                    return new JournalDamagedException(
-                        JournalLayout.PathOf(_storage, segment.Name),
-                        offset,
-                        what
-                    ).Message;
-            }
-        }
-
-        if (layout.Snapshot is not { } snapshot)
-            return null;
         using var pages = new BufferedPageStorage(_ofState.CreateEngine(isReadOnly: true));
+        var state = layout.Snapshot?.In(pages);
         try
         {
-            snapshot.In(pages).Verify();
+            _ = new RecoveredRecords(_storage, layout, state, layout.Segments[0].Cluster).Count();
+            state?.Verify();
             return null;
+        }
+        catch (JournalDamagedException damage)
+        {
+            return damage.Message;
         }
         catch (DamagedPageException damage)
         {

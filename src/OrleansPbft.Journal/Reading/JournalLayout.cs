@@ -11,7 +11,8 @@ namespace OrleansPbft.Journal.Reading;
 /// A bad record is a torn tail, unless something proves that it was once durable: then it is damage. The head of a
 /// later segment proves this with the number that the segment begins with. Every later record proves it with the number
 /// below which everything was durable when it was written. So if a crash interrupts a flush, any of its records may be
-/// lost, but none that was confirmed before.
+/// lost, but none that was confirmed before. A segment is sealed before a record goes into the next one, so the last
+/// segment is missed like any other.
 /// </remarks>
 internal sealed class JournalLayout
 {
@@ -108,6 +109,8 @@ internal sealed class JournalLayout
         }
 
         var torn = CheckEnd(storage, found[^1]);
+        if (found[^1].IsSealed)
+            throw Missing(found[^1].Number + 1);
         for (var i = 0; i < found.Count; i++)
         {
             if (found[i].Number != oldest + i)
@@ -186,6 +189,8 @@ internal sealed class JournalLayout
 
         public bool IsBlankBehind { get; private set; }
 
+        public bool IsSealed { get; private init; }
+
         public static Found Look(IJournalStorage storage, long number)
         {
             SegmentFile file;
@@ -203,6 +208,7 @@ internal sealed class JournalLayout
             {
                 Number = number,
                 Head = file.Head,
+                IsSealed = file.IsSealed,
                 Stop = file.Head.First,
                 StopOffset = SegmentHead.Bytes,
             };

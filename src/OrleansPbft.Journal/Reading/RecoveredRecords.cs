@@ -11,7 +11,8 @@ namespace OrleansPbft.Journal.Reading;
 /// </summary>
 /// <remarks>
 /// The newest state comes first. Then the records follow in order, except those that it covers. A record that a segment
-/// repeats from an earlier one counts only in the first segment. In all others it was read before.
+/// repeats from an earlier one counts only in the first segment. In all others it was read before. A record that refers
+/// to the batch of an earlier one is returned with that batch.
 /// </remarks>
 internal sealed class RecoveredRecords(
     IJournalStorage storage,
@@ -24,6 +25,7 @@ internal sealed class RecoveredRecords(
 
     public IEnumerator<JournalRecord> GetEnumerator()
     {
+        Dictionary<(SequenceNumber, Digest), Batch> batches = [];
         if (snapshot is not null)
             yield return new(JournalRecordKind.StableState, View.Initial, snapshot.Sequence, snapshot.Digest, snapshot);
         for (var i = 0; i < layout.Segments.Count; i++)
@@ -35,7 +37,10 @@ internal sealed class RecoveredRecords(
                 // Its state came first, or was never kept.
                 if (RecordKinds.IsOfJournal(kind) || kind == (byte)JournalRecordKind.StateFetched)
                     continue;
-                if (!RecordKinds.IsOfReplica(kind) || ReadRecord((JournalRecordKind)kind, body) is not { } record)
+                if (
+                    !RecordKinds.IsOfReplica(kind)
+                    || ReadRecord((JournalRecordKind)kind, body, batches) is not { } record
+                )
                 {
                     throw new JournalDamagedException(
                         JournalLayout.PathOf(storage, file.Name),
@@ -44,6 +49,8 @@ internal sealed class RecoveredRecords(
                     );
                 }
 
+                if (record.Subject is PrePrepare proposal)
+                    batches[(record.Sequence, record.Digest)] = proposal.Batch;
                 if (!IsCovered(record))
                     yield return record;
             }
@@ -52,12 +59,25 @@ internal sealed class RecoveredRecords(
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    private JournalRecord? ReadRecord(JournalRecordKind kind, ReadOnlyMemory<byte> body)
+    private JournalRecord? ReadRecord(
+        JournalRecordKind kind,
+        ReadOnlyMemory<byte> body,
+        Dictionary<(SequenceNumber, Digest), Batch> batches
+    )
     {
         if (!RecordCodec.TryReadHead(kind, body, out var record))
             return null;
         if (IsCovered(record))
             return record;
+        if (RecordCodec.TryReadReference(kind, body, out record, out var proposer))
+        {
+            return batches.TryGetValue((record.Sequence, record.Digest), out var batch)
+                ? record with
+                {
+                    Subject = new PrePrepare(record.View, record.Sequence, batch, proposer),
+                }
+                : null;
+        }
 
         // Messages are slices of the bytes that they were read from. Without a copy, each would keep a whole segment in
         // memory.

@@ -19,6 +19,9 @@ internal sealed class SegmentFile
 
     public SegmentHead Head { get; }
 
+    /// <summary>True if it says that the next segment exists.</summary>
+    public bool IsSealed => _bytes.AsSpan().EndsWith(Head.MakeSeal());
+
     /// <summary>Reads the segment with a number.</summary>
     /// <exception cref="JournalDamagedException">It has no valid head, or not its full length.</exception>
     public static SegmentFile Read(IJournalStorage storage, long number)

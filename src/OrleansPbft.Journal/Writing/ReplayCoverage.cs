@@ -12,7 +12,7 @@ namespace OrleansPbft.Journal.Writing;
 /// </remarks>
 internal sealed class ReplayCoverage
 {
-    private readonly HashSet<(long Sequence, Digest Digest)> _batches = [];
+    private readonly HashSet<(long Sequence, Digest Digest)> _batches = []; // all beyond the snapshot
     private readonly Dictionary<long, Digest> _committed = [];
 
     /// <summary>The sequence number of the newest snapshot.</summary>
@@ -24,14 +24,17 @@ internal sealed class ReplayCoverage
     /// <summary>How many batches and commits it remembers.</summary>
     public int Remembered => _batches.Count + _committed.Count;
 
+    /// <summary>True if an appended record has this batch. That record stays until a snapshot covers the batch.</summary>
+    public bool HasBatch(long sequence, in Digest digest) => _batches.Contains((sequence, digest));
+
     /// <summary>Notes a record that was appended.</summary>
     public void Note(JournalRecordKind kind, long sequence, in Digest digest, bool hasBatch)
     {
-        if (sequence <= ReplayableTo || kind is not (JournalRecordKind.PrePrepared or JournalRecordKind.Committed))
+        if (sequence <= Snapshot || kind is not (JournalRecordKind.PrePrepared or JournalRecordKind.Committed))
             return;
         if (hasBatch)
             _batches.Add((sequence, digest));
-        if (kind == JournalRecordKind.Committed)
+        if (kind == JournalRecordKind.Committed && sequence > ReplayableTo)
             _committed[sequence] = digest;
         Advance();
     }
@@ -43,7 +46,7 @@ internal sealed class ReplayCoverage
         if (sequence > ReplayableTo)
             ReplayableTo = sequence;
         Advance();
-        _batches.RemoveWhere(one => one.Sequence <= ReplayableTo);
+        _batches.RemoveWhere(one => one.Sequence <= sequence);
         foreach (var covered in _committed.Keys.Where(one => one <= ReplayableTo).ToList())
             _committed.Remove(covered);
     }
@@ -52,12 +55,11 @@ internal sealed class ReplayCoverage
     {
         while (
             _committed.TryGetValue(ReplayableTo + 1, out var digest)
-            && (digest == BatchEncoding.Null.Digest || _batches.Contains((ReplayableTo + 1, digest)))
+            && (digest == BatchEncoding.Null.Digest || HasBatch(ReplayableTo + 1, digest))
         )
         {
             ReplayableTo++;
             _committed.Remove(ReplayableTo);
-            _batches.Remove((ReplayableTo, digest));
         }
     }
 }

@@ -30,7 +30,7 @@ internal sealed class SegmentAllocator(
     public int SegmentBytes => options.SegmentBytes;
 
     /// <summary>
-    /// Makes a segment with room for at least <paramref name="bytes"/> bytes of records, and a mark after them.
+    /// Makes a segment with room for at least <paramref name="bytes"/> bytes of records, and a mark and a seal after them.
     /// </summary>
     /// <returns>The file, its head, and the offset of the first record that is not repeated.</returns>
     /// <exception cref="StorageFullException">There is no room.</exception>
@@ -43,7 +43,7 @@ internal sealed class SegmentAllocator(
     )
     {
         var start = Begin(views, out var repeats);
-        var needed = start.Length + (long)bytes + RecordHead.Bytes;
+        var needed = start.Length + (long)bytes + SegmentHead.ReservedBytes;
         var length =
             needed <= options.SegmentBytes
                 ? options.SegmentBytes
@@ -91,6 +91,19 @@ internal sealed class SegmentAllocator(
         head.Write(bytes);
         var file = storage.Replace(segment.Name, bytes);
         return (file, head, offset);
+    }
+
+    /// <summary>Replaces a segment by a durable copy that is sealed.</summary>
+    /// <param name="number">The segment.</param>
+    /// <param name="end">The number of the next segment's first record.</param>
+    /// <exception cref="StorageFullException">There is no room for a copy of it.</exception>
+    public void Seal(long number, long end)
+    {
+        var segment = SegmentFile.Read(storage, number);
+        storage.FlushDirectory(); // the name of the next one
+        var bytes = segment.CopyUpTo(end, out _);
+        segment.Head.MakeSeal().CopyTo(bytes, segment.Head.SealOffset);
+        storage.Replace(segment.Name, bytes).Dispose();
     }
 
     /// <summary>Begins to fill the file for the next segment, if there are threads.</summary>

@@ -71,6 +71,13 @@ internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions 
         _journal!.OnStateSaved(record.Sequence); // that state, or a later one, is kept already
     }
 
+    /// <inheritdoc cref="ReplayCoverage.HasBatch"/>
+    public bool HasBatch(in JournalRecord record)
+    {
+        lock (_gate)
+            return _track.HasBatch(record.Sequence.Value, record.Digest);
+    }
+
     /// <summary>True if the state at <paramref name="sequence"/>, or a later one, is durable.</summary>
     public bool Has(SequenceNumber sequence)
     {

@@ -72,7 +72,7 @@ public sealed class DamageTests
 
         Assert.True(found > 3000, $"{found} found, {cut} cut, {harmless} harmless");
         Assert.InRange(cut, 1, 400); // the mark at the end, and the room behind it
-        Assert.InRange(harmless, 1, 100);
+        Assert.InRange(harmless, 1, 400); // the seal, and the room before it
         Assert.True(appended > 10);
 
         static bool IsBlank(byte[] bytes, int from) => !bytes.AsSpan(from).ContainsAnyExcept((byte)0);
@@ -165,9 +165,9 @@ public sealed class DamageTests
             );
         }
 
-        Assert.Contains(40, segments); // exactly enough room for the mark was left,
+        Assert.Contains(80, segments); // exactly enough room for the mark and the seal was left,
         // And records that would have left less got a larger segment.
-        Assert.Contains(segments, static left => left < 40);
+        Assert.Contains(segments, static left => left < 80);
     }
 
     [Theory]
@@ -192,6 +192,7 @@ public sealed class DamageTests
     [Theory]
     [InlineData(First)]
     [InlineData(Second)]
+    [InlineData("0000000004.segment")]
     public void A_missing_segment_is_damage(string missing)
     {
         var storage = Segments(count: 4);
@@ -202,6 +203,41 @@ public sealed class DamageTests
         );
 
         Assert.EndsWith(missing, damage.File, StringComparison.Ordinal);
+    }
+
+    /// <summary>A crash may come between the name of a new segment and the seal of the one before it.</summary>
+    [Theory]
+    [InlineData(nameof(CrashOutcome.Lost))]
+    [InlineData(nameof(CrashOutcome.Torn))]
+    [InlineData(nameof(CrashOutcome.NamesOnly))]
+    [InlineData(nameof(CrashOutcome.Killed))]
+    public void After_a_crash_at_the_start_of_a_segment_the_journal_opens_and_misses_that_segment(string outcome)
+    {
+        var large = Make.PrePrepared(Make.PrePrepare(2, Make.Put(1, "key", valueBytes: 5000)));
+        var (unsealed, isDone) = (0, false);
+        for (var operation = 0; !isDone; operation++)
+        {
+            var storage = new SimulatedStorage();
+            var journal = Disk.Open(storage).Journal;
+            journal.Save(Make.Prepared(1));
+            storage.CrashAt = storage.Operations + operation;
+            isDone = Record.Exception(() => journal.Save(large)) is not SimulatedCrashException;
+            storage = storage.AfterCrash(new((ulong)operation), Enum.Parse<CrashOutcome>(outcome));
+            if (storage.List().Contains(Second) && !Reading.SegmentFile.Read(storage, 1).IsSealed)
+                unsealed++;
+
+            var recovered = Disk.Open(storage);
+            Assert.Equal(Make.Prepared(1), recovered.Records.First());
+            recovered.Journal.Save(large, Make.Prepared(2));
+            storage = storage.AfterCrash(new(1), CrashOutcome.Lost);
+            var newest = storage.List().Last(static name => name.EndsWith(".segment", StringComparison.Ordinal));
+            storage.Delete(newest);
+
+            var damage = Assert.Throws<JournalDamagedException>(() => Disk.Open(storage));
+            Assert.EndsWith(newest, damage.File, StringComparison.Ordinal);
+        }
+
+        Assert.NotEqual(0, unsealed);
     }
 
     /// <summary>The votes are intact, and the peers have the pages.</summary>
@@ -323,10 +359,10 @@ public sealed class DamageTests
     [Fact]
     public void A_newer_version_of_the_format_is_refused()
     {
-        var storage = JournalOfVersion(7);
+        var storage = JournalOfVersion(99);
 
         Assert.Contains(
-            "version 7",
+            "version 99",
             Assert.Throws<JournalDamagedException>(() => Disk.Open(storage)).Message,
             StringComparison.Ordinal
         );

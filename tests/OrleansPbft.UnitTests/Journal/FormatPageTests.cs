@@ -88,7 +88,7 @@ public sealed class FormatPageTests
         foreach (
             var kind in Enum.GetNames<JournalRecordKind>()
                 .Where(static name => name != nameof(JournalRecordKind.None))
-                .Concat(["Snapshot", "Mark"])
+                .Concat(["Snapshot", "Mark", "Seal"])
         )
         {
             Assert.Contains($"| {kind} |", page, StringComparison.Ordinal);

@@ -15,22 +15,22 @@ public sealed class FullDiskNameTests
     public async Task A_fetched_state_counts_as_saved_once_there_is_room_for_its_record()
     {
         var cancellation = TestContext.Current.CancellationToken;
-        var storage = new SimulatedStorage { MaxBytes = (8 << 10) + 100 }; // no room for a second segment
+        var storage = new SimulatedStorage { MaxBytes = (8 << 10) + 8000 }; // for the state, but no second segment
         var journal = Disk.Open(storage, Disk.Options(snapshotLogBytes: long.MaxValue) with { Inline = false }).Journal;
         var kept = new TaskCompletionSource<SequenceNumber>(TaskCreationOptions.RunContinuationsAsynchronously);
         journal.OnStateSaved = kept.SetResult;
 
-        // 1. The segment has too little room for that record. Everything that the replica itself appended is durable.
+        // 1. The segment has room for one more record of the replica.
         var records =
-            ((8 << 10) - SegmentHead.Bytes - RecordHead.Bytes) / (RecordHead.FrameBytesOf(RecordCodec.HeadBytes));
+            ((8 << 10) - SegmentHead.Bytes - SegmentHead.ReservedBytes)
+            / (RecordHead.FrameBytesOf(RecordCodec.HeadBytes));
         for (var n = 1; n < records; n++)
             journal.Append(Make.Prepared(n));
-        journal.Append(Fetched());
         await journal.FlushAsync(cancellation);
         Assert.Equal(JournalState.Healthy, journal.State);
 
-        // 2. There is room for the state, but not for another segment.
-        storage.MaxBytes = storage.BytesUsed + 8000;
+        // 2. The record that names the state would need another segment.
+        journal.Append(Fetched());
         while (journal.State == JournalState.Healthy && !kept.Task.IsCompleted)
             await Task.Yield();
         Assert.Equal((JournalState.OutOfSpace, false), (journal.State, kept.Task.IsCompleted));

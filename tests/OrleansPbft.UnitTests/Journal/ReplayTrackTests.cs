@@ -10,7 +10,7 @@ public sealed class ReplayTrackTests
     /// them.
     /// </summary>
     [Fact]
-    public void Proposals_that_never_committed_are_forgotten_at_the_next_snapshot()
+    public void Proposals_that_never_committed_are_forgotten_at_the_snapshot_that_covers_them()
     {
         var track = new ReplayCoverage();
         for (var n = 1; n <= 100; n++)
@@ -20,7 +20,7 @@ public sealed class ReplayTrackTests
             track.Note(JournalRecordKind.Committed, n, Digest.Of("committed"u8), hasBatch: false);
         }
 
-        track.OnSnapshot(96);
+        track.OnSnapshot(100);
 
         Assert.Equal((100, 0), (track.ReplayableTo, track.Remembered));
     }
