@@ -13,7 +13,7 @@ namespace OrleansPbft.Links;
 /// peer also has places that nobody else can take.</remarks>
 internal sealed class ConnectionGuard
 {
-    /// <summary>How many handshakes may be in progress.</summary>
+    /// <summary>How many handshakes may be in progress, unless even fewer connections are allowed.</summary>
     public const int MaxHandshakes = 512;
 
     /// <summary>
@@ -48,7 +48,7 @@ internal sealed class ConnectionGuard
         );
         _services = services;
         _time = services.GetService<TimeProvider>() ?? TimeProvider.System;
-        _handshakes = new(MaxHandshakes, long.MaxValue, _time);
+        _handshakes = new(Math.Min(MaxHandshakes, maxConnections), long.MaxValue, _time);
         _others = new(maxConnections, maxBytes.Value, _time);
         _ofPeers =
         [

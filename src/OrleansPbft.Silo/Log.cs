@@ -262,4 +262,12 @@ internal static partial class Log
         "This silo ends with exit code {ExitCode}, because its replica has halted. Start it again"
     )]
     public static partial void StopsAfterHalt(this ILogger log, int exitCode);
+
+    [LoggerMessage(
+        1405,
+        LogLevel.Warning,
+        "This process may open only {Limit} files, so it accepts {Fitted} connections at an address instead of {Wanted}. "
+            + "Raise the limit to {Advised}, with 'ulimit -n' or LimitNOFILE of systemd"
+    )]
+    public static partial void FewOpenFiles(this ILogger log, long limit, int fitted, int wanted, int advised);
 }

@@ -101,7 +101,12 @@ internal static class HttpApi
         {
             kestrel.AddServerHeader = false;
             if (withPlaces)
-                kestrel.ConfigureEndpointDefaults(endpoint => endpoint.UsePbftPlaces(http.MaxConnections));
+            {
+                var addresses = builder.Configuration[WebHostDefaults.ServerUrlsKey]?.Split(';').Length ?? 1;
+                var maxConnections = OpenFileBudget.Fit(kestrel, http.MaxConnections, addresses);
+                kestrel.ConfigureEndpointDefaults(endpoint => endpoint.UsePbftPlaces(maxConnections));
+            }
+
             kestrel.Limits.RequestHeadersTimeout = http.HeadersTimeout;
             kestrel.Limits.KeepAliveTimeout = http.KeepAliveTimeout;
         });

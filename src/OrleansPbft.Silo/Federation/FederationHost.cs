@@ -53,13 +53,10 @@ internal static class FederationHost
         var listen = settings.Listen ?? folder.Address;
         builder.WebHost.ConfigureKestrel(kestrel =>
         {
+            var maxConnections = OpenFileBudget.Fit(kestrel, settings.Http.MaxConnections, settings.Urls.Count);
             foreach (var url in settings.Urls)
-                Listen(kestrel, new(url.IdnHost, url.Port), endpoint =>
-                    endpoint.UsePbftPlaces(settings.Http.MaxConnections)
-                );
-            Listen(kestrel, listen, endpoint =>
-                endpoint.UsePbftTls(() => folder.Certificate, settings.Http.MaxConnections)
-            );
+                Listen(kestrel, new(url.IdnHost, url.Port), endpoint => endpoint.UsePbftPlaces(maxConnections));
+            Listen(kestrel, listen, endpoint => endpoint.UsePbftTls(() => folder.Certificate, maxConnections));
         });
     }
 
