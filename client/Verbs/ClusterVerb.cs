@@ -147,6 +147,12 @@ internal static class ClusterVerb
         SiloStatus[] silos
     )
     {
+        // The folder remembers the old build.
+        if (Array.Exists(silos, static silo => silo.AwaitsUpgrade))
+            return
+            [
+                $"The members have agreed on another build. To start it: {cluster.CommandTo("start")} -- dotnet NEW-BUILD.dll",
+            ];
         var running = Array.FindAll(silos, static silo => silo is { IsRunning: true, Replica: not null });
         var quorum = configuration.Membership.Cluster.Quorum;
         if (running.Length < quorum)

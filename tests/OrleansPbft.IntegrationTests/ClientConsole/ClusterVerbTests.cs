@@ -177,6 +177,23 @@ public sealed class ClusterVerbTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task After_an_upgrade_the_list_asks_for_the_new_build()
+    {
+        await StartAsync(Serve, "--replicas", "1");
+        await RunAsync("stop");
+        await File.AppendAllLinesAsync(
+            Silo(0).LogFile,
+            [$"{SiloFolder.EndedWith}{OrleansPbft.Silo.Epochs.MemberHost.UpgradeExitCode}"],
+            TestContext.Current.CancellationToken
+        );
+
+        var list = (await RunAsync("list")).Output;
+
+        Assert.Contains("for an upgrade", list, StringComparison.Ordinal);
+        Assert.Contains("-- dotnet NEW-BUILD.dll", list, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_silo_stops_when_its_folder_is_deleted()
     {
         await StartAsync(Serve, "--replicas", "1");
