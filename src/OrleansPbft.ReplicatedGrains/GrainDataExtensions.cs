@@ -58,6 +58,7 @@ public static class GrainDataExtensions
     /// <param name="after">The position of the last event that was handled; null to begin with the oldest that is kept.</param>
     /// <param name="cancellationToken">Ends the subscription.</param>
     /// <exception cref="PbftEventsExpiredException">The next events are no longer kept. Each grain type keeps 16 MiB.</exception>
+    /// <exception cref="PbftOperationException"><paramref name="after"/> is beyond all events of the cluster.</exception>
     public static async IAsyncEnumerable<GrainEvent> WatchAsync<TGrain>(
         this IPbftClient client,
         string? key = null,

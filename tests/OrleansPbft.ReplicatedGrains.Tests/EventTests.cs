@@ -52,6 +52,28 @@ public sealed class EventTests
     }
 
     [Fact]
+    public async Task A_position_that_the_cluster_has_not_reached_is_refused()
+    {
+        await Bell("a").Ring(1, 0);
+
+        var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => TakeAsync(1, after: new(99_999, 0, 0)));
+
+        Assert.StartsWith("The cluster's events have not reached 99999.0.0", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_position_of_an_event_of_another_class_is_accepted()
+    {
+        var state = new Services.ServiceState(new());
+        var position = new EventPosition(7, 0, 0);
+        new EventLog(state, "Gong").Append(
+            new(position, default, "a", "Rung", System.Text.Json.JsonElement.Parse("0"))
+        );
+
+        Assert.Equal(position, new EventLog(state, "Bell").Read(key: null, position).Position);
+    }
+
+    [Fact]
     public async Task An_event_that_no_page_could_hold_is_refused() =>
         Assert.StartsWith(
             "The event Rung takes",

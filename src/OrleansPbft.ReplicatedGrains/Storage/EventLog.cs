@@ -18,10 +18,11 @@ internal sealed class EventLog(ServiceState state, string grain)
     private const int OverheadBytes = 200; // what an entry takes in memory besides its value
     private const int MaxPageBytes = 48 << 10;
     private const int MaxScanned = 1000;
+    private const string HeaderPrefix = "~events/";
     private const char AfterSlash = (char)('/' + 1);
 
     private readonly string _prefix = $"~event/{grain}/"; // then the position, a slash, and the grain's key
-    private readonly string _header = $"~events/{grain}";
+    private readonly string _header = HeaderPrefix + grain;
 
     /// <summary>The position of the newest event; the default if there was none.</summary>
     public EventPosition Latest => Load().Latest;
@@ -54,12 +55,17 @@ internal sealed class EventLog(ServiceState state, string grain)
     /// <summary>Reads the next events, of one grain or of all.</summary>
     /// <param name="key">The grain's key; null for all.</param>
     /// <param name="after">Where the subscriber is; null for the oldest event that is kept.</param>
+    /// <exception cref="OperationRejectedException">No event of any class is at that position yet, or after it.</exception>
     public EventPage Read(string? key, EventPosition? after)
     {
         var header = Load();
         var position = after ?? header.Dropped;
         if (position < header.Dropped)
             return new([], header.Dropped, HasMore: false, IsExpired: true);
+        if (position > header.Latest && !state.Keys(HeaderPrefix).Any(other => HasReached(other, position)))
+            throw new OperationRejectedException(
+                $"The cluster's events have not reached {position}, so that position is mistyped, of another cluster, or from before a recovery. The newest event of {grain} is at {header.Latest}."
+            );
         var (events, bytes) = (new List<GrainEventDocument>(), 0);
         foreach (var entry in state.Keys(_prefix, from: position.ToSortable() + AfterSlash).Take(MaxScanned))
         {
@@ -81,6 +87,12 @@ internal sealed class EventLog(ServiceState state, string grain)
         entry.Split('/', 2) is [var position, var key]
             ? (EventPosition.Parse(position), key)
             : throw new FormatException($"{entry} is no key of an event.");
+
+    private bool HasReached(string other, EventPosition position)
+    {
+        GrainMeter.Charge(GrainTransaction.StepsOfEntry);
+        return new EventLog(state, other).Latest >= position;
+    }
 
     private Header Load() => state.Get<Header>(_header) ?? new(0, default, default);
 
