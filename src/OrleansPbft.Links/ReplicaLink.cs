@@ -79,7 +79,12 @@ internal sealed class ReplicaLink
             isReceiving,
             _pump.Bytes,
             Interlocked.Read(ref _dropped),
-            _problem,
+            _problem
+                ?? (
+                    isReceiving || refusal is not null
+                        ? null
+                        : $"Replica {_peer.Index} has no link to this silo. Check that its machine can reach {_self.Addresses[_self.Replica.Index]}."
+                ),
             refusal
         );
 

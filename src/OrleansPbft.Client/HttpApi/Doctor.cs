@@ -19,8 +19,12 @@ internal static class Doctor
 {
     private const double SlowFlushSeconds = 0.1;
     private const double QuotaWarning = 0.8;
-    private const long MinFreeBytes = 256L << 20;
+    private const long MinFreeBytes = 64L << 20; // for the next segment, a start, and a flush of the pages
     private const long AmpleFreeBytes = 10L << 30;
+
+    private const string HistoryRemedy =
+        "Other members may have lost acknowledged writes, as by starting from old copies of their journals. Stop this replica's silo and keep its journal, "
+        + "or the next checkpoint replaces its state. If it has writes that the cluster lacks, recover from it (docs/guides/backups.md).";
 
     /// <summary>The share of the tolerated skew from which a clock is reported: 5 s of 30.</summary>
     private const double SkewWarning = 1.0 / 6;
@@ -35,6 +39,7 @@ internal static class Doctor
         List<Finding> found =
         [
             .. ExaminePrograms(status),
+            .. ExamineHistories(status),
             .. status.Replicas.SelectMany(one => ExamineReplica(status, one)),
             .. status.Replicas.SelectMany(one => ExaminePeers(status, one)),
         ];
@@ -55,7 +60,9 @@ internal static class Doctor
         }
 
         var unexplained = status.Replicas.Where(one =>
-            one.Health is { IsReady: false } && !found.Exists(other => other.Replica == one.Id)
+            one.Health is { IsReady: false }
+            && !found.Exists(other => other.Replica == one.Id)
+            && !ExaminePeers(status, one).Any(static other => other.Code == "link")
         );
         found.AddRange([
             .. unexplained.Select(static one => new Finding(
@@ -73,10 +80,12 @@ internal static class Doctor
     {
         if (ExamineClock(replica, health.ClockOffsetSeconds, health) is { } clock)
             yield return clock;
+        if (health.IsAheadOfQuorum)
+            yield return new("history", replica, health.Detail, HistoryRemedy);
         // If this clock is behind, the agreed time only seems to be ahead.
         if (
             health.AgreedTimeOffsetSeconds + health.ClockOffsetSeconds is var ahead
-            && health.AgreedTimeOffsetSeconds > 0
+            && health is { IsReady: true, AgreedTimeOffsetSeconds: > 0 }
             && ahead > health.MaxClockSkewSeconds
         )
         {
@@ -190,6 +199,21 @@ internal static class Doctor
             );
     }
 
+    /// <summary>In one history the agreed time never goes back, so a later batch cannot have an earlier time.</summary>
+    private static IEnumerable<Finding> ExamineHistories(StatusDocument status) =>
+        from one in status.Replicas
+        let others = status
+            .Replicas.Where(other => other.LastExecuted < one.LastExecuted && other.AgreedTime > one.AgreedTime)
+            .Select(static other => other.Id)
+            .ToArray()
+        where others.Length > 0
+        select new Finding(
+            "history",
+            one.Id,
+            $"Replica {one.Id} has executed up to {one.LastExecuted}, in another history than replica {string.Join(", ", others)}.",
+            HistoryRemedy
+        );
+
     private static IEnumerable<Finding> ExamineReplica(StatusDocument status, ReplicaStatusDocument replica)
     {
         var id = replica.Id;
@@ -208,7 +232,7 @@ internal static class Doctor
                 "accusation",
                 id,
                 $"Replica {id} has evidence that a peer is faulty: {evidence}",
-                "Have the accused member examine its machine. Then replace its keys, or the member (docs/guides/members.md)."
+                "The accused counts as failed until the next epoch. Have its member examine its machine. Then replace its keys, or the member (docs/guides/members.md)."
             );
         }
 

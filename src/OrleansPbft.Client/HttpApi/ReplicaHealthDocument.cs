@@ -13,12 +13,15 @@ public sealed record ReplicaHealthDocument
     public required string Detail { get; init; }
 
     /// <summary>
-    /// How many more replicas may fail: the available ones, less a quorum. Negative if it knows of no quorum.
+    /// How many more replicas may fail: the available ones that it does not accuse, less a quorum. Negative only if it knows of no quorum.
     /// </summary>
     public required int FaultTolerance { get; init; }
 
     /// <summary>True if a quorum of its peers is available, and they hear each other.</summary>
     public required bool IsSafeToStop { get; init; }
+
+    /// <summary>True if a quorum of its peers has stayed behind what it has executed, so they may have lost that.</summary>
+    public bool IsAheadOfQuorum { get; init; }
 
     /// <summary>How many seconds its clock is ahead of the median of all clocks that it knows. Negative if it is behind.</summary>
     public double ClockOffsetSeconds { get; init; }
@@ -59,7 +62,7 @@ public sealed record StateStorageDocument
     /// <summary>The ledger, which does not count against the quota. Null if the cluster keeps none.</summary>
     public LedgerDocument? Ledger { get; init; }
 
-    /// <summary>True from when it finds a damaged page, until it has verified all and fetched those that it lacks.</summary>
+    /// <summary>True from when it finds a damaged page, until it has verified all and saved those that it lacked.</summary>
     public bool IsDamaged { get; init; }
 
     /// <summary>How often it has repaired its state, in this epoch and process.</summary>
@@ -114,7 +117,10 @@ public sealed record PeerHealthDocument
     /// <summary>Available, Silent, OneWay, ClockSkew or OutOfSync. Or Behind or Diverged, if it says so itself.</summary>
     public required string State { get; init; }
 
-    /// <summary>How many seconds its clock is ahead of the median; null if it is silent.</summary>
+    /// <summary>True if this replica has evidence that the peer is faulty, from this epoch and process.</summary>
+    public bool IsAccused { get; init; }
+
+    /// <summary>How many seconds its clock is ahead of the median; null if it is silent, or was only just heard.</summary>
     public double? ClockOffsetSeconds { get; init; }
 
     /// <summary>What is wrong with the links to it, in a federation; else null. Only members are told.</summary>

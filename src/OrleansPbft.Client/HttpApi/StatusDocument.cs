@@ -61,8 +61,8 @@ public sealed record StatusDocument
     public required ReplicaStatusDocument[] Replicas { get; init; }
 
     /// <summary>
-    /// How many more replicas may fail, as far as they tell the truth. Negative without a quorum. If only one replica of
-    /// a federation was asked, this is what it has heard, and null if it does not run.
+    /// How many more replicas may fail, as far as they tell the truth. Negative without a quorum. An accusation uses up
+    /// one, because either the accused or the accuser is faulty. If only one replica of a federation was asked, this is what it has heard, and null if it does not run.
     /// </summary>
     public int? FaultTolerance =>
         Replicas.Length < N ? Replicas.FirstOrDefault()?.Health?.FaultTolerance
@@ -71,7 +71,7 @@ public sealed record StatusDocument
         : Math.Clamp(
             Ready.Select(static one => one.FaultTolerance).OrderDescending().ElementAt(Quorum - 1),
             0,
-            Ready.Count() - Quorum
+            Math.Max(0, Reserve)
         );
 
     /// <summary>The ids of the replicas here without which a quorum goes on. Stop only one of them, and then ask again.</summary>
@@ -80,11 +80,15 @@ public sealed record StatusDocument
             .. Replicas
                 .Where(one =>
                     Replicas.Length < N ? one.Health?.IsSafeToStop == true
-                    : one.Health is { IsReady: true } health ? health.IsSafeToStop && Ready.Count() > Quorum
+                    : one.Health is { IsReady: true } health
+                        ? health.IsSafeToStop && (IsAccused(one) ? Ready.Count() > Quorum : Reserve > 0)
                     : FaultTolerance >= 0
                 )
                 .Select(static one => one.Id),
         ];
+
+    private int Reserve =>
+        Ready.Count() - Quorum - (Replicas.Any(one => one.Health?.IsReady == true && IsAccused(one)) ? 1 : 0);
 
     private IEnumerable<ReplicaHealthDocument> Ready =>
         Replicas.Select(static one => one.Health).OfType<ReplicaHealthDocument>().Where(static one => one.IsReady);
@@ -124,6 +128,9 @@ public sealed record StatusDocument
         ArgumentNullException.ThrowIfNull(configuration);
         return FederationStatus.FetchAsync(configuration, keys: null, cancellationToken);
     }
+
+    private bool IsAccused(ReplicaStatusDocument replica) =>
+        Ready.Any(accuser => accuser.Peers.Any(peer => peer.Id == replica.Id && peer.IsAccused));
 
     /// <summary>Names replicas that have different states after the same operations; null if there are none.</summary>
     internal string? FindContradiction()

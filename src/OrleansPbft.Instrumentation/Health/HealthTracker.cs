@@ -29,11 +29,16 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
     /// <summary>How long requests may wait while nothing is executed.</summary>
     public static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(10);
 
+    /// <summary>By how many seconds the delays of two HEALTH messages may differ, if they are to show a clock.</summary>
+    private const double MaxJitterSeconds = 0.25;
+
     private readonly ClusterSize _cluster = options.Cluster;
     private readonly Lock _gate = new(); // guards everything below
     private readonly Heard?[] _peers = new Heard?[options.Cluster.Replicas];
     private ReplicaProgress _own;
     private Instant _progressAt = clock.Now; // when it last executed something, or had nothing to execute
+    private Instant _executedAt = clock.Now; // when it last executed something
+    private ReplicaSet _accused;
     private Instant _sendAt = clock.Now;
 
     /// <summary>When the next HEALTH is due.</summary>
@@ -55,6 +60,8 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
         {
             if (!_own.HasPendingRequests || own.LastExecuted != _own.LastExecuted)
                 _progressAt = now;
+            if (own.LastExecuted != _own.LastExecuted)
+                _executedAt = now;
             _own = own;
             if (now < SendAt)
                 return null;
@@ -84,13 +91,25 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
                 health.View == view
                 && (health.Condition, _own.Condition) is (ReplicaCondition.Normal, ReplicaCondition.Normal)
                 && Math.Abs(health.LastExecuted.Value - lastExecuted.Value) <= options.CheckpointInterval;
-            _peers[peer.Index] = new(
-                health,
-                now,
-                isInSync ? now : before?.InSyncAt,
-                SecondsBetween(clock.WallNow, health.At)
-            );
+            var ahead = SecondsBetween(clock.WallNow, health.At);
+            // Messages that have waited, as for a restart, look like a clock that is behind. But they come all at once.
+            var isSteady =
+                before is not null
+                && now.Since(before.At) >= Interval / 2
+                && Math.Abs(ahead - before.ClockAhead) <= MaxJitterSeconds;
+            _peers[peer.Index] = new(health, now, isInSync ? now : before?.InSyncAt, ahead)
+            {
+                SteadyClockAhead = isSteady ? ahead : before?.SteadyClockAhead,
+                ExecutedAt = before?.Health.LastExecuted == health.LastExecuted ? before.ExecutedAt : now,
+            };
         }
+    }
+
+    /// <summary>Notes evidence against a peer. It may still vote, but counts as one of the f.</summary>
+    public void OnAccused(ReplicaId peer)
+    {
+        lock (_gate)
+            _accused = _accused.With(peer);
     }
 
     /// <summary>Forgets a peer whose process has ended.</summary>
@@ -107,10 +126,12 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
         var now = clock.Now;
         lock (_gate)
         {
+            var isAhead = Select(peer => StaysBehind(peer, now)).Count >= _cluster.Quorum;
             obstacle ??= _own.Condition switch
             {
                 ReplicaCondition.Diverged => "had another state than its peers, and is fetching theirs",
                 ReplicaCondition.Behind => "is far behind, and is fetching the state",
+                _ when isAhead => $"has executed up to {_own.LastExecuted.Value}, but a quorum stays behind that",
                 _ => null,
             };
             var peers = Select(peer => StateOf(peer, now) == PeerHealthDocument.Available);
@@ -122,15 +143,18 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
                     ? $"and its peers have executed nothing for {StallTimeout.TotalSeconds:0} s, although requests wait"
                 : null;
             var median = MedianClock(now);
-            var inSync = Select(peer => IsInSync(peer, now));
+            var inSync = Select(peer => IsInSync(peer, now) && !_accused.Contains(peer));
+            var reserve = available - _cluster.Quorum;
+            var accused = Select(peer => peers.Contains(peer) && _accused.Contains(peer)).Count;
             var isSafeToStop =
                 Select(peer => inSync.Contains(peer) && HasQuorumIn(inSync, peer)).Count >= _cluster.Quorum;
             return new()
             {
                 IsReady = obstacle is null,
                 Detail = $"Replica {self.Index} {obstacle ?? $"is ready: {Count(available, now)}"}.",
-                FaultTolerance = Math.Min(available - _cluster.Quorum, isSafeToStop ? int.MaxValue : 0),
+                FaultTolerance = Math.Min(reserve, isSafeToStop ? Math.Max(0, reserve - accused) : 0),
                 IsSafeToStop = isSafeToStop,
+                IsAheadOfQuorum = isAhead,
                 ClockOffsetSeconds = 0 - median,
                 MaxClockSkewSeconds = options.MaxTimestampSkew.TotalSeconds,
                 AgreedTimeOffsetSeconds = Math.Max(0, SecondsBetween(clock.WallNow, _own.AgreedTime)),
@@ -140,7 +164,8 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
                     {
                         Id = peer.Index,
                         State = StateOf(peer, now),
-                        ClockOffsetSeconds = Recent(peer, now)?.ClockAhead - median,
+                        IsAccused = _accused.Contains(peer),
+                        ClockOffsetSeconds = Recent(peer, now)?.SteadyClockAhead - median,
                     }),
                 ],
             };
@@ -161,6 +186,11 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
         _peers[peer.Index] is { } heard && now.Since(heard.At) <= Timeout ? heard : null;
 
     private bool IsStalled(Instant now) => _own.HasPendingRequests && now.Since(_progressAt) > StallTimeout;
+
+    private bool StaysBehind(ReplicaId peer, Instant now) =>
+        Recent(peer, now) is { Health.Condition: ReplicaCondition.Normal } heard
+        && heard.Health.LastExecuted < _own.LastExecuted
+        && heard.At.Since(Instant.Max(heard.ExecutedAt, _executedAt)) > StallTimeout;
 
     private bool IsInSync(ReplicaId peer, Instant now) =>
         Recent(peer, now)
@@ -205,7 +235,10 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
     /// <summary>How many seconds the median of the known clocks, with this one, is ahead of this one.</summary>
     private double MedianClock(Instant now)
     {
-        double[] clocks = [.. Others.Select(peer => Recent(peer, now)?.ClockAhead).OfType<double>().Append(0).Order()];
+        double[] clocks =
+        [
+            .. Others.Select(peer => Recent(peer, now)?.SteadyClockAhead).OfType<double>().Append(0).Order(),
+        ];
         return (clocks[(clocks.Length - 1) / 2] + clocks[clocks.Length / 2]) / 2;
     }
 
@@ -214,5 +247,12 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
     /// <param name="At">When that arrived.</param>
     /// <param name="InSyncAt">When it was last in this replica's view, and near it; null for not since it is heard.</param>
     /// <param name="ClockAhead">How many seconds its clock was ahead of this one.</param>
-    private sealed record Heard(HealthMessage Health, Instant At, Instant? InSyncAt, double ClockAhead);
+    private sealed record Heard(HealthMessage Health, Instant At, Instant? InSyncAt, double ClockAhead)
+    {
+        /// <summary>The last <see cref="ClockAhead"/> that the one before it has confirmed; null if none has.</summary>
+        public double? SteadyClockAhead { get; init; }
+
+        /// <summary>Since when it says that it has executed this much.</summary>
+        public Instant ExecutedAt { get; init; }
+    }
 }

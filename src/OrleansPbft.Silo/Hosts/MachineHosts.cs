@@ -227,6 +227,11 @@ internal sealed class MachineHosts : IDisposable
         {
             OnEnded = onEnded,
             Ledger = ledger,
+            LacksState =
+                machine.IsStateDamaged
+                && state.Pages.Storage is var disk
+                && disk.List(default, 1) is []
+                && disk.Damage == 0,
             LacksProgram = cluster.Configuration is { Program.IsEmpty: true },
             Disk = _options.Durability == Durability.None ? null : new(_options.JournalDirectory),
         };

@@ -106,6 +106,9 @@ internal sealed class ReplicaHost : MachineHost
     /// <summary>True in the first epoch of a cluster whose members have yet to agree on their program.</summary>
     public bool LacksProgram { get; init; }
 
+    /// <summary>True until it has fetched its state, if it has started without any page. Operators do that on purpose.</summary>
+    public bool LacksState { get; set; }
+
     /// <summary>Its health. This never waits for the loop or the file system.</summary>
     public ReplicaHealthDocument Health =>
         _health.Describe(
@@ -286,7 +289,7 @@ internal sealed class ReplicaHost : MachineHost
         Volatile.Write(ref _sessionsOpen, _machine.Sessions);
         _condition = _machine.Condition;
         Volatile.Write(ref _stateSize, _machine.StateSize);
-        (_isStateDamaged, _transfer) = (_machine.IsStateDamaged, _machine.TransferProgress?.ToTuple());
+        (_isStateDamaged, _transfer) = (_machine.IsStateDamaged && !LacksState, _machine.TransferProgress?.ToTuple());
         if (Ledger is { Range: var range } && range.Count != _ledgerDocument?.Count)
         {
             _ledgerDocument = new()
@@ -338,6 +341,7 @@ internal sealed class ReplicaHost : MachineHost
     private void OnAccused(Evidence evidence)
     {
         _accusations++;
+        _health.OnAccused(evidence.Accused);
         _evidence = [.. _evidence.TakeLast(MaxEvidence - 1), evidence.ToString()];
 
         // A faulty replica may go on for ever, so the log has only the first accusation, the second, the fourth, the
@@ -353,7 +357,7 @@ internal sealed class ReplicaHost : MachineHost
         else if (what.Kind == ProtocolEventKind.RefusedBusy)
             _refusedBusy++;
         else if (what.Kind == ProtocolEventKind.StateRepaired)
-            _repairs++;
+            (_repairs, LacksState) = (LacksState ? _repairs : _repairs + 1, false);
         else if (what.Kind == ProtocolEventKind.StateDiverged)
             _divergence = new() { Sequence = what.Sequence.Value };
         else if (what.Kind == ProtocolEventKind.DifferenceFound)

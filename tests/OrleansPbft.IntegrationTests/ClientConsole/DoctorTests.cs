@@ -68,7 +68,8 @@ public sealed class DoctorTests
     [InlineData(2 * GiB, 20 * GiB, null)]
     [InlineData(GiB, 20 * GiB, "only 1,024 MiB left")]
     [InlineData(10 * GiB, 1000 * GiB, null)]
-    [InlineData(200 << 20, GiB, "only 200 MiB left")]
+    [InlineData(200 << 20, 300 << 20, null)]
+    [InlineData(60 << 20, 300 << 20, "only 60 MiB left")]
     public void A_disk_is_reported_before_it_is_full(long free, long size, string? cause) =>
         AssertWarning(
             ExamineHealth(health =>
@@ -141,6 +142,66 @@ public sealed class DoctorTests
             "link",
             "Replica 3 hears nothing from replica 1. No route to host."
         );
+    }
+
+    [Fact]
+    public void A_replica_that_nobody_reaches_is_not_said_to_catch_up_by_itself()
+    {
+        var result = ExamineHealth(static health =>
+            health with
+            {
+                IsReady = false,
+                Peers =
+                [
+                    .. Enumerable
+                        .Range(0, 3)
+                        .Select(static id => new PeerHealthDocument { Id = id, State = PeerHealthDocument.Silent }),
+                ],
+            }
+        );
+
+        Assert.Equal(["link", "link", "link"], CodesOf(result));
+    }
+
+    [Theory]
+    [InlineData(0, null)]
+    [InlineData(-1, "Replica 3 has executed up to 9, in another history than replica 0, 1, 2.")]
+    public void A_later_batch_with_an_earlier_time_is_of_another_history(int seconds, string? cause)
+    {
+        var time = DateTimeOffset.UnixEpoch.AddDays(1);
+        var others = Enumerable.Range(0, 3).Select(id => Healthy(id) with { AgreedTime = time });
+        var ahead = Healthy(3) with { LastExecuted = 9, AgreedTime = time.AddSeconds(seconds) };
+
+        AssertWarning(DoctorVerb.Describe(Status([.. others, ahead])), "history", cause);
+    }
+
+    [Fact]
+    public void A_replica_that_stays_ahead_of_a_quorum_is_reported() =>
+        AssertWarning(
+            ExamineHealth(static health => health with { IsReady = false, IsAheadOfQuorum = true }),
+            "history",
+            "keep its journal"
+        );
+
+    [Fact]
+    public void One_accusation_uses_up_the_reserve_and_only_the_accused_is_safe_to_stop()
+    {
+        PeerHealthDocument accused = new()
+        {
+            Id = 1,
+            State = PeerHealthDocument.Available,
+            IsAccused = true,
+        };
+
+        var result = Examine(one =>
+            one with
+            {
+                Evidence = ["WrongChunk by r1"],
+                Health = one.Health! with { Peers = [accused] },
+            }
+        );
+
+        AssertWarning(result, "accusation", "No more replica may fail. Safe to stop, one at a time: 1.");
     }
 
     [Fact]

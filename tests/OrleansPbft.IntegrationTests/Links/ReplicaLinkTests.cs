@@ -36,6 +36,25 @@ public sealed class ReplicaLinkTests : IDisposable
         Assert.Throws<ArgumentException>(() => zero.Links.Send(R0, new byte[1]));
     }
 
+    [Fact]
+    public async Task The_status_says_what_to_check_if_only_the_link_from_a_peer_is_missing()
+    {
+        var self = _cluster.IdentityOf(0);
+        await using var zero = await LinkedSilo.StartAsync(self);
+        await using var one = await LinkedSilo.StartAsync(
+            _cluster.IdentityOf(1) with
+            {
+                Addresses = self.Addresses.SetItem(0, self.Addresses[2]),
+            }
+        );
+        await zero.Log.LineAsync("The link to replica 1 at");
+
+        var status = zero.Links.GetStatus().Single(static link => link.Peer == 1);
+
+        Assert.Equal((true, false), (status.IsSending, status.IsReceiving));
+        Assert.EndsWith($"can reach {self.Addresses[0]}.", status.Problem, StringComparison.Ordinal);
+    }
+
     /// <summary>
     /// While a peer is down, the newest envelopes for it are kept, and are sent when it is back. The link redials it
     /// automatically.

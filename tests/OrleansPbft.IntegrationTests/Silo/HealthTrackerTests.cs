@@ -165,7 +165,7 @@ public sealed class HealthTrackerTests
         Start(4);
 
         _nodes[3].Time.Offset = TimeSpan.FromSeconds(10);
-        Run(seconds: 1);
+        Run(seconds: 2);
         Assert.All(Ready, Assert.True);
         Assert.Equal([0, 0, 0, 10], _nodes.Select(static node => node.Health.ClockOffsetSeconds));
 
@@ -176,6 +176,61 @@ public sealed class HealthTrackerTests
         _nodes[2].Time.Offset = TimeSpan.FromSeconds(31);
         Run(seconds: 1);
         Assert.All(Ready, Assert.False);
+    }
+
+    [Fact]
+    public void Messages_that_have_waited_for_a_restart_show_no_wrong_clock()
+    {
+        Start(4);
+        List<HealthMessage> waiting = [];
+        for (var second = 0; second < 11; second++)
+        {
+            _time.Advance(HealthTracker.Interval);
+            waiting.AddRange(_nodes[..3].Select(static node => node.Tracker.OnProgress(node.Progress)!));
+        }
+
+        var restarted = new Node(3, 4, _time);
+        foreach (var health in waiting)
+        {
+            restarted.Tracker.OnHeard(health, default, default);
+            Assert.Equal(0, restarted.Health.ClockOffsetSeconds);
+        }
+    }
+
+    [Theory]
+    [InlineData(false, true)]
+    [InlineData(true, false)]
+    public void A_replica_is_ahead_of_a_quorum_that_stands_still_but_not_of_one_that_follows(bool follow, bool isAhead)
+    {
+        Start(4);
+        _nodes[0].Progress = _nodes[0].Progress with { LastExecuted = new(20) };
+        Run(seconds: 5);
+        Assert.All(Ready, Assert.True);
+
+        for (var second = 1; second <= 10; second++)
+        {
+            _nodes[1].Progress = _nodes[1].Progress with { LastExecuted = new(follow ? second : 0) };
+            Run(seconds: 1);
+        }
+
+        Assert.Equal([isAhead, false, false, false], _nodes.Select(static node => node.Health.IsAheadOfQuorum));
+        Assert.Equal([!isAhead, true, true, true], Ready);
+    }
+
+    [Theory]
+    [InlineData(4, 1, 0)]
+    [InlineData(4, 3, 0)]
+    [InlineData(7, 1, 1)]
+    public void Accused_peers_use_up_the_reserve_but_leave_a_replica_ready(int replicas, int accused, int tolerance)
+    {
+        Start(replicas);
+
+        for (var peer = 1; peer <= accused; peer++)
+            _nodes[0].Tracker.OnAccused(new(peer));
+
+        var health = _nodes[0].Health;
+        Assert.Equal((true, tolerance, tolerance > 0), (health.IsReady, health.FaultTolerance, health.IsSafeToStop));
+        Assert.Equal(accused, health.Peers.Count(static peer => peer.IsAccused));
     }
 
     [Fact]
