@@ -104,6 +104,11 @@ public sealed class StorageTests
         await federation[1].SaidAsync("has repaired its state");
 
         await federation.SettledAsync();
+        Assert.DoesNotContain(
+            "Replica 1 had damaged",
+            (await federation.AskAsync("doctor")).Output,
+            StringComparison.Ordinal
+        );
         await federation.KillAsync(0); // now there is no quorum without both
         await values.VerifyAsync();
         await values.AddAsync(mebibytes: 1);
