@@ -95,7 +95,9 @@ internal sealed class BackupSource(
     {
         try
         {
-            var client = new ConfigurationClient(services.GetRequiredService<SiloClient>(), () => epochs.Cluster.Configuration!);
+            var client = new ConfigurationClient(services.GetRequiredService<SiloClient>(), () =>
+                epochs.Cluster.Configuration!
+            );
             return await client.RequestCheckpointAsync(folder.Member, cancellationToken);
         }
         catch (PbftException failure)

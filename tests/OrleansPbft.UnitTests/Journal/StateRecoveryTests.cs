@@ -253,12 +253,7 @@ public sealed partial class StateRecoveryTests : IDisposable
         );
 
     /// <summary>Writes the directory of a member that is in the current epoch.</summary>
-    private string Journal(
-        string member,
-        JournalRecord[] records,
-        StateSnapshot? saved = null,
-        string? folder = null
-    )
+    private string Journal(string member, JournalRecord[] records, StateSnapshot? saved = null, string? folder = null)
     {
         var storage = new DirectoryStorage(Path.Combine(_root.FullName, folder ?? member));
         var (epoch, self) = (_file.Current.Membership.Id, _file.Current.ReplicaOf(member)!.Value);
