@@ -157,7 +157,7 @@ internal sealed class SimulationRun : IDisposable
         Correct.All(replica =>
             replica.Machine.LastExecuted.Value == _observer.History.Count
             && !IsOwedProgress(replica)
-            && replica.Machine is { IsActive: true, IsStateDamaged: false }
+            && replica.Machine is { Condition: ReplicaCondition.Normal, IsStateDamaged: false }
         );
 
     private IEnumerable<SimulatedReplica> Correct => _faults.Correct;
