@@ -40,7 +40,10 @@ internal sealed class ClusterStart(StartOptions options, ParseResult parse, Cons
         }
         catch (StartFailedException failure)
         {
-            throw new StartFailedException([.. failure.Lines, "No silo was started."]);
+            throw new StartFailedException([
+                .. failure.Lines,
+                "No silo was started. To start only some, name each with --member.",
+            ]);
         }
     }
 

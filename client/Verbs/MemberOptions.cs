@@ -103,21 +103,24 @@ internal sealed class MemberOptions(VerbContext context)
         CancellationToken cancelled
     )
     {
-        var (service, current) = await ConnectAsync(context, parse, cancelled);
-        var self = SelfIn(current, parse);
-        using var admin = KeyFile.LoadCurrent(AdminKeyOf(parse), self.AdminKey);
-        if (admin.PublicKey != self.AdminKey)
-            throw new UsageException($"{AdminKeyOf(parse)} is not the administrator's key of {self.Name}.");
         ProvenKey? next = null;
         try
         {
+            var (service, current) = await ConnectAsync(context, parse, cancelled);
+            var self = SelfIn(current, parse);
+            using var admin = KeyFile.LoadCurrent(AdminKeyOf(parse), self.AdminKey);
+            if (admin.PublicKey != self.AdminKey)
+                throw new UsageException($"{AdminKeyOf(parse)} is not the administrator's key of {self.Name}.");
             await service.RenewVotingKeyAsync(self.Name, admin, async () => next = await createKey(self), cancelled);
         }
-        catch (PbftTimeoutException timeout) when (next is not null)
+        catch (PbftTimeoutException)
         {
             throw new PbftTimeoutException(
-                $"{timeout.Message} The new key can still take effect for {RenewVotingKey.Lifetime.TotalMinutes} minutes, so keep it. Run this again.",
-                mayHaveExecuted: true
+                next is null
+                    ? "No quorum of the members answers, and a new voting key needs one. Nothing was changed. 'pbft doctor' says who is missing."
+                    : "The cluster did not answer in time, and the new key may still take effect when a quorum is back. "
+                        + "So delete neither the old journal nor the new one until the cluster works again. Then run this again.",
+                mayHaveExecuted: next is not null
             );
         }
 

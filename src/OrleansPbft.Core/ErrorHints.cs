@@ -7,6 +7,7 @@ internal static class ErrorHints
     /// For a replica that cannot use its journal. It never suggests giving up data that the others might lack.
     /// </summary>
     public const string FetchFromOthers =
-        "If all other replicas work, rename this replica's journal directory, keep it, and start again: the replica then fetches the state from the others. "
+        "If all other replicas work, rename this replica's journal directory, and keep it. A member then runs 'pbft members declare-lost'. "
+        + "At its next start, the replica fetches the state from the others. "
         + "If others fail too, leave all journals where they are, because they may be the only copies. Never put an older copy of a journal in its place.";
 }

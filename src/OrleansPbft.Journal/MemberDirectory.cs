@@ -119,13 +119,13 @@ internal sealed class MemberDirectory : IDisposable
     /// <exception cref="JournalException">It is in use, or has what is left of a journal.</exception>
     public static void RequireUnused(DirectoryStorage storage)
     {
-        using var unlocked = LockForReading(storage);
         var files = storage.List().Except([FileNames.Lock, FileNames.Owner]).ToArray();
         if (files.Contains(RetiredFile) || (files.Length > 0 && !new BootstrapMarker(storage).Exists))
             throw new JournalMismatchException(
-                $"{storage.Name} has a journal, or a part of one. Nothing was changed. If that is damaged or out of date, rename the directory, "
+                $"{storage.Name} has a journal, or a part of one. Nothing was changed. Only if that is damaged or out of date, stop its silo, rename the directory, "
                     + "and keep it until the replica works again. Then run this again."
             );
+        LockForReading(storage)?.Dispose();
     }
 
     /// <summary>Takes ownership of the directory, and finishes what a crash has interrupted.</summary>

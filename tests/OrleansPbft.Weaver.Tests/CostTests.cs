@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Numerics;
 using System.Text;
 using OrleansPbft.Core;
@@ -48,6 +49,18 @@ public sealed class CostTests
             "so it was stopped.",
             Assert.Throws<OperationRejectedException>(() => Metered.Run(Cases[name])).Message
         );
+
+    [Fact]
+    public void A_big_integer_is_parsed_only_without_an_exponent()
+    {
+        Metered.Run(static () => BigInteger.Parse("0ff", NumberStyles.HexNumber, null));
+
+        var refusal = Assert.Throws<OperationRejectedException>(() =>
+            Metered.Run(static () => BigInteger.Parse("1e3", NumberStyles.Any, null))
+        );
+
+        Assert.Contains("AllowExponent", refusal.Message);
+    }
 
     [Fact]
     public void What_a_collection_answers_at_once_is_cheap()

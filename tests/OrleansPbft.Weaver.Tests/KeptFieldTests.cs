@@ -9,6 +9,7 @@ public sealed class KeptFieldTests : IDisposable
 
         public class Fees { public decimal Rate { get; set; } public List<string> Exempt { get; } = []; }
         public class Basket { readonly List<int> _items = []; public void Put(int item) => _items.Add(item); }
+        public class Seat { public decimal Rate { get; set; } public List<string> Holders { get; } = []; }
         public struct Tally { public int Count; public void Increment() => Count++; }
         """;
 
@@ -33,6 +34,7 @@ public sealed class KeptFieldTests : IDisposable
                 readonly Guid _id = Guid.NewGuid(); // PBFT015
                 Dictionary<string, int> Limits { get; } = new(); // PBFT015
                 int Days { get; set; } = 30; // PBFT015
+                readonly Dictionary<string, Fees> _tiers = new() { ["a"] = new() }; // PBFT015
                 readonly Fees _fees;
                 int _prepared;
 
@@ -49,13 +51,16 @@ public sealed class KeptFieldTests : IDisposable
                 {
                     _copied.ToList().Add("XB");
                     names.AddRange(_copied);
+                    foreach (var (name, tier) in _tiers)
+                        names.Add(_tiers.TryGetValue(name, out var same) && same.Rate > tier.Rate ? name : "");
                     return (_fee, _blocked[0], _notReadonly.ToString(), _id, Limits["a"], Days, _fees.Exempt.Count, _prepared);
                 }
             }
             """ + Types
         );
 
-        Assert.Contains("With [NonSerialized], each call computes it anew", errors[0].Message);
+        Assert.Contains("If a method changes anything in it", errors[0].Message);
+        Assert.Contains("changes to it are not kept", errors[0].Message);
         Assert.Contains("[field: NonSerialized]", errors[5].Message);
     }
 
@@ -78,6 +83,9 @@ public sealed class KeptFieldTests : IDisposable
                 readonly IPersistentState<Fees> _state = state;
                 readonly List<string> _names = [], _awaited = [], _passed = [], _captured = [];
                 readonly Dictionary<string, List<int>> _nested = new() { ["a"] = [] };
+                readonly Dictionary<string, Seat> _found = [], _paired = [], _valued = [];
+                readonly List<Seat> _each = [], _first = [];
+                readonly int[] _spanned = [0];
                 readonly int[] _counts = new int[3];
                 readonly int[,] _board = new int[3, 3];
                 readonly Basket _basket = new(), _aliased = new();
@@ -94,6 +102,16 @@ public sealed class KeptFieldTests : IDisposable
                     _names.ForEach(name => _captured.Add(name));
                     _nested["a"].Add(1);
                     _counts[0]++;
+                    if (_found.TryGetValue(text, out var found))
+                        found.Rate++;
+                    foreach (var (_, paired) in _paired)
+                        paired.Rate++;
+                    foreach (var valued in _valued.Values)
+                        valued.Rate++;
+                    foreach (var each in _each)
+                        each.Holders.Add(text);
+                    _first.Where(one => one.Rate > 0).First().Rate = 0;
+                    _spanned.AsSpan()[0]++;
                     _board[0, 0] = 1;
                     _basket.Put(1);
                     var basket = _aliased;

@@ -29,6 +29,7 @@ public sealed class RefusalTests : IDisposable
                 _ = text.Normalize(NormalizationForm.FormKC); // PBFT008
                 _ = System.Buffers.ArrayPool<byte>.Shared; // PBFT009
                 _ = Aes.Create().IV; // PBFT011
+                _ = new System.Text.StringBuilder(16, 80); // PBFT011
                 _ = Enumerable.Sequence(1L, number, 1L).Sum(); // PBFT011
                 _ = Rfc2898DeriveBytes.Pbkdf2(text, new byte[8], number, default, 8); // PBFT011
                 _ = System.Text.Json.JsonSerializer.Serialize(names); // PBFT012

@@ -110,7 +110,7 @@ internal sealed record RenewVotingKey(string Member, long Epoch, long Time, Prov
     /// <summary>How often a member may replace its voting key within a day. Each time is an epoch.</summary>
     public const int MaxPerDay = 3;
 
-    /// <summary>After this time the request cannot take effect any more, whoever has kept it.</summary>
+    /// <summary>After this time the request cannot be ordered any more. A batch that was prepared in time may commit later.</summary>
     public static readonly TimeSpan Lifetime = TimeSpan.FromMinutes(2);
 
     public static RenewVotingKey Of(

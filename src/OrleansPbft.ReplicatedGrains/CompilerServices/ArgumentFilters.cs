@@ -78,6 +78,13 @@ public static class ArgumentFilters
             GrainMeter.Refuse("The call parsed a date without a year, which would come from the machine's clock.");
     }
 
+    /// <summary>Refuses to parse a big integer with an exponent, whose cost does not follow from the length of the text.</summary>
+    public static void RefuseExponent(NumberStyles style)
+    {
+        if (style.HasFlag(NumberStyles.AllowExponent))
+            GrainMeter.Refuse("The call parsed a BigInteger with NumberStyles.AllowExponent, whose cost has no limit.");
+    }
+
     /// <summary>Refuses to wait for a task. Nothing else runs during a call, so it might never complete.</summary>
     public static void RequireCompleted(object? task)
     {

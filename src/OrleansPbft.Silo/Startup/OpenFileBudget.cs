@@ -31,6 +31,8 @@ internal sealed record OpenFileBudget(long Limit, int Journals, int Replicas)
         if (!File.Exists(LimitsFile) || ParseLimit(File.ReadLines(LimitsFile)) is not { } limit)
             return wanted;
         var services = kestrel.ApplicationServices;
+        if (services.GetService<Settings>() is { Problems: [_, ..] })
+            return wanted; // the silo will not start, and is about to list all of its problems
         var cluster = services.GetRequiredService<CurrentEpoch>().Cluster;
         var isDurable = services.GetRequiredService<IOptions<PbftOptions>>().Value.Durability != Durability.None;
         var budget = new OpenFileBudget(

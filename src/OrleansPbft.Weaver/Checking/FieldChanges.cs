@@ -28,6 +28,19 @@ internal sealed class FieldChanges(TypeHierarchy types, IEnumerable<ModuleDefini
         "UnionWith",
     ];
 
+    /// <summary>Methods of .NET whose result leads to the elements of their first argument, and is no copy.</summary>
+    private static readonly string[] Views =
+    [
+        "Address",
+        "AsSpan",
+        "Get",
+        "GetEnumerator",
+        "get_Current",
+        "get_Item",
+        "get_Values",
+        "Where",
+    ];
+
     private readonly ILookup<string, Place> _uses = modules
         .SelectMany(static module => module.UserTypes())
         .SelectMany(static type => type.Methods)
@@ -128,22 +141,49 @@ internal sealed class FieldChanges(TypeHierarchy types, IEnumerable<ModuleDefini
             ("dup", _) => [result, result with { Depth = 1 }],
             ("ldfld" or "ldflda" or "ldelem" or "ldelema" or "castclass", _) when index == 0 => [result],
             ("stloc", var variable) => Loads(value.Method, one =>
-                one.OpCode == OpCodes.Ldloc && one.Operand == variable
+                one.Operand == variable && (one.OpCode == OpCodes.Ldloc || IsAddressOfCursor(one))
             ),
-            ("stfld", FieldReference hoisted) when hoisted.DeclaringType.IsUnspeakable() => UsesOf(hoisted.Resolve())
-                .Where(static use => use.Instruction.OpCode == OpCodes.Ldfld)
-                .Select(Value.ResultOf),
+            ("stfld", FieldReference hoisted) when hoisted.DeclaringType.IsUnspeakable() => LoadsOf(hoisted),
             ("ret", _) => UsesInCalls(value.Method).Select(Value.ResultOf),
-            ("call" or "callvirt", MethodReference called) => FollowCall(called, index, result),
+            ("call" or "callvirt", MethodReference called) => FollowCall(called, index, value),
             _ => [],
         };
     }
 
-    private IEnumerable<Value> FollowCall(MethodReference called, int index, Value result)
+    /// <summary>True if it loads the address of an enumerator, a pair or a span. Their copies still hold the elements.</summary>
+    private static bool IsAddressOfCursor(Instruction load) =>
+        load.OpCode.Code is Code.Ldloca or Code.Ldflda
+        && ((load.Operand as VariableDefinition)?.VariableType ?? ((FieldReference)load.Operand).FieldType).PlainName()
+            is "Enumerator"
+                or "KeyValuePair"
+                or "Span";
+
+    /// <summary>Where a method of .NET hands out an element of its first argument.</summary>
+    private IEnumerable<Value> FollowElement(MethodReference called, Value value)
+    {
+        if (Views.Contains(called.Name) || called.ReturnType.IsGenericParameter)
+            return [Value.ResultOf(new(value.Method, value.Next))];
+        // The last argument is the address of a variable, or of the field that an async method has for it.
+        return (called.Name, value.Next.Previous?.Operand) switch
+        {
+            ("TryGetValue" or "Deconstruct", VariableDefinition variable) => Loads(value.Method, one =>
+                one.OpCode == OpCodes.Ldloc && one.Operand == variable
+            ),
+            ("TryGetValue" or "Deconstruct", FieldReference hoisted) => LoadsOf(hoisted),
+            _ => [],
+        };
+    }
+
+    private IEnumerable<Value> LoadsOf(FieldReference hoisted) =>
+        UsesOf(hoisted.Resolve())
+            .Where(static use => use.Instruction.OpCode == OpCodes.Ldfld || IsAddressOfCursor(use.Instruction))
+            .Select(Value.ResultOf);
+
+    private IEnumerable<Value> FollowCall(MethodReference called, int index, Value value)
     {
         var method = called.DeclaringType.IsArray ? null : called.Resolve();
         if (method is null || method.Module.IsPlatform())
-            return index == 0 && called.Name is "get_Item" or "Get" or "Address" ? [result] : [];
+            return index == 0 ? FollowElement(called, value) : [];
         return (method.IsVirtual ? types.ImplementationsOf(method) : [method])
             .Where(static target => target.HasBody)
             .SelectMany(target =>

@@ -129,7 +129,8 @@ internal sealed class StoredFieldRules
             Rules.LostValue,
             $"The constructor assigns '{Rules.NameOf(field)}', and the build sees no method that changes it. Say which is meant"
                 + $"{(field.Name.EndsWith(">P", StringComparison.Ordinal) ? ", on a field that you declare for it" : "")}. "
-                + $"With [{(field.Name.EndsWith("k__BackingField", StringComparison.Ordinal) ? "field: " : "")}NonSerialized], each call computes it anew, so it follows the code and its settings. "
-                + "With an [Id(n)], each grain keeps its first value, as an id or a time of creation needs."
+                + "If a method changes anything in it, or it is an id or a time of creation, give it an [Id(n)]: each grain then stores it. "
+                + $"Only if it is a constant or a setting, mark it [{(field.Name.EndsWith("k__BackingField", StringComparison.Ordinal) ? "field: " : "")}NonSerialized]: "
+                + "each call then computes it anew, so it follows the code, and changes to it are not kept."
         );
 }
