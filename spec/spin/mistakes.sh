@@ -67,9 +67,9 @@ model=(voting-key)
 remembers="a key signs only beside the journal of its votes"
 
 mistake "a member keeps its key when its journal is lost" "$remembers" \
-  '(journal[epoch] != NONE && key != NONE)' '(key != NONE)'
-mistake "the marker of a new key is written before the old key is erased" "$remembers" \
-  'erase_keys(); write(unused = true);' 'write(unused = true); erase_keys();'
+  '!holds(epoch) || journal[epoch] != NONE' 'true'
+mistake "a new key is made beside one that has voted" "$remembers" \
+  'key == NONE && next_key == NONE && pointer == NO_EPOCH' 'true'
 mistake "the marker stays when the key votes" "$remembers" \
   'is_voting -> write(unused = false)' 'is_voting'
 mistake "a member enters its own epoch again" "$remembers" \

@@ -32,8 +32,6 @@ byte epoch;                                     /* in memory: the epoch that the
 
 #define holds(e)        (key_of[e] != NONE && (key == key_of[e] || next_key == key_of[e]))
 #define was_installed(k, e) (key_of[0] == k || (e >= 1 && key_of[1] == k) || (e >= 2 && key_of[2] == k))
-#define is_intact       (journal[epoch] != NONE && key != NONE)
-#define is_waiting      (pointer != NO_EPOCH && !holds(epoch))
 #define is_voting       (key != NONE && key == key_of[epoch])
 
 inline make_key(file) {
@@ -45,11 +43,12 @@ inline make_key(file) {
 
 inline erase_keys() { write(key = NONE); write(next_key = NONE) }
 
-inline renew_if_lost() {
+/* A member without its key or its journal refuses to start. */
+inline require_journal() {
     if
     :: retired -> erase_keys()
-    :: !retired && key != NONE && (unused || is_waiting)
-    :: else -> erase_keys(); write(unused = true); make_key(key)
+    :: !retired && key != NONE && (unused || (pointer != NO_EPOCH && (!holds(epoch) || journal[epoch] != NONE)))
+    :: else -> goto crashed
     fi
 }
 
@@ -88,13 +87,10 @@ open:
     if
     :: pointer != NO_EPOCH ->
         epoch = pointer;
-        if
-        :: !is_intact -> renew_if_lost()
-        :: else
-        fi
+        require_journal()
     :: else ->
         select (epoch : 0 .. newest);           /* the cluster file that it is given may be old */
-        renew_if_lost();
+        require_journal();
         enter()
     fi;
     settle();
@@ -116,6 +112,8 @@ crashed:                                        /* and while it is down, any of 
     :: journal[0] = NONE
     :: journal[1] = NONE
     :: journal[2] = NONE
+    :: !retired && (unused || (key == NONE && next_key == NONE && pointer == NO_EPOCH)) ->
+        write(unused = true); make_key(key)     /* its operator declares the journal lost */
     :: goto open
     od
 }

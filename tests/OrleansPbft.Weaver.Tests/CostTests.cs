@@ -30,6 +30,9 @@ public sealed class CostTests
         ["joined query"] = static () => string.Join(',', Enumerable.Repeat(Text, 17)),
         ["builder"] = static () => new StringBuilder().Append('x', TooMany),
         ["tuple"] = static () => Repeat(9, static () => (Text, Text).ToString()),
+        ["pair"] = static () => Repeat(21, static () => $"{KeyValuePair.Create(1, Text)}"),
+        ["memory"] = static () => Repeat(21, static () => new StringBuilder().Append(Text.AsMemory())),
+        ["formattable"] = static () => RepeatInvariant($"{Text}"),
         ["power"] = static () => BigInteger.Pow(3, 400_000),
         ["digits"] = static () => (BigInteger.One << 320_000).ToString(),
         ["sum"] = static () => Repeat(6, static () => Numbers.Sum(static _ => 0L) + Numbers.Max()),
@@ -84,6 +87,8 @@ public sealed class CostTests
         Numbers.Sort();
         return 0;
     }
+
+    private static int RepeatInvariant(FormattableString text) => Repeat(21, () => FormattableString.Invariant(text));
 
     private static int Repeat(int times, Func<object> work)
     {

@@ -45,6 +45,14 @@ public sealed class KeptFieldTests : IDisposable
                     Prepare();
                 }
 
+                public virtual async Task Visit(Task later)
+                {
+                    foreach (var tier in _tiers)
+                        await later;
+                    foreach (var name in _copied)
+                        await later;
+                }
+
                 void Prepare() => _prepared = 1; // PBFT015
 
                 public virtual object Run(List<string> names)

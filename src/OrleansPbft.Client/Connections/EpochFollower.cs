@@ -43,7 +43,7 @@ internal sealed class EpochFollower : IAsyncDisposable
 
     public EpochRoute Current => _current;
 
-    /// <summary>Is told of each epoch that it has verified, before it enters it. It must not throw.</summary>
+    /// <summary>Is told of each epoch that it has verified and entered. It must not throw.</summary>
     public Action<ClusterInfo>? OnFollowed { get; init; }
 
     /// <summary>Where a connection that began without a cluster file gets the earlier epochs, which receipts need.</summary>
@@ -76,9 +76,10 @@ internal sealed class EpochFollower : IAsyncDisposable
             var proven = known.Follow(page);
             lock (_gate)
             {
-                if (proven.Epoch > _current.Cluster.Epoch)
+                var isNew = proven.Epoch > _current.Cluster.Epoch;
+                Enter(proven); // first, because calls wait for it
+                if (isNew)
                     OnFollowed?.Invoke(proven);
-                Enter(proven);
             }
 
             if (proven.Epoch - known.Epoch < ClusterFile.PageSize)

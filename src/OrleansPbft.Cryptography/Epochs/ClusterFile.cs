@@ -1,5 +1,6 @@
 using System.Collections;
 using System.Collections.Immutable;
+using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using OrleansPbft.Core;
@@ -27,6 +28,7 @@ internal sealed class ClusterFile
 
     // Those of old epochs are made when somebody asks for them.
     private readonly ImmutableList<Lazy<ClusterConfiguration>> _configurations;
+    private string? _json; // a handover writes it to several places
 
     private ClusterFile(
         ImmutableList<Lazy<ClusterConfiguration>> configurations,
@@ -116,7 +118,7 @@ internal sealed class ClusterFile
         new(Version, Id.ToString(), ConfigurationChanges.Of(Founding.Settings), new(Signatures), [.. Certificates]);
 
     /// <summary>Writes the text of the file.</summary>
-    public string ToJson() => EpochJson.Indent(ToContent(), EpochJson.Default.ClusterFileContent);
+    public string ToJson() => _json ??= EpochJson.Indent(ToContent(), EpochJson.Default.ClusterFileContent);
 
     /// <summary>Writes the file, and replaces what is there.</summary>
     /// <exception cref="IOException">It cannot be written.</exception>
@@ -162,13 +164,13 @@ internal sealed class ClusterFile
         Read(path, json => Parse(json, allowsUnsigned));
 
     /// <summary>
-    /// Reads the file in a member's or client's own folder. A long history is verified once, and a digest beside the file says
-    /// so from then on. Whoever can forge that digest can also replace the founding document.
+    /// Reads the file in a member's or client's own folder. A long history is verified once, and a MAC beside the file says
+    /// so from then on. Its key is the folder's client key, so nobody else can make one.
     /// </summary>
     /// <inheritdoc cref="Load" path="/exception"/>
     public static ClusterFile LoadOwn(string path) => Read(path, json =>
         {
-            if (File.Exists(MarkOf(path)) && File.ReadAllText(MarkOf(path)) == DigestOf(json))
+            if (File.Exists(MarkOf(path)) && File.ReadAllText(MarkOf(path)) == ComputeMark(path, json))
                 return ParseVerified(json);
             var file = Parse(json);
             file.MarkVerified(path, json);
@@ -241,36 +243,56 @@ internal sealed class ClusterFile
     {
         try
         {
-            // First, because other versions have other members.
-            if (
-                JsonElement.Parse(json) is { ValueKind: JsonValueKind.Object } all
-                && all.TryGetProperty("version", out var version)
-                && $"{version}" != $"{Version}"
-            )
-                throw new InvalidDataException(
-                    $"The cluster file has version {version}; this program reads version {Version}."
-                );
             var content = JsonSerializer.Deserialize(json, EpochJson.Default.ClusterFileContent);
+            RequireVersion($"{content?.Version ?? Version}");
             return content is null ? throw new JsonException("It is null.")
                 : content.Epochs.Contains(null) ? throw new JsonException("An epoch is null.")
                 : content;
         }
         catch (Exception wrong) when (wrong is JsonException or InvalidOperationException) // half a surrogate pair
         {
+            RequireVersion(VersionIn(json)); // other versions have other members
             throw new InvalidDataException($"The cluster file is not valid: {wrong.Message}", wrong);
         }
     }
 
+    private static string VersionIn(string json)
+    {
+        try
+        {
+            return JsonElement.Parse(json).TryGetProperty("version", out var found) ? $"{found}" : $"{Version}";
+        }
+        catch (Exception wrong) when (wrong is JsonException or InvalidOperationException)
+        {
+            return $"{Version}"; // the caller says what is wrong with it
+        }
+    }
+
+    private static void RequireVersion(string version)
+    {
+        if (version != $"{Version}")
+            throw new InvalidDataException(
+                $"The cluster file has version {version}; this program reads version {Version}."
+            );
+    }
+
     private static string MarkOf(string path) => Path.ChangeExtension(path, ".verified");
 
-    private static string DigestOf(string json) => Digest.Of(Encoding.UTF8.GetBytes(json)).ToHex();
+    /// <summary>Null if no private key is beside the file.</summary>
+    private static string? ComputeMark(string path, string json)
+    {
+        var key = Path.Combine(Path.GetDirectoryName(path)!, ConfigFolder.ClientKey);
+        return File.Exists(key)
+            ? Convert.ToHexStringLower(HMACSHA256.HashData(File.ReadAllBytes(key), Encoding.UTF8.GetBytes(json)))
+            : null;
+    }
 
     private void MarkVerified(string path, string json)
     {
         try
         {
-            if (Certificates.Count > PageSize)
-                File.WriteAllText(MarkOf(path), DigestOf(json));
+            if (Certificates.Count > PageSize && ComputeMark(path, json) is { } mark)
+                File.WriteAllText(MarkOf(path), mark);
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
         {

@@ -30,6 +30,20 @@ public static class TextCosts
             case string or StringBuilder or char[]:
                 Costs.Text(Sizes.Of(value));
                 break;
+            case ReadOnlyMemory<char> text:
+                Costs.Text(text.Length);
+                break;
+            case Memory<char> text:
+                Costs.Text(text.Length);
+                break;
+            case FormattableString text:
+                var outer = GrainMeter.Enter();
+                Composite(text.Format, text.GetArguments().AsSpan());
+                GrainMeter.Leave(outer);
+                break;
+            case not null when IsKeyValuePair(value.GetType()):
+                Print((PartOf(value, "Key"), PartOf(value, "Value")));
+                break;
             case BigInteger number:
                 Costs.Repeat(Sizes.Of(number), 3); // digits for each byte
                 Costs.Pairs(Sizes.Of(number), Sizes.Of(number));
@@ -55,6 +69,11 @@ public static class TextCosts
                 Costs.Text(value is char ? 1 : CharsOfNumber);
                 break;
         }
+
+        static bool IsKeyValuePair(Type type) =>
+            type.IsGenericType && type.GetGenericTypeDefinition() == typeof(KeyValuePair<,>);
+
+        static object? PartOf(object pair, string name) => pair.GetType().GetProperty(name)!.GetValue(pair);
     }
 
     /// <summary>At the end of a ToString. .NET may copy its result, even if that is no new string.</summary>

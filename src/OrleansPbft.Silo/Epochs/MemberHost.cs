@@ -71,6 +71,7 @@ internal sealed class MemberHost(
     public Task StartingAsync(CancellationToken cancellationToken)
     {
         journals.Guard(Open);
+        UpdateFolder();
         // The other silos would refuse its key, and Orleans would abort the process.
         if (_shared is not null && Standing == MemberStanding.Joining && _newest.Current.Find(folder.Member) is null)
             throw new CannotJoinException(
@@ -228,8 +229,6 @@ internal sealed class MemberHost(
     private void Start()
     {
         var (file, directory) = (_directory!.Cluster, _directory);
-        if (file.TryUpdate(folder.PathOf(ConfigFolder.Cluster)) is { } unsaved)
-            log.ClusterFileNotUpdated(folder.Path, options.Value.JournalDirectory, unsaved);
         folder.UseIdentityOf(_newest.Current);
         if (folder.RetiredIdentityProblem is { } unerased)
             log.RetiredIdentityNotErased(folder.Path, unerased);
@@ -478,5 +477,12 @@ internal sealed class MemberHost(
 
         retired?.Dispose(); // not earlier: the last messages of the old replica may still have been on their way
         await machines.ActivateAsync().WaitAsync(_stopping.Token);
+        UpdateFolder(); // last, because calls wait for the rest
+    }
+
+    private void UpdateFolder()
+    {
+        if (_directory!.Cluster.TryUpdate(folder.PathOf(ConfigFolder.Cluster)) is { } unsaved)
+            log.ClusterFileNotUpdated(folder.Path, options.Value.JournalDirectory, unsaved);
     }
 }

@@ -153,6 +153,7 @@ internal sealed class FieldChanges(TypeHierarchy types, IEnumerable<ModuleDefini
     /// <summary>True if it loads the address of an enumerator, a pair or a span. Their copies still hold the elements.</summary>
     private static bool IsAddressOfCursor(Instruction load) =>
         load.OpCode.Code is Code.Ldloca or Code.Ldflda
+        && load.Next.OpCode != OpCodes.Initobj // an async method clears its enumerator after the loop
         && ((load.Operand as VariableDefinition)?.VariableType ?? ((FieldReference)load.Operand).FieldType).PlainName()
             is "Enumerator"
                 or "KeyValuePair"

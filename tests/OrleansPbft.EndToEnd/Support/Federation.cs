@@ -260,6 +260,7 @@ internal sealed class Federation : IAsyncDisposable
         foreach (var member in quorum[1..])
             await AdministerAsync(member, "proposals", "approve", id);
         await this[quorum[^1]].SaidAsync($"epoch {epoch + 1}");
+        await Poll.UntilNoneAsync(async () => Newest().Current.Epoch > epoch ? null : "no folder has the new epoch");
     }
 
     /// <summary>Makes the keys of one more member. Returns its public file.</summary>

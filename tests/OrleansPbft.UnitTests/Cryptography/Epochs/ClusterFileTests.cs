@@ -12,15 +12,14 @@ public sealed class ClusterFileTests : IDisposable
     private static readonly ConfigurationChanges Wider = Changes(("option:LogWindow", "512"));
     private static readonly ConfigurationChanges Replace = Founded.Current.ToMembers("a", "b", "c", "e");
 
-    private readonly string _path = Path.GetTempFileName();
+    private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("orleanspbft-file-");
+    private readonly string _path;
+
+    public ClusterFileTests() => _path = Path.Combine(_folder.FullName, ConfigFolder.Cluster);
 
     private string Mark => Path.ChangeExtension(_path, ".verified");
 
-    public void Dispose()
-    {
-        File.Delete(_path);
-        File.Delete(Mark);
-    }
+    public void Dispose() => _folder.Delete(recursive: true);
 
     [Fact]
     public void A_file_reads_as_it_was_written()
@@ -59,10 +58,13 @@ public sealed class ClusterFileTests : IDisposable
         var file = Founded.After(ClusterFile.PageSize + 1);
         var forged = WithFalseFirstEpoch(file);
         file.Save(_path);
+        KeyFile.Save(Path.Combine(_folder.FullName, ConfigFolder.ClientKey), Key("a/client"));
 
         ClusterFile.LoadOwn(_path);
         Assert.Equal(DigestOf(file.ToJson()), File.ReadAllText(Mark));
         File.WriteAllText(_path, forged);
+        AssertRefused("is not that of a member", () => ClusterFile.LoadOwn(_path));
+        File.WriteAllText(Mark, DigestOf(forged, "d/client"));
         AssertRefused("is not that of a member", () => ClusterFile.LoadOwn(_path));
         File.WriteAllText(Mark, DigestOf(forged));
 
@@ -71,7 +73,13 @@ public sealed class ClusterFileTests : IDisposable
         Assert.Null(file.After(1).TryUpdate(_path));
         Assert.Equal(DigestOf(File.ReadAllText(_path)), File.ReadAllText(Mark));
 
-        static string DigestOf(string json) => Digest.Of(Encoding.UTF8.GetBytes(json)).ToHex();
+        static string DigestOf(string json, string key = "a/client") =>
+            Convert.ToHexStringLower(
+                System.Security.Cryptography.HMACSHA256.HashData(
+                    Encoding.UTF8.GetBytes(Key(key).ToPem()),
+                    Encoding.UTF8.GetBytes(json)
+                )
+            );
     }
 
     [Fact]
