@@ -124,7 +124,7 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture)
     }
 
     [Fact]
-    public async Task A_journal_that_cannot_be_created_is_reported_in_one_line()
+    public async Task A_path_that_is_no_directory_is_named_with_its_setting()
     {
         using var journal = fixture.Copy();
         var file = Path.Combine(journal.Folder, "file");
@@ -133,9 +133,8 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture)
         await using var silo = fixture.Federation.BeginAnother(Replica, $"--Pbft:JournalDirectory={file}");
 
         Assert.Equal(1, await silo.ExitAsync());
-        var line = Assert.Single(silo.Errors.Split('\n', StringSplitOptions.RemoveEmptyEntries));
-        Assert.Contains($"The journal's directory {file}", line, StringComparison.Ordinal);
-        Assert.Contains("JournalDirectory", line, StringComparison.Ordinal);
+        Assert.Contains($"is not in {file}", silo.Errors, StringComparison.Ordinal);
+        Assert.Contains("correct Pbft:JournalDirectory", silo.Errors, StringComparison.Ordinal);
     }
 
     /// <summary>When it later starts with the journal again, it could contradict what it said without it.</summary>

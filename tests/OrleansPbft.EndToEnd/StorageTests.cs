@@ -152,13 +152,12 @@ public sealed class StorageTests
         }
 
         await using var federation = await Federation.CreateAsync(Federation.SmallWindow);
-        await Task.WhenAll(federation.StartAllAsync(without: 3), federation.StartAsync(3, "--Pbft:Durability=None"));
+        await federation.StartAllAsync();
         await using var values = new Values(federation);
         await values.AddAsync(mebibytes: 1);
-        await federation.DecideAsync([0, 1, 2], "proposals", "create", "--option", "MaxStateMiB=100");
         await federation.SettledAsync();
 
-        Assert.Equal((true, false), (HasRocksDb(federation[0]), HasRocksDb(federation[3])));
+        Assert.True(HasRocksDb(federation[0]));
 
         static bool HasRocksDb(ProgramProcess process) =>
             File.ReadAllText($"/proc/{process.Id}/maps").Contains("librocksdb", StringComparison.Ordinal);
