@@ -43,7 +43,7 @@ internal sealed class Customer(IGrainFactory grains, IServer server, IHostApplic
         {
             await bob.Deposit(0);
             events = (await EventListDocument.FetchAsync(address, cancellationToken: stoppingToken)).Items;
-        } while (!events.Any(static what => what.Kind == "DifferenceFound"));
+        } while (!Has("DifferenceFound") || !Has("TransferCompleted"));
 
         foreach (
             var what in events.Where(static what =>
@@ -54,6 +54,8 @@ internal sealed class Customer(IGrainFactory grains, IServer server, IHostApplic
         Console.WriteLine(
             $"The invented money is gone, and mallory has {await mallory.Balance()}. The dashboard shows the rest. Ctrl-C stops."
         );
+
+        bool Has(string kind) => events.Any(what => what.Kind == kind);
     }
 
     /// <summary>
