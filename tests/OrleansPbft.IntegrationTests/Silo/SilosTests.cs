@@ -27,12 +27,12 @@ public sealed class SilosTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         var builder = new InProcessTestClusterBuilder(Replicas);
-        var next = 0;
+        var started = -1; // the test cluster configures its silos in parallel
         builder.ConfigureSiloHost((_, host) => host.Logging.SetMinimumLevel(LogLevel.Critical));
         builder.ConfigureSilo(
             (_, silo) =>
             {
-                silo.AddPbft(_folders[next++ % Replicas]);
+                silo.AddPbft(_folders[Interlocked.Increment(ref started) % Replicas]);
                 silo.AddPbft(static options =>
                 {
                     options.FaultInjection.Enabled = true;
