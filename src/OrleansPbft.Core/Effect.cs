@@ -6,9 +6,11 @@ internal enum EffectKind : byte
     /// <summary>Nothing; never in an outbox.</summary>
     None = 0,
 
-    /// <summary>Make <see cref="Effect.Record"/> durable before performing any later <see cref="Broadcast"/>,
-    /// <see cref="Send"/>, <see cref="Reply"/>, <see cref="AnswerRead"/> or <see cref="Report"/>. The last three need not wait for a
-    /// <see cref="JournalRecordKind.Committed"/>.</summary>
+    /// <summary>
+    /// Make <see cref="Effect.Record"/> durable before performing any later <see cref="Broadcast"/>,
+    /// <see cref="Send"/>, <see cref="Reply"/>, <see cref="AnswerRead"/> or <see cref="Report"/>. The last three need
+    /// not wait for a <see cref="JournalRecordKind.Committed"/>.
+    /// </summary>
     Persist,
 
     /// <summary>
@@ -77,7 +79,6 @@ internal readonly struct Effect
         _detail = detail;
     }
 
-    /// <summary>What to do.</summary>
     public EffectKind Kind { get; }
 
     /// <summary>The destination of <see cref="EffectKind.Send"/> and <see cref="EffectKind.Relay"/>.</summary>
@@ -104,25 +105,18 @@ internal readonly struct Effect
     /// <summary>The request that is ordered or relayed, or null.</summary>
     public Request? Request => _subject as Request;
 
-    /// <summary>The reply.</summary>
     public Reply ReplyMessage => (Reply)_subject!;
 
-    /// <summary>The reply to a read.</summary>
     public ReadReply ReadReplyMessage => (ReadReply)_subject!;
 
-    /// <summary>What the leader is told.</summary>
     public LeaderUpdate LeaderUpdate => (LeaderUpdate)_subject!;
 
-    /// <summary>What to make durable.</summary>
     public JournalRecord Record => new((JournalRecordKind)_detail, _vote.View, _vote.Sequence, _vote.Digest, _subject);
 
-    /// <summary>When to wake the machine.</summary>
     public Instant At => new(_number);
 
-    /// <summary>What a faulty replica did.</summary>
     public Evidence Evidence => (Evidence)_subject!;
 
-    /// <summary>What happened.</summary>
     public ProtocolEvent Event =>
         new(
             (ProtocolEventKind)_detail,
@@ -185,7 +179,6 @@ internal readonly struct Effect
         long amount = 0
     ) => new(EffectKind.Report, detail, new Vote(0, view, sequence, default, default), default, amount, (byte)kind);
 
-    /// <inheritdoc/>
     public override string ToString() =>
         Kind switch
         {

@@ -36,10 +36,6 @@ internal enum EvidenceKind : byte
 /// <summary>
 /// Shows that a replica sent something that no correct replica sends. Evidence is kept and shown, never thrown.
 /// </summary>
-/// <param name="Kind">What it did.</param>
-/// <param name="Accused">Who did it.</param>
-/// <param name="View">v.</param>
-/// <param name="Sequence">n.</param>
 /// <param name="First">The digest first seen.</param>
 /// <param name="Second">The digest that contradicts it.</param>
 /// <param name="FirstEnvelope">The first signed message, where it was kept; else empty.</param>
@@ -55,6 +51,5 @@ internal sealed record Evidence(
     ReadOnlyMemory<byte> SecondEnvelope = default
 )
 {
-    /// <inheritdoc/>
     public override string ToString() => $"{Kind} by {Accused} at {View} {Sequence}: d:{First} and d:{Second}";
 }

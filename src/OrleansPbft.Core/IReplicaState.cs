@@ -18,7 +18,8 @@ internal interface IReplicaState
     SequenceNumber HighestOpen { get; }
 
     /// <summary>
-    /// The highest sequence number that was ever prepared or stable here, or is executed. No restart forgets a prepared one.
+    /// The highest sequence number that was ever prepared or stable here, or is executed. No restart forgets a prepared
+    /// one.
     /// </summary>
     SequenceNumber HighestPrepared { get; }
 
@@ -46,7 +47,9 @@ internal interface IReplicaState
     /// <summary>True while this replica's state differs from the certified one.</summary>
     bool IsDiverged { get; }
 
-    /// <summary>True while the state at h has to be fetched, because this replica's own is older, wrong or lost.</summary>
+    /// <summary>
+    /// True while the state at h has to be fetched, because this replica's own is older, wrong or lost.
+    /// </summary>
     bool NeedsState { get; }
 
     /// <summary>False while the journal has yet to save a fetched state. A crash would lose that state.</summary>
@@ -62,7 +65,8 @@ internal interface IReplicaState
     SequenceNumber? LastCertified { get; }
 
     /// <summary>
-    /// A certified state that is not newer than the saved one, nor than those that are kept for peers. Null if none is saved.
+    /// A certified state that is not newer than the saved one, nor than those that are kept for peers. Null if none is
+    /// saved.
     /// </summary>
     StateSnapshot? OldestNeededState { get; }
 
@@ -81,7 +85,9 @@ internal interface IReplicaState
 
     SequenceNumber LastExecuted { get; }
 
-    /// <summary>True once the last batch of the epoch is executed. Later slots may commit, but are never executed.</summary>
+    /// <summary>
+    /// True once the last batch of the epoch is executed. Later slots may commit, but are never executed.
+    /// </summary>
     bool HasEnded { get; }
 
     /// <summary>

@@ -54,10 +54,7 @@ internal enum JournalRecordKind : byte
 }
 
 /// <summary>One record of a replica's journal.</summary>
-/// <param name="Kind">What it records.</param>
 /// <param name="View">v; <see cref="View.Initial"/> for a checkpoint.</param>
-/// <param name="Sequence">n.</param>
-/// <param name="Digest">d.</param>
 /// <param name="Subject">
 /// What the record has beside these numbers, by <see cref="JournalRecordKind"/>. A <see cref="PrePrepare"/> for
 /// PrePrepared, and for a Committed whose batch no earlier record has. The <see cref="ViewChange"/> for ViewLeft. The

@@ -17,7 +17,6 @@ internal sealed class Outbox
     /// <summary>The effects so far, in order. Valid until the next step or <see cref="Clear"/>.</summary>
     public ReadOnlySpan<Effect> Effects => CollectionsMarshal.AsSpan(_effects);
 
-    /// <summary>How many effects there are.</summary>
     public int Count => _effects.Count;
 
     /// <summary>Removes all effects, and keeps the memory.</summary>

@@ -12,10 +12,8 @@ internal enum ProtocolEventKind : byte
     /// <summary>A proposal of <see cref="ProtocolEvent.Amount"/> requests was accepted into the log.</summary>
     PrePrepared,
 
-    /// <summary>The slot is prepared.</summary>
     Prepared,
 
-    /// <summary>The slot is committed.</summary>
     Committed,
 
     /// <summary>The batch of <see cref="ProtocolEvent.Amount"/> requests was executed.</summary>
@@ -99,17 +97,21 @@ internal enum ProtocolEventKind : byte
     /// </summary>
     Deferred,
 
-    /// <summary>A page of this replica's state is missing or damaged. It verifies all pages of the state at n.</summary>
+    /// <summary>
+    /// A page of this replica's state is missing or damaged. It verifies all pages of the state at n.
+    /// </summary>
     StateDamaged,
 
-    /// <summary>All pages of the state at n are there again, and saved. <see cref="ProtocolEvent.Amount"/> is how many were fetched.</summary>
+    /// <summary>
+    /// All pages of the state at n are there again, and saved. <see cref="ProtocolEvent.Amount"/> is how many were
+    /// fetched.
+    /// </summary>
     StateRepaired,
 }
 
 /// <summary>Why a replica suspects a view.</summary>
 internal enum SuspicionCause : byte
 {
-    /// <summary>None.</summary>
     None = 0,
 
     /// <summary>Nothing was executed for the request time-out, although a request waited.</summary>
@@ -190,14 +192,9 @@ internal enum IgnoreReason : byte
 }
 
 /// <summary>Something that happened, for logs, traces and metrics. Nothing in the protocol depends on one.</summary>
-/// <param name="Kind">What happened.</param>
-/// <param name="View">v.</param>
-/// <param name="Sequence">n, or 0.</param>
-/// <param name="Digest">d, or zero.</param>
 /// <param name="About">The replica that it concerns, if any.</param>
 /// <param name="Amount">As the kind says.</param>
 /// <param name="Batch">The batch, with <see cref="ProtocolEventKind.Proposed"/>, PrePrepared and Executed.</param>
-/// <param name="Detail">More text, if the kind has any.</param>
 internal readonly record struct ProtocolEvent(
     ProtocolEventKind Kind,
     View View,

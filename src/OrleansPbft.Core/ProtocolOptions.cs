@@ -78,8 +78,8 @@ public sealed record ProtocolOptions
     public int MaxResultBytes { get; init; } = 128 << 10;
 
     /// <summary>
-    /// The quota of the state, in MiB of keys and values, with 14 bytes for each entry. Once the services have this much
-    /// together, calls that would make the state larger are refused. The batch that reaches it may exceed it.
+    /// The quota of the state, in MiB of keys and values, with 14 bytes for each entry. Once the services have this
+    /// much together, calls that would make the state larger are refused. The batch that reaches it may exceed it.
     /// </summary>
     /// <value>8,192 by default; 1 or more.</value>
     public int MaxStateMiB { get; init; } = 8192;
@@ -154,12 +154,14 @@ public sealed record ProtocolOptions
     /// <value>30 s by default.</value>
     public TimeSpan MaxTimestampSkew { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>No setting, but part of the protocol: the most bytes of a leaf's entries. Only tests lower it.</summary>
+    /// <summary>
+    /// No setting, but part of the protocol: the most bytes of a leaf's entries. Only tests lower it.
+    /// </summary>
     internal int LeafBytes { get; init; } = DefaultLeafBytes;
 
     /// <summary>
-    /// How long the leader proposes no empty batches after it has reached a requested checkpoint. Any client can request
-    /// one, so this limits what that costs.
+    /// How long the leader proposes no empty batches after it has reached a requested checkpoint. Any client can
+    /// request one, so this limits what that costs.
     /// </summary>
     internal TimeSpan CheckpointRequestPause => 2 * RequestTimeout;
 

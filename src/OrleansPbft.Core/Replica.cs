@@ -31,8 +31,6 @@ internal sealed class Replica : IReplicaState
     /// </exception>
     public Replica(ReplicaId self, ProtocolOptions options, ReplicatedState state)
     {
-        ArgumentNullException.ThrowIfNull(options);
-        ArgumentNullException.ThrowIfNull(state);
         if (options.Problems() is [var problem, ..])
             throw new ArgumentException(problem, nameof(options));
         if (!options.Cluster.Contains(self))
@@ -180,8 +178,6 @@ internal sealed class Replica : IReplicaState
     /// </exception>
     public void Recover(IEnumerable<JournalRecord> records)
     {
-        ArgumentNullException.ThrowIfNull(records);
-
         // The window comes first, because votes within it were appended before it moved there.
         var checkpoints = RecoveredCheckpoints.Read(records, _context.Options.Start);
         var replay = _executor.BeginReplay(checkpoints);
@@ -216,7 +212,6 @@ internal sealed class Replica : IReplicaState
     /// <summary>Continues with what was recovered. The host calls it once, before the first input.</summary>
     public void Start(Instant now, Outbox outbox)
     {
-        ArgumentNullException.ThrowIfNull(outbox);
         _context.Outbox = outbox;
         _context.Clock.Start(now);
         _pacemaker.Start();
@@ -229,11 +224,8 @@ internal sealed class Replica : IReplicaState
 
     /// <summary>Handles one authenticated input.</summary>
     /// <param name="now">The host's steady clock. If it is earlier than in the last step, the last one counts.</param>
-    /// <param name="input">What happened.</param>
-    /// <param name="outbox">Receives what the host must do, in order.</param>
     public void Step(Instant now, in Input input, Outbox outbox)
     {
-        ArgumentNullException.ThrowIfNull(outbox);
         _context.Outbox = outbox;
         _pacemaker.OnWokenLate(_context.Clock.Advance(now));
         if (input.Sender is { } sender && !IsValidSender(sender, input.Kind))
@@ -243,7 +235,9 @@ internal sealed class Replica : IReplicaState
         RunToCompletion();
     }
 
-    /// <summary>Keeps the pages of the <see cref="StableState"/> until <see cref="Release"/>, so that the host can read it.</summary>
+    /// <summary>
+    /// Keeps the pages of the <see cref="StableState"/> until <see cref="Release"/>, so that the host can read it.
+    /// </summary>
     public void Lease(StateSnapshot state) => _donor.LeasedByHost.Add(state);
 
     public void Release(StateSnapshot state) => _donor.LeasedByHost.Remove(state);

@@ -23,16 +23,8 @@ internal enum ReplicaCondition
 }
 
 /// <summary>Where one replica stands, for status pages. Nothing in the protocol depends on it.</summary>
-/// <param name="Id">i.</param>
-/// <param name="Condition">How it is doing.</param>
-/// <param name="View">v.</param>
-/// <param name="Primary">The primary of v.</param>
-/// <param name="LastExecuted">The last sequence number executed.</param>
-/// <param name="StableCheckpoint">h.</param>
 /// <param name="StateDigest">The digest of its replicated state after <paramref name="LastExecuted"/>.</param>
-/// <param name="Pending">Requests that wait to be executed.</param>
 /// <param name="InFlight">How many sequence numbers were proposed or voted on, and are not executed yet.</param>
-/// <param name="Sessions">Open sessions.</param>
 /// <param name="Evidence">How much evidence against peers it has reported since it started.</param>
 /// <param name="AgreedTime">The agreed time of the last executed batch with requests; zero before the first.</param>
 internal sealed record ReplicaSnapshot(

@@ -20,7 +20,6 @@ internal static class ClientList
         [NotNullWhen(false)] out string? problem
     )
     {
-        ArgumentNullException.ThrowIfNull(text);
         clients = [];
         problem = null;
         var read = ImmutableArray.CreateBuilder<ListedClient>();
@@ -64,7 +63,6 @@ internal static class ClientList
 }
 
 /// <summary>One client on a list.</summary>
-/// <param name="Key">Its public key.</param>
 /// <param name="Name">Its name for people: 1 to 64 letters, digits, dots, dashes and underscores.</param>
 internal readonly record struct ListedClient(PublicKey Key, string Name)
 {

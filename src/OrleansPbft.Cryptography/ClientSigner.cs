@@ -18,9 +18,7 @@ internal sealed class ClientSigner
     private readonly byte[] _publicKey = new byte[PublicKey.Bytes];
 
     /// <summary>Makes a signer for one client of one cluster.</summary>
-    /// <param name="cluster">The cluster the requests are for.</param>
     /// <param name="keyPair">The client's keys. The signer does not dispose them.</param>
-    /// <param name="limits">The cluster's limits. The signer refuses what exceeds them.</param>
     /// <param name="signatures">The process's cache of signatures, if replicas run in it, too.</param>
     /// <param name="sessions">The client's session keys in mode Macs; null in mode Signatures.</param>
     public ClientSigner(
@@ -39,14 +37,12 @@ internal sealed class ClientSigner
         Client = keyPair.PublicKey.ClientId;
     }
 
-    /// <summary>The client's id.</summary>
     public ClientId Client { get; }
 
     /// <summary>How many bytes the MACs take in each envelope.</summary>
     public int AuthenticatorBytes => _sessions is null ? 0 : EnvelopeEncoding.AuthenticatorBytes(_limits.Replicas);
 
     /// <summary>Authenticates a request of one or more operations.</summary>
-    /// <param name="session">1 or more.</param>
     /// <param name="number">The request's number in the session, 1 or more.</param>
     /// <param name="operations">
     /// The bundle, 1 to <see cref="WireLimits.MaxOperationsPerRequest"/> operations. They are copied.
@@ -75,10 +71,8 @@ internal sealed class ClientSigner
     /// key was replaced meanwhile, the client could not read the answer, so the MACs are made anew. The signature
     /// stays.
     /// </summary>
-    /// <param name="request">A request that this signer has authenticated.</param>
     public Request Renew(Request request)
     {
-        ArgumentNullException.ThrowIfNull(request);
         if (_sessions is null)
             return request;
         var macs = request.Envelope.Length - AuthenticatorBytes;

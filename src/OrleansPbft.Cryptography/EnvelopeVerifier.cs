@@ -10,9 +10,7 @@ namespace OrleansPbft.Cryptography;
 /// Cheap checks come first: lengths, cluster and sender, then the signature or the MAC, then the contents. The results
 /// refer to the received bytes, which must not change afterwards.
 /// </remarks>
-/// <param name="membership">The cluster whose replicas are trusted.</param>
 /// <param name="options">Has the limits and the mode of authentication.</param>
-/// <param name="signatures">Shared by all verifiers of a process.</param>
 /// <param name="access">The clients that are allowed; by default all.</param>
 /// <param name="sessions">
 /// The session keys of the replica or client that verifies, in mode Macs. Without them no MAC can be checked.
@@ -66,7 +64,6 @@ internal sealed class EnvelopeVerifier(
     /// <remarks>A PACK adds several inputs. A SESSION-KEY adds none, because it is handled here.</remarks>
     public RejectReason TryVerify(ReadOnlyMemory<byte> envelope, ICollection<Input> inputs)
     {
-        ArgumentNullException.ThrowIfNull(inputs);
         var reason = EnvelopeFrame.TryRead(envelope, Limits, out var frame);
         if (reason != RejectReason.None)
             return reason;
@@ -101,7 +98,6 @@ internal sealed class EnvelopeVerifier(
     /// client.
     /// </summary>
     /// <param name="envelope">The envelope. It must not change afterwards, because the message refers to it.</param>
-    /// <param name="client">Gets who authenticated it.</param>
     /// <param name="message">
     /// Gets the REQUEST or READ, so that the replica need not verify it again; null for a SESSION-KEY.
     /// </param>

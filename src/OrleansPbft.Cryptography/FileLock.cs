@@ -14,7 +14,6 @@ internal static class FileLock
         : WouldBlockMac;
 
     /// <summary>Takes the lock; null if somebody has it.</summary>
-    /// <param name="path">The file.</param>
     /// <param name="access">With <see cref="FileAccess.Read"/> the file must exist, and nothing is written.</param>
     /// <exception cref="IOException">The file cannot be opened.</exception>
     public static IDisposable? TryAcquire(string path, FileAccess access = FileAccess.ReadWrite) =>

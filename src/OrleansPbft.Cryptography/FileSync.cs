@@ -37,8 +37,6 @@ internal static partial class FileSync
     }
 
     /// <summary>Makes a file's bytes and its length durable.</summary>
-    /// <param name="file">The open file.</param>
-    /// <param name="path">Its path, for the message.</param>
     /// <exception cref="IOException">It failed. What was written may be lost.</exception>
     public static void Flush(SafeFileHandle file, string path)
     {

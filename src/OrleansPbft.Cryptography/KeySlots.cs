@@ -5,8 +5,6 @@ namespace OrleansPbft.Cryptography;
 /// <remarks>
 /// It works without locks. When all copies are in use, one more is imported, and disposed afterwards.
 /// </remarks>
-/// <param name="import">Makes a copy.</param>
-/// <param name="kept">How many copies are kept.</param>
 internal sealed class KeySlots<TKey>(Func<TKey> import, int kept) : IDisposable
     where TKey : class, IDisposable
 {

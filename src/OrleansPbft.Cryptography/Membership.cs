@@ -9,7 +9,6 @@ namespace OrleansPbft.Cryptography;
 internal sealed class Membership
 {
     /// <summary>Describes a cluster.</summary>
-    /// <param name="replicas">The public key of each replica, in the order of their ids.</param>
     /// <param name="parameters">
     /// A digest of everything else that all replicas must agree on, such as the service. Zero for nothing.
     /// </param>
@@ -34,7 +33,9 @@ internal sealed class Membership
     /// <summary>The epoch's number, from 0.</summary>
     public long Epoch { get; init; }
 
-    /// <summary>The keys with which the replicas prove themselves in TLS. By default those with which they vote.</summary>
+    /// <summary>
+    /// The keys with which the replicas prove themselves in TLS. By default those with which they vote.
+    /// </summary>
     public ImmutableArray<PublicKey> Identities { get; init; }
 
     /// <summary>n and its thresholds.</summary>

@@ -12,10 +12,7 @@ namespace OrleansPbft.Cryptography;
 /// envelope, under one MAC. Each receiver gets all messages in the order in which they were sent. A receiver without a
 /// session gets signatures.
 /// </remarks>
-/// <param name="signer">Signs the envelopes.</param>
-/// <param name="cluster">How many replicas there are.</param>
 /// <param name="sessions">The replica's session keys in mode Macs; null in mode Signatures.</param>
-/// <param name="sink">Sends the envelopes.</param>
 internal sealed class OutgoingEnvelopes(
     ReplicaSigner signer,
     ClusterSize cluster,
@@ -69,7 +66,6 @@ internal sealed class OutgoingEnvelopes(
     /// <exception cref="ArgumentException">It is from another replica.</exception>
     public void Send(ReplicaSet to, IPeerMessage message, string? traceParent = null)
     {
-        ArgumentNullException.ThrowIfNull(message);
         var withoutSession = to;
         if (sessions is not null && EnvelopeEncoding.IsMaced(message.Kind))
         {
@@ -94,7 +90,6 @@ internal sealed class OutgoingEnvelopes(
         SendSigned(withoutSession, envelope, traceParent);
     }
 
-    /// <inheritdoc/>
     public void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent = null)
     {
         Flush(to);

@@ -18,7 +18,6 @@ internal sealed class OutgoingPack
     private byte[] _body = new byte[512];
     private int _length = EnvelopeEncoding.PackHeaderBytes;
 
-    /// <summary>How many messages there are.</summary>
     public int Count { get; private set; }
 
     /// <summary>The kind of the first message. There must be one.</summary>

@@ -11,7 +11,6 @@ internal sealed class OwnSessionKey : IDisposable
     private readonly Dictionary<(SessionParty Party, long Generation), PairKeys> _pairs = [];
 
     /// <summary>Takes over a key.</summary>
-    /// <param name="generation">Its generation.</param>
     /// <param name="secret">The key, on P-256. It is disposed with this.</param>
     /// <param name="madeAt">The current time, by the monotonic clock.</param>
     public OwnSessionKey(long generation, ECDiffieHellman secret, long madeAt)
@@ -63,7 +62,6 @@ internal sealed class OwnSessionKey : IDisposable
         return _secret.DeriveRawSecretAgreement(point);
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         foreach (var keys in _pairs.Values)

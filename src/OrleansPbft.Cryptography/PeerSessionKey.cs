@@ -1,8 +1,6 @@
 namespace OrleansPbft.Cryptography;
 
 /// <summary>A session key that another party has announced.</summary>
-/// <param name="generation">Its generation.</param>
-/// <param name="publicKey">A point of the curve.</param>
 /// <param name="envelope">
 /// The announcement as it came. It is shown to its sender if the sender has forgotten it.
 /// </param>

@@ -28,41 +28,9 @@ public readonly struct PublicKey : IEquatable<PublicKey>
 
     // The prime of the field of P-256. A coordinate that is not below it would be a second encoding of the same key.
     // OpenSSL refuses that, but other platforms do not promise to.
-    private static ReadOnlySpan<byte> FieldPrime =>
-        [
-            0xFF,
-            0xFF,
-            0xFF,
-            0xFF,
-            0x00,
-            0x00,
-            0x00,
-            0x01,
-            0x00,
-            0x00,
-            0x00,
-            0x00,
-            0x00,
-            0x00,
-            0x00,
-            0x00,
-            0x00,
-            0x00,
-            0x00,
-            0x00,
-            0xFF,
-            0xFF,
-            0xFF,
-            0xFF,
-            0xFF,
-            0xFF,
-            0xFF,
-            0xFF,
-            0xFF,
-            0xFF,
-            0xFF,
-            0xFF,
-        ];
+    private static readonly byte[] FieldPrime = Convert.FromHexString(
+        "ffffffff00000001000000000000000000000000ffffffffffffffffffffffff"
+    );
 
     /// <summary>The id of the client with this key.</summary>
     public ClientId ClientId

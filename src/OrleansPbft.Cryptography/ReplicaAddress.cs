@@ -18,8 +18,8 @@ internal readonly record struct ReplicaAddress(string Host, int Port)
     /// <c>[2001:db8::1]:7000</c>.
     /// </summary>
     /// <remarks>
-    /// Every silo and client makes a <see cref="Uri"/> of each agreed address. So this accepts only plain spellings, which
-    /// <see cref="Uri"/> reads as the same host: no IPv6 zone, no short or octal IPv4 address, and only ASCII.
+    /// Every silo and client makes a <see cref="Uri"/> of each agreed address. So this accepts only plain spellings,
+    /// which <see cref="Uri"/> reads as the same host: no IPv6 zone, no short or octal IPv4 address, and only ASCII.
     /// </remarks>
     public static bool TryParse([NotNullWhen(true)] string? text, out ReplicaAddress address)
     {

@@ -3,8 +3,6 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Cryptography;
 
 /// <summary>Authenticates the messages of one replica. Thread-safe.</summary>
-/// <param name="cluster">The cluster the messages are for.</param>
-/// <param name="replica">The replica that sends them.</param>
 /// <param name="keyPair">The replica's keys. The signer does not dispose them.</param>
 /// <param name="signatures">The process's cache of signatures, so that it need not verify its own.</param>
 internal sealed class ReplicaSigner(
@@ -16,10 +14,8 @@ internal sealed class ReplicaSigner(
 {
     private readonly EnvelopeSigner _signer = new(keyPair, signatures);
 
-    /// <summary>The cluster the messages are for.</summary>
     public ClusterId Cluster => cluster;
 
-    /// <summary>The replica that authenticates.</summary>
     public ReplicaId Replica => replica;
 
     /// <summary>Authenticates a PREPARE or a COMMIT.</summary>

@@ -67,13 +67,9 @@ internal sealed class SessionKeys : IDisposable
     private long Now => _time.GetTimestamp();
 
     /// <summary>Makes the session keys of a replica.</summary>
-    /// <param name="cluster">The cluster. The keys are bound to it.</param>
-    /// <param name="replicas">n.</param>
-    /// <param name="self">The replica.</param>
     /// <param name="keyPair">
     /// The replica's own keys, which sign the announcements. They are not disposed with this.
     /// </param>
-    /// <param name="options">How long keys live.</param>
     /// <param name="time">The clocks. Lifetimes use the monotonic one. Generations start from the date.</param>
     public static SessionKeys OfReplica(
         ClusterId cluster,
@@ -94,7 +90,6 @@ internal sealed class SessionKeys : IDisposable
         TimeProvider? time = null
     )
     {
-        ArgumentNullException.ThrowIfNull(keyPair);
         return new(
             cluster,
             replicas,
@@ -188,10 +183,7 @@ internal sealed class SessionKeys : IDisposable
     }
 
     /// <summary>Writes the tag with the MAC of a signed part. False if there is no session with the receiver.</summary>
-    /// <param name="to">The receiver.</param>
     /// <param name="generation">Which of a client's session keys to use. For a replica it is always the newest.</param>
-    /// <param name="signed">The signed part.</param>
-    /// <param name="tag">Gets the tag.</param>
     internal bool TryWriteTag(in SessionParty to, long generation, ReadOnlySpan<byte> signed, Span<byte> tag)
     {
         SessionMacKey? key;
@@ -349,7 +341,6 @@ internal sealed class SessionKeys : IDisposable
         return true;
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         lock (_gate)

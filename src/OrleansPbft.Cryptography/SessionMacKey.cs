@@ -31,11 +31,7 @@ internal sealed class SessionMacKey : IDisposable
     /// Computes the MAC of an envelope's signed part, which names cluster, kind and sender. The MAC has a tag of its
     /// own (docs/reference/wire-format.md).
     /// </summary>
-    /// <param name="receiver">The receiver.</param>
-    /// <param name="senderGeneration">Which session key of the sender is used.</param>
-    /// <param name="receiverGeneration">Which session key of the receiver is used.</param>
     /// <param name="signed">The signed part; from a client, its signing hash.</param>
-    /// <param name="mac">Gets the 16 bytes of the MAC.</param>
     /// <returns>False if the key was disposed meanwhile. Then nothing is written.</returns>
     public bool TryCompute(
         in SessionParty receiver,

@@ -3,7 +3,6 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Cryptography;
 
 /// <summary>One end of a session: a replica or a client of the cluster.</summary>
-/// <param name="IsClient">True for a client, false for a replica.</param>
 /// <param name="Id">The replica's number, or the client's id.</param>
 internal readonly record struct SessionParty(bool IsClient, UInt128 Id)
 {

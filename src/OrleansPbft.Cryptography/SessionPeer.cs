@@ -1,8 +1,6 @@
 namespace OrleansPbft.Cryptography;
 
 /// <summary>What is known about one party that this side has sessions with. Not thread-safe.</summary>
-/// <param name="party">The party.</param>
-/// <param name="maxKeys">How many of its session keys are kept.</param>
 /// <param name="bucket">Limits how often a new key is accepted.</param>
 internal sealed class SessionPeer(SessionParty party, int maxKeys, TokenBucket bucket)
 {

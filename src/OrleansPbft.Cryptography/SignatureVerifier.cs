@@ -7,13 +7,11 @@ namespace OrleansPbft.Cryptography;
 /// Verifies signatures for a whole process. It keeps imported keys and valid signatures, both within limits.
 /// Thread-safe.
 /// </summary>
-/// <param name="signatures">The cache of valid signatures. Signers of the same process add theirs.</param>
 /// <param name="maxKeys">
 /// How many imported keys are kept. Each takes a few KiB. Beyond that, the least recently used are dropped.
 /// </param>
 internal sealed class SignatureVerifier(SignatureCache signatures, int maxKeys = SignatureVerifier.MaxDefaultKeys)
 {
-    /// <summary>How many imported keys are kept by default.</summary>
     public const int MaxDefaultKeys = 2048;
 
     [ThreadStatic]
@@ -27,7 +25,6 @@ internal sealed class SignatureVerifier(SignatureCache signatures, int maxKeys =
     /// </summary>
     public static long DoneByThisThread => _doneByThisThread;
 
-    /// <summary>The cache of valid signatures.</summary>
     public SignatureCache Signatures => signatures;
 
     /// <summary>How many imported keys are kept now.</summary>

@@ -4,8 +4,8 @@ using System.Security.Cryptography.X509Certificates;
 namespace OrleansPbft.Cryptography;
 
 /// <summary>
-/// The TLS certificates of replicas and clients. Each is self-signed, and only carries a key that the other side compares
-/// with the cluster's configuration.
+/// The TLS certificates of replicas and clients. Each is self-signed, and only carries a key that the other side
+/// compares with the cluster's configuration.
 /// </summary>
 /// <remarks>
 /// Whoever has the key can make a new certificate, so dates would protect nothing. They are not checked, and a process
@@ -59,8 +59,9 @@ internal static class TlsCertificate
     }
 
     /// <summary>Says why a certificate does not prove the key <paramref name="pin"/>; null if it does.</summary>
-    /// <param name="certificate">What the other side showed; null if nothing. TLS has checked that it holds the key.</param>
-    /// <param name="pin">The identity key in the configuration.</param>
+    /// <param name="certificate">
+    /// What the other side showed; null if nothing. TLS has checked that it holds the key.
+    /// </param>
     /// <param name="holder">Who should have it, for example <c>replica 2</c>.</param>
     public static string? FindProblem(X509Certificate2? certificate, in PublicKey pin, string holder)
     {

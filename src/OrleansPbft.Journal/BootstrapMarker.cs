@@ -7,10 +7,8 @@ namespace OrleansPbft.Journal;
 /// It is made with the keys, and deleted as soon as the journal has been created. So an empty directory without it
 /// means a lost journal.
 /// </remarks>
-/// <param name="storage">The directory of one replica's journal.</param>
 internal sealed class BootstrapMarker(IJournalStorage storage)
 {
-    /// <summary>The file's name.</summary>
     public const string Name = "founding";
 
     private readonly IJournalStorage _storage = storage;
@@ -18,7 +16,6 @@ internal sealed class BootstrapMarker(IJournalStorage storage)
     public BootstrapMarker(string directory)
         : this(new DirectoryStorage(directory)) { }
 
-    /// <summary>Whether the file is there.</summary>
     /// <exception cref="IOException">The directory cannot be read.</exception>
     public bool Exists => _storage.ReadText(Name) is not null;
 

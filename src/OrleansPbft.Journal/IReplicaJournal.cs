@@ -15,13 +15,14 @@ internal interface IReplicaJournal
     /// </value>
     Action<SequenceNumber> OnStateSaved { get; set; }
 
-    /// <summary>True if pages of the state wait to be written. A flush does that too, but does not make them durable.</summary>
+    /// <summary>
+    /// True if pages of the state wait to be written. A flush does that too, but does not make them durable.
+    /// </summary>
     bool HasUnwrittenPages => false;
 
     /// <summary>
     /// Adds a record after those appended before. It is durable once a flush has ended that began later.
     /// </summary>
-    /// <param name="record">What to keep.</param>
     /// <exception cref="ArgumentException"><paramref name="record"/> records nothing.</exception>
     /// <exception cref="JournalException">
     /// Nothing can be made durable any more, see <see cref="JournalFailedException"/> and

@@ -13,8 +13,6 @@ public abstract class JournalException : Exception
 }
 
 /// <summary>The directory of a journal cannot be made or used.</summary>
-/// <param name="directory">The directory.</param>
-/// <param name="cause">What the operating system said.</param>
 internal sealed class JournalAccessException(string directory, Exception cause)
     : JournalException(
         $"The journal's directory {directory} cannot be used: {cause.Message.TrimEnd('.')}. Let the silo's user write there, or set JournalDirectory to another directory.",
@@ -22,8 +20,6 @@ internal sealed class JournalAccessException(string directory, Exception cause)
     );
 
 /// <summary>Something that was durable is missing or damaged. The replica must not start from this journal.</summary>
-/// <param name="file">The file, with its path.</param>
-/// <param name="offset">The offset in the file, in bytes.</param>
 /// <param name="problem">What is wrong there, as the end of a sentence.</param>
 internal sealed class JournalDamagedException(string file, long offset, string problem)
     : JournalException(
@@ -36,7 +32,6 @@ internal sealed class JournalDamagedException(string file, long offset, string p
     /// <summary>The offset in the file, in bytes.</summary>
     public long Offset { get; } = offset;
 
-    /// <summary>What is wrong there.</summary>
     public string Problem { get; } = problem;
 }
 
@@ -48,8 +43,6 @@ internal sealed class JournalDamagedException(string file, long offset, string p
 /// A failed flush is never tried again. The operating system may have dropped what it could not write, and would report
 /// success the second time.
 /// </remarks>
-/// <param name="directory">The journal's directory.</param>
-/// <param name="innerException">What failed.</param>
 internal sealed class JournalFailedException(string directory, Exception innerException)
     : JournalException(
         $"The journal in {directory} failed: {innerException.Message} The replica has stopped voting. Check the disk, then restart the process: it continues "
@@ -61,20 +54,15 @@ internal sealed class JournalFailedException(string directory, Exception innerEx
 /// The journal was opened again, so this earlier opening can append nothing more. Nobody may hear what its holder still
 /// wants to say.
 /// </summary>
-/// <param name="fencingToken">The superseded fencing token.</param>
-/// <param name="newest">The newest fencing token.</param>
 internal sealed class JournalFencedException(long fencingToken, long newest)
     : JournalException(
         $"The journal was opened again: fencing token {fencingToken} was superseded by {newest}. Whoever still holds the earlier one must not send anything more."
     )
 {
-    /// <summary>The superseded fencing token.</summary>
     public long FencingToken { get; } = fencingToken;
 }
 
 /// <summary>Another process has the journal. A journal has only one owner.</summary>
-/// <param name="directory">The journal's directory.</param>
-/// <param name="holder">Who has it, in words.</param>
 internal sealed class JournalInUseException(string directory, string holder)
     : JournalException(
         $"The journal in {directory} is in use by {holder}. With two owners, its replica could contradict itself. Stop that process first, "
@@ -82,11 +70,9 @@ internal sealed class JournalInUseException(string directory, string holder)
     );
 
 /// <summary>A replica that may have voted has lost its journal, so it could contradict its own votes.</summary>
-/// <param name="message">Which replica, and what to do.</param>
 internal sealed class JournalLostException(string message) : JournalException(message);
 
 /// <summary>The directory holds the journal of another replica, another cluster or another program.</summary>
-/// <param name="message">Whose journal it is, and which was expected.</param>
 internal sealed class JournalMismatchException(string message) : JournalException(message);
 
 /// <summary>
@@ -96,8 +82,6 @@ internal sealed class JournalMismatchException(string message) : JournalExceptio
 internal sealed class JournalOutOfSpaceException : JournalException
 {
     /// <summary>The disk of a running replica is full.</summary>
-    /// <param name="directory">The journal's directory.</param>
-    /// <param name="cause">What the storage said.</param>
     public JournalOutOfSpaceException(string directory, Exception cause)
         : this(directory, cause, "Its replica is silent until there is some, and then continues by itself.") { }
 
@@ -117,5 +101,4 @@ internal sealed class JournalOutOfSpaceException : JournalException
 /// A replica that has a journal was started without it. A later start from that journal would contradict what the
 /// replica says meanwhile.
 /// </summary>
-/// <param name="message">Which replica, and what to do.</param>
 internal sealed class JournalPassedOverException(string message) : JournalException(message);

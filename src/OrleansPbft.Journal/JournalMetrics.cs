@@ -5,7 +5,6 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Journal;
 
 /// <summary>The metrics of a replica's journal. Nothing is measured if nobody listens.</summary>
-/// <param name="replica">The replica that the journal is for.</param>
 internal readonly struct JournalMetrics(ReplicaId replica)
 {
     private static readonly Meter Meter = new("OrleansPbft");

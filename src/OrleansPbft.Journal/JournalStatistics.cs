@@ -1,7 +1,6 @@
 namespace OrleansPbft.Journal;
 
 /// <summary>What a journal has done since it was opened.</summary>
-/// <param name="RecordsAppended">Records that its replica and leader appended.</param>
 /// <param name="BytesAppended">Bytes of these records, with their heads.</param>
 /// <param name="FlushesAsked">
 /// How often somebody waited for a flush. Calls that found everything durable do not count.
@@ -9,7 +8,6 @@ namespace OrleansPbft.Journal;
 /// <param name="Flushes">
 /// How many flushes of the disk there were. These are fewer, because one serves everybody who waits.
 /// </param>
-/// <param name="SnapshotsWritten">How many snapshots became durable.</param>
 internal readonly record struct JournalStatistics(
     long RecordsAppended,
     long BytesAppended,

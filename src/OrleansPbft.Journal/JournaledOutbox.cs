@@ -7,27 +7,26 @@ namespace OrleansPbft.Journal;
 /// </summary>
 /// <remarks>
 /// <para>A reply does not rely on the record that its batch has committed: the quorum whose COMMITs made it commit had
-/// flushed it as prepared, so it survives a crash of all replicas (ADR 0054). That record waits for the next flush, which
-/// is at the latest before the machine next sends anything to a peer.</para>
+/// flushed it as prepared, so it survives a crash of all replicas (ADR 0054). That record waits for the next flush,
+/// which is at the latest before the machine next sends anything to a peer.</para>
 /// <para>A silo and a simulation both perform a machine's effects through this, in three steps: <see cref="Append"/>,
 /// <see cref="FlushAsync"/> if that returned true, and <see cref="Perform"/>. One caller at a time.</para>
 /// </remarks>
-/// <param name="journal">Keeps the machine's records.</param>
 internal sealed class JournaledOutbox(IReplicaJournal journal)
 {
     private bool _hasUnflushed; // true while appended records are not durable
     private bool _waits; // true while the effects rely on those
 
     /// <summary>Performs one effect that is neither a record nor a wake-up.</summary>
-    /// <param name="now">The time.</param>
-    /// <param name="effect">What to do.</param>
     public delegate void Performer(Instant now, in Effect effect);
 
     /// <summary>The outbox for the machine's steps.</summary>
     public Outbox Outbox { get; } = new();
 
     /// <summary>Appends every record in the outbox.</summary>
-    /// <returns>True if the records must be durable before the rest may be performed, or if there are pages to write.</returns>
+    /// <returns>
+    /// True if the records must be durable before the rest may be performed, or if there are pages to write.
+    /// </returns>
     /// <exception cref="JournalException">Nothing can be made durable any more.</exception>
     public bool Append()
     {
@@ -58,13 +57,11 @@ internal sealed class JournaledOutbox(IReplicaJournal journal)
     }
 
     /// <summary>Performs the effects in order, and empties the outbox.</summary>
-    /// <param name="now">The time that <paramref name="perform"/> is told.</param>
     /// <param name="perform">Called with each effect that is neither a record nor a wake-up.</param>
     /// <returns>When the machine last asked to be woken; null if it did not.</returns>
     /// <exception cref="InvalidOperationException">Appended records are not durable.</exception>
     public Instant? Perform(Instant now, Performer perform)
     {
-        ArgumentNullException.ThrowIfNull(perform);
         if (_waits)
             throw new InvalidOperationException(
                 "What was appended is not durable, so nothing that relies on it may be sent."

@@ -26,12 +26,14 @@ internal enum MemberStanding
 }
 
 /// <summary>
-/// A member's directory: its voting key, the cluster file up to its epoch, the journal of that epoch, and the state (ADR 0049).
+/// A member's directory: its voting key, the cluster file up to its epoch, the journal of that epoch, and the state
+/// (ADR 0049).
 /// </summary>
 /// <remarks>
-/// <para>The promise: a voting key signs in an epoch only beside the one journal of that epoch. The key is here, so it is
-/// lost with the journal. The cluster file is the pointer to that journal. It moves forward only, and only after the
-/// journal exists. So a journal that the pointer has not reached has no votes, and one that is missing may have some.</para>
+/// <para>The promise: a voting key signs in an epoch only beside the one journal of that epoch. The key is here, so it
+/// is lost with the journal. The cluster file is the pointer to that journal. It moves forward only, and only after the
+/// journal exists. So a journal that the pointer has not reached has no votes, and one that is missing may have
+/// some.</para>
 /// <para>A missing journal may only be elsewhere. So this refuses to open, and an operator decides.</para>
 /// <para>One caller at a time. After an exception, dispose of it and open it again.</para>
 /// </remarks>
@@ -61,10 +63,11 @@ internal sealed class MemberDirectory : IDisposable
         Pages = new(storage.CreateEngine());
     }
 
-    /// <summary>The pages of the member's states. They stay from one epoch to the next, so a handover copies nothing.</summary>
+    /// <summary>
+    /// The pages of the member's states. They stay from one epoch to the next, so a handover copies nothing.
+    /// </summary>
     public BufferedPageStorage Pages { get; }
 
-    /// <summary>The member's name.</summary>
     public string Name { get; }
 
     /// <summary>The cluster, up to the epoch that this member is in.</summary>
@@ -75,7 +78,6 @@ internal sealed class MemberDirectory : IDisposable
     /// <summary>The directory of the current epoch's journal.</summary>
     public IJournalStorage Journal => JournalOf(_storage, Cluster.Current.Epoch);
 
-    /// <summary>Gets the directory of an epoch's journal.</summary>
     public static IJournalStorage JournalOf(IJournalStorage storage, long epoch) =>
         storage.Subdirectory($"epoch-{epoch}");
 
@@ -100,7 +102,9 @@ internal sealed class MemberDirectory : IDisposable
         }
     }
 
-    /// <summary>Keeps silos from using a member's directory, which may be read-only, until the result is disposed of.</summary>
+    /// <summary>
+    /// Keeps silos from using a member's directory, which may be read-only, until the result is disposed of.
+    /// </summary>
     /// <exception cref="JournalInUseException">One does.</exception>
     public static IDisposable? LockForReading(DirectoryStorage storage) =>
         !storage.List().Contains(FileNames.Lock)
@@ -115,7 +119,9 @@ internal sealed class MemberDirectory : IDisposable
         storage.WriteText(ConfigFolder.VotingKey, votingKey.ToPem());
     }
 
-    /// <summary>Checks that a directory can take the place of a lost one: it is empty, or its key has never signed.</summary>
+    /// <summary>
+    /// Checks that a directory can take the place of a lost one: it is empty, or its key has never signed.
+    /// </summary>
     /// <exception cref="JournalException">It is in use, or has what is left of a journal.</exception>
     public static void RequireUnused(DirectoryStorage storage)
     {
@@ -129,13 +135,14 @@ internal sealed class MemberDirectory : IDisposable
     }
 
     /// <summary>Takes ownership of the directory, and finishes what a crash has interrupted.</summary>
-    /// <param name="storage">The directory.</param>
-    /// <param name="name">The member.</param>
     /// <param name="known">The cluster. If the directory has a file already, it stays in the epoch of that.</param>
-    /// <param name="options">How journals are kept.</param>
-    /// <param name="loadStart">Copies the state at which a recovered cluster starts into the pages; null if it is not there.</param>
+    /// <param name="loadStart">
+    /// Copies the state at which a recovered cluster starts into the pages; null if it is not there.
+    /// </param>
     /// <param name="createKey">Makes a voting key; a random one by default.</param>
-    /// <exception cref="JournalLostException">The voting key or its journal is missing. Nothing was changed.</exception>
+    /// <exception cref="JournalLostException">
+    /// The voting key or its journal is missing. Nothing was changed.
+    /// </exception>
     /// <exception cref="JournalException">It is in use, damaged, or of another cluster.</exception>
     /// <exception cref="IOException">The storage cannot be used.</exception>
     public static MemberDirectory Open(
@@ -184,11 +191,15 @@ internal sealed class MemberDirectory : IDisposable
         }
     }
 
-    /// <summary>Loads the voting key: the epoch's, or the one that waits to be installed. The caller disposes of it.</summary>
+    /// <summary>
+    /// Loads the voting key: the epoch's, or the one that waits to be installed. The caller disposes of it.
+    /// </summary>
     public KeyPair LoadVotingKey() =>
         Load(ConfigFolder.VotingKey) ?? throw new InvalidOperationException($"{Name} is {Standing}.");
 
-    /// <summary>Makes the key that is to replace the voting key, unless it is there. The caller disposes of it.</summary>
+    /// <summary>
+    /// Makes the key that is to replace the voting key, unless it is there. The caller disposes of it.
+    /// </summary>
     public KeyPair PrepareNextKey()
     {
         if (Load(NextKeyFile) is { } prepared)
@@ -199,11 +210,12 @@ internal sealed class MemberDirectory : IDisposable
     }
 
     /// <summary>
-    /// Moves to a later epoch. This is the only way into one. The replica of the current epoch must have stopped, and its
-    /// journal must be closed.
+    /// Moves to a later epoch. This is the only way into one. The replica of the current epoch must have stopped, and
+    /// its journal must be closed.
     /// </summary>
-    /// <param name="cluster">The cluster, up to that epoch.</param>
-    /// <param name="state">The state with which the current epoch has ended; null if the replica did not get there.</param>
+    /// <param name="state">
+    /// The state with which the current epoch has ended; null if the replica did not get there.
+    /// </param>
     /// <exception cref="JournalException">There is no room, or the disk has failed.</exception>
     /// <exception cref="IOException">The storage cannot be used.</exception>
     public void Advance(ClusterFile cluster, StateSnapshot? state)
@@ -213,7 +225,6 @@ internal sealed class MemberDirectory : IDisposable
     }
 
     /// <summary>Deletes the journals of earlier epochs, once that of the current one has a state.</summary>
-    /// <param name="hasState">True if it has.</param>
     /// <returns>True if none is left to delete later.</returns>
     public bool DeleteOldJournals(bool hasState)
     {
@@ -256,7 +267,9 @@ internal sealed class MemberDirectory : IDisposable
         Settle();
     }
 
-    /// <summary>Refuses the directory of another member, whose key would otherwise pass for a new one of this member.</summary>
+    /// <summary>
+    /// Refuses the directory of another member, whose key would otherwise pass for a new one of this member.
+    /// </summary>
     private void RequireOwnKey()
     {
         var key = KeyIn(ConfigFolder.VotingKey);

@@ -6,12 +6,11 @@ namespace OrleansPbft.Journal;
 /// <c>Durability = None</c>: keeps nothing. After each start of its process, the replica is a new one.
 /// </summary>
 /// <remarks>
-/// Use it only if all replicas start and end together, as in a local cluster. Every start is then a new cluster with new keys, so
-/// no earlier vote can be contradicted.
+/// Use it only if all replicas start and end together, as in a local cluster. Every start is then a new cluster with
+/// new keys, so no earlier vote can be contradicted.
 /// </remarks>
 internal sealed class NullJournal : IReplicaJournal
 {
-    /// <inheritdoc/>
     public Action<SequenceNumber> OnStateSaved { get; set; } = static _ => { };
 
     /// <summary>
@@ -26,7 +25,6 @@ internal sealed class NullJournal : IReplicaJournal
             OnStateSaved(state.Sequence);
     }
 
-    /// <inheritdoc/>
     public ValueTask FlushAsync(CancellationToken cancellationToken) =>
         cancellationToken.IsCancellationRequested ? ValueTask.FromCanceled(cancellationToken) : ValueTask.CompletedTask;
 }

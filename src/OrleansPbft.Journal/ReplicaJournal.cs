@@ -89,13 +89,10 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         }
     }
 
-    /// <inheritdoc/>
     public Action<SequenceNumber> OnStateSaved { get; set; } = static _ => { };
 
-    /// <inheritdoc/>
     public bool HasUnwrittenPages => !_pages.IsEmpty;
 
-    /// <inheritdoc/>
     public void Append(in JournalRecord record)
     {
         if (record.Kind == JournalRecordKind.None)
@@ -124,7 +121,6 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         _snapshots.OnAppended(record, _log.UsedBytes);
     }
 
-    /// <inheritdoc/>
     public ValueTask FlushAsync(CancellationToken cancellationToken)
     {
         if (cancellationToken.IsCancellationRequested)
@@ -160,7 +156,6 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     /// <summary>
     /// Writes the state of the last stable checkpoint now, so that the next start need not execute what led to it.
     /// </summary>
-    /// <returns>Completes when the state is durable.</returns>
     /// <exception cref="JournalException">The journal failed, or has no room for the state.</exception>
     public async Task SaveAsync(StateSnapshot state, CancellationToken cancellationToken)
     {

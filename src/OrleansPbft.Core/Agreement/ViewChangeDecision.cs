@@ -8,7 +8,6 @@ namespace OrleansPbft.Core;
 /// <remarks>
 /// The new primary decides to make its NEW-VIEW, and every backup decides again to check it (TOCS 2002, figure 4).
 /// </remarks>
-/// <param name="Start">The starting checkpoint.</param>
 /// <param name="Reproposals">
 /// The digests for the sequence numbers after it. Where nothing can have committed, it is that of
 /// <see cref="BatchEncoding.Null"/>.
@@ -31,7 +30,6 @@ internal sealed record ViewChangeDecision(CheckpointId Start, ImmutableArray<Dig
     /// <summary>
     /// Decides. Returns null while the set is too small or leaves something open: wait for more VIEW-CHANGEs.
     /// </summary>
-    /// <param name="cluster">n and its thresholds.</param>
     /// <param name="set">Valid VIEW-CHANGEs for one view, of distinct replicas, in any order.</param>
     public static ViewChangeDecision? Decide(ClusterSize cluster, IReadOnlyList<ViewChange> set)
     {

@@ -3,8 +3,6 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>A batch that a view re-proposes and this replica lacks.</summary>
-/// <param name="Sequence">n.</param>
-/// <param name="Digest">d.</param>
 /// <param name="Holders">The replicas whose VIEW-CHANGE names it. At least one of them is correct.</param>
 internal readonly record struct MissingBatch(SequenceNumber Sequence, Digest Digest, ReplicaSet Holders);
 

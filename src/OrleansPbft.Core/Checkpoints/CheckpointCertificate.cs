@@ -3,7 +3,6 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>Names the state at a checkpoint.</summary>
-/// <param name="Sequence">n, a multiple of K.</param>
 /// <param name="Digest">The digest of the state after n; zero at n = 0, where every replica starts.</param>
 internal readonly record struct CheckpointId(SequenceNumber Sequence, Digest Digest);
 
@@ -11,14 +10,15 @@ internal readonly record struct CheckpointId(SequenceNumber Sequence, Digest Dig
 /// Proves to anybody that a checkpoint is stable: the signed CHECKPOINTs of q replicas for one state.
 /// </summary>
 /// <remarks>So f + 1 correct replicas have that state, or know of a later certificate.</remarks>
-/// <param name="id">The checkpoint.</param>
 /// <param name="checkpoints">The CHECKPOINTs, in ascending order of their senders.</param>
 internal sealed class CheckpointCertificate(CheckpointId id, ImmutableArray<Checkpoint> checkpoints)
 {
     /// <summary>The empty state at n = 0, which needs no signatures.</summary>
     public static CheckpointCertificate Genesis { get; } = new(default, []);
 
-    /// <summary>The checkpoint at which an epoch starts. It needs no signatures, because all its members know it.</summary>
+    /// <summary>
+    /// The checkpoint at which an epoch starts. It needs no signatures, because all its members know it.
+    /// </summary>
     public static CheckpointCertificate OfStart(CheckpointId start) => start == default ? Genesis : new(start, []);
 
     public CheckpointId Id => id;

@@ -1,7 +1,6 @@
 namespace OrleansPbft.Core;
 
 /// <summary>What a journal says about checkpoints.</summary>
-/// <param name="Stable">The last certificate.</param>
 /// <param name="Digests">The digests of all certificates in the journal.</param>
 /// <param name="Saved">
 /// The newest state that was saved; null if none was. It is never beyond <paramref name="Stable"/>.

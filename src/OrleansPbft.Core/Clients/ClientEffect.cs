@@ -3,7 +3,6 @@ namespace OrleansPbft.Core;
 /// <summary>What a client session can ask of its host.</summary>
 internal enum ClientEffectKind : byte
 {
-    /// <summary>Nothing.</summary>
     None = 0,
 
     /// <summary>
@@ -25,13 +24,9 @@ internal enum ClientEffectKind : byte
 }
 
 /// <summary>An answer that f + 1 distinct replicas gave. It is final at once.</summary>
-/// <param name="Reply">One of the equal replies.</param>
-/// <param name="Agreed">Who gave it.</param>
 internal sealed record AcceptedReply(Reply Reply, ReplicaSet Agreed);
 
 /// <summary>One thing a client's host must do.</summary>
-/// <param name="Kind">What.</param>
-/// <param name="Number">The request's number; the nonce of the one that opens the session.</param>
 /// <param name="To">The destinations, of a <see cref="ClientEffectKind.Send"/>.</param>
 /// <param name="Accepted">The answer, of a <see cref="ClientEffectKind.Complete"/>.</param>
 /// <param name="At">When, of a <see cref="ClientEffectKind.WakeAt"/>.</param>

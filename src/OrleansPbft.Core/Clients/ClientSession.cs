@@ -23,8 +23,6 @@ internal sealed class ClientSession
     private Instant _wakeAt = Instant.Never;
 
     /// <summary>Starts a session. The cluster learns of it with its first request.</summary>
-    /// <param name="client">Whose it is.</param>
-    /// <param name="options">How it behaves.</param>
     /// <param name="id">An id that this client has never used.</param>
     /// <param name="previous">The client's last session, which knows the primary and how long answers take.</param>
     public ClientSession(ClientId client, ClientSessionOptions options, SessionId id, ClientSession? previous = null)
@@ -100,7 +98,6 @@ internal sealed class ClientSession
     /// Finds the first operation whose results prove that the service is not deterministic: more replicas differ from
     /// the rest than may be faulty.
     /// </summary>
-    /// <param name="number">The request.</param>
     /// <param name="isFinal">True if f + 1 equal replies cannot come any more.</param>
     /// <returns>The operation's place in the request, from 0; null if there is none.</returns>
     public int? FindDisagreement(long number, out bool isFinal)
@@ -125,8 +122,6 @@ internal sealed class ClientSession
     /// <summary>Takes an authenticated reply. Equal ones of f + 1 distinct replicas complete the request.</summary>
     public void OnReply(Instant now, Reply reply, ICollection<ClientEffect> effects)
     {
-        ArgumentNullException.ThrowIfNull(reply);
-        ArgumentNullException.ThrowIfNull(effects);
         var cluster = _options.Cluster;
         if (reply.Request.Client != _client || !cluster.Contains(reply.Sender))
             return;
@@ -173,7 +168,6 @@ internal sealed class ClientSession
     /// </summary>
     public void Tick(Instant now, ICollection<ClientEffect> effects)
     {
-        ArgumentNullException.ThrowIfNull(effects);
         _wakeAt = Instant.Never;
         foreach (var (number, request) in _inFlight.OrderBy(static entry => entry.Key))
         {
@@ -231,7 +225,6 @@ internal sealed class ClientSession
 
     private void Start(long number, Instant now, ICollection<ClientEffect> effects)
     {
-        ArgumentNullException.ThrowIfNull(effects);
         var request = new RequestInFlight(_options.Cluster.Replicas, _options.RetransmitAfter, now)
         {
             View = View,
@@ -435,7 +428,6 @@ internal sealed class ClientSession
 /// <summary>How a client session behaves.</summary>
 internal sealed record ClientSessionOptions
 {
-    /// <summary>n and its thresholds.</summary>
     public required ClusterSize Cluster { get; init; }
 
     /// <summary>

@@ -21,10 +21,8 @@ internal enum ReadStep
 /// <summary>
 /// The answer to a read: f + 1 distinct replicas gave it, none of them from a state that was too old.
 /// </summary>
-/// <param name="Results">The results in their canonical encoding.</param>
 /// <param name="View">The newest view that f + 1 of the answering replicas named or passed; a hint.</param>
 /// <param name="Sequence">The results include everything that was executed up to here.</param>
-/// <param name="Agreed">Who gave them.</param>
 internal sealed record AcceptedRead(
     ReadOnlyMemory<byte> Results,
     View View,
@@ -77,14 +75,10 @@ internal sealed class QuorumRead
     private bool _isOver;
 
     /// <summary>Begins a read, which its host sends to all replicas.</summary>
-    /// <param name="cluster">n and its thresholds.</param>
-    /// <param name="client">Who asks.</param>
     /// <param name="number">The read's number, never used before by this client.</param>
-    /// <param name="now">The time.</param>
     /// <param name="timeout">After this time without an acceptable answer, the operations are to be ordered.</param>
     public QuorumRead(ClusterSize cluster, ClientId client, long number, Instant now, TimeSpan timeout)
     {
-        ArgumentNullException.ThrowIfNull(cluster);
         _cluster = cluster;
         _client = client;
         _number = number;
@@ -100,14 +94,15 @@ internal sealed class QuorumRead
     /// <summary>The answer, once there is one.</summary>
     public AcceptedRead? Accepted { get; private set; }
 
-    /// <summary>True if the service has rejected an operation. It may be no query, and only ordering it can tell.</summary>
+    /// <summary>
+    /// True if the service has rejected an operation. It may be no query, and only ordering it can tell.
+    /// </summary>
     public static bool NeedsOrdering(ImmutableArray<OperationResult> results) =>
         results.Any(static result => result.Status == OperationStatus.Rejected);
 
     /// <summary>Takes an authenticated answer.</summary>
     public ReadStep OnReply(Instant now, ReadReply reply)
     {
-        ArgumentNullException.ThrowIfNull(reply);
         if (_isOver || reply.Client != _client || reply.Number != _number || !_cluster.Contains(reply.Sender))
             return ReadStep.Wait;
 

@@ -7,7 +7,6 @@ namespace OrleansPbft.Core;
 /// </summary>
 internal static class RetryHint
 {
-    /// <summary>Encodes a hint.</summary>
     public static byte[] Encode(TimeSpan after)
     {
         var bytes = new byte[sizeof(long)];

@@ -16,7 +16,6 @@ internal sealed class SessionIdSource(TimeSpan maxLifetime)
 
     /// <summary>Forgets what it has learned if the wall clock was set since the last call.</summary>
     /// <param name="now">The time of a clock that nobody sets.</param>
-    /// <param name="wallTime">The time of the wall clock.</param>
     public void CheckClock(Instant now, Instant wallTime)
     {
         var offset = wallTime.Since(now);

@@ -5,7 +5,6 @@ namespace OrleansPbft.Core;
 /// </summary>
 internal readonly struct EnvelopeFrame
 {
-    /// <summary>The whole envelope.</summary>
     public ReadOnlyMemory<byte> Envelope { get; private init; }
 
     /// <summary>
@@ -31,10 +30,8 @@ internal readonly struct EnvelopeFrame
     /// <summary>What the tag authenticates: version, kind, cluster, sender and body, as received.</summary>
     public ReadOnlyMemory<byte> Signed { get; private init; }
 
-    /// <summary>The body.</summary>
     public ReadOnlyMemory<byte> Body { get; private init; }
 
-    /// <summary>How it is authenticated.</summary>
     public TagType TagType { get; private init; }
 
     /// <summary>The signature; empty in an envelope without a tag.</summary>

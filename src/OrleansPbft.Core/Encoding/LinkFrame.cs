@@ -32,7 +32,6 @@ internal static class LinkFrame
     /// <summary>Bytes of a frame with an envelope of <paramref name="envelopeBytes"/> bytes.</summary>
     public static int BytesOf(int envelopeBytes) => HeaderBytes + envelopeBytes;
 
-    /// <summary>Writes a frame.</summary>
     public static void Write(ref WireWriter writer, ReplicaId replica, scoped ReadOnlySpan<byte> envelope)
     {
         writer.WriteLength(envelope.Length);
@@ -44,11 +43,7 @@ internal static class LinkFrame
     /// Reads the next frame of a message. Its envelope is a slice of the message. After any result but
     /// <see cref="RejectReason.None"/>, the rest of the message cannot be read.
     /// </summary>
-    /// <param name="reader">At the start of a frame.</param>
     /// <param name="replicas">n: a frame for any other replica is refused.</param>
-    /// <param name="maxEnvelopeBytes">A longer envelope is refused.</param>
-    /// <param name="replica">The frame's replica.</param>
-    /// <param name="envelope">The frame's envelope, unchecked.</param>
     public static RejectReason TryRead(
         ref WireReader reader,
         int replicas,

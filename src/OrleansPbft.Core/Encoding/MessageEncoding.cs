@@ -84,7 +84,6 @@ internal static class MessageEncoding
         writer.WriteDigest(digest);
     }
 
-    /// <summary>Writes the body of a REPLY.</summary>
     public static void WriteReply(ref WireWriter writer, Reply reply)
     {
         writer.WriteInt64(reply.View.Number);
@@ -99,7 +98,6 @@ internal static class MessageEncoding
             writer.WriteDigest(reply.RequestDigest);
     }
 
-    /// <summary>Writes the body of a REQUEST.</summary>
     public static void WriteRequest(
         ref WireWriter writer,
         SessionId session,
@@ -224,7 +222,6 @@ internal static class MessageEncoding
         + ((long)operations * OperationHeaderBytes)
         + operationBytes;
 
-    /// <summary>Writes the body of a READ.</summary>
     public static void WriteRead(
         ref WireWriter writer,
         long number,
@@ -235,7 +232,6 @@ internal static class MessageEncoding
         WriteOperations(ref writer, operations);
     }
 
-    /// <summary>Writes the body of a READ-REPLY.</summary>
     public static void WriteReadReply(ref WireWriter writer, ReadReply reply)
     {
         writer.WriteInt64(reply.View.Number);

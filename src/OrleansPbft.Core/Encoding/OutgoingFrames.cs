@@ -8,7 +8,6 @@ internal sealed class OutgoingFrames(int maxBytes)
 {
     private readonly Queue<(ReplicaId Replica, ReadOnlyMemory<byte> Envelope)> _frames = [];
 
-    /// <summary>How many frames wait.</summary>
     public int Count => _frames.Count;
 
     /// <summary>How many bytes the waiting frames take, headers included.</summary>
@@ -34,7 +33,6 @@ internal sealed class OutgoingFrames(int maxBytes)
     /// </summary>
     public bool TryAdd(ReplicaId replica, ReadOnlyMemory<byte> envelope, byte[] notice)
     {
-        ArgumentNullException.ThrowIfNull(notice);
         if (!HasRoom(envelope.Length + LinkFrame.BytesOf(notice.Length)))
             return false;
         TryAdd(new(LinkNotice.Replica), notice);
@@ -94,7 +92,6 @@ internal sealed class OutgoingFrames(int maxBytes)
         }
     }
 
-    /// <summary>Drops all waiting frames.</summary>
     public void Clear()
     {
         _frames.Clear();

@@ -17,7 +17,6 @@ internal sealed class WireLimits
     /// </summary>
     public const long MaxTimestamp = 253_402_300_799_999_999;
 
-    /// <summary>Takes the limits from a cluster's options.</summary>
     public WireLimits(ProtocolOptions options)
     {
         Replicas = options.Cluster.Replicas;
@@ -70,10 +69,11 @@ internal sealed class WireLimits
     /// <summary>q as well, except for a reader of trusted bytes that does not know n.</summary>
     public int MinCertificateSigners { get; init; }
 
-    /// <summary>The one checkpoint that needs no signatures; null for a reader of trusted bytes that does not know it.</summary>
+    /// <summary>
+    /// The one checkpoint that needs no signatures; null for a reader of trusted bytes that does not know it.
+    /// </summary>
     public CheckpointId? Start { get; init; }
 
-    /// <summary>The most bytes that a checkpoint certificate takes.</summary>
     public int MaxCertificateBytes { get; }
 
     /// <summary>L: how far P and Q of a VIEW-CHANGE reach beyond h.</summary>
@@ -82,31 +82,24 @@ internal sealed class WireLimits
     /// <summary>K: checkpoints are multiples of it.</summary>
     public int CheckpointInterval { get; }
 
-    /// <summary>The most bytes that a VIEW-CHANGE body takes.</summary>
     public int MaxViewChangeBodyBytes { get; }
 
-    /// <summary>The most bytes that a NEW-VIEW body takes.</summary>
     public int MaxNewViewBodyBytes { get; }
 
-    /// <summary>The most bytes that one chunk of the state takes.</summary>
     public int MaxChunkBytes { get; }
 
-    /// <summary>The most bytes that a CHUNKS body takes.</summary>
     public int MaxChunksBodyBytes { get; }
 
     /// <summary>The most bytes that the envelope of a REQUEST takes.</summary>
     public int MaxRequestBytes { get; }
 
-    /// <summary>The most operations a REQUEST bundles.</summary>
     public int MaxOperationsPerRequest { get; }
 
-    /// <summary>The most requests a batch holds.</summary>
     public int MaxBatchRequests { get; }
 
     /// <summary>The most bytes that the envelopes of all requests of one batch take.</summary>
     public int MaxBatchRequestBytes { get; }
 
-    /// <summary>The most bytes that the encoding of a batch takes.</summary>
     public int MaxBatchEncodingBytes { get; }
 
     /// <summary>The most bytes that the encoded results in a REPLY take.</summary>

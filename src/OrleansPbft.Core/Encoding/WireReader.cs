@@ -11,13 +11,10 @@ internal ref struct WireReader(ReadOnlyMemory<byte> source)
     private readonly ReadOnlyMemory<byte> _source = source;
     private readonly ReadOnlySpan<byte> _span = source.Span;
 
-    /// <summary>How many bytes were read.</summary>
     public int Position { get; private set; }
 
-    /// <summary>How many bytes are left.</summary>
     public readonly int Remaining => _span.Length - Position;
 
-    /// <summary>Reads one byte.</summary>
     public bool TryReadByte(out byte value)
     {
         value = 0;
@@ -27,7 +24,6 @@ internal ref struct WireReader(ReadOnlyMemory<byte> source)
         return true;
     }
 
-    /// <summary>Reads a u16.</summary>
     public bool TryReadUInt16(out ushort value)
     {
         if (!BinaryPrimitives.TryReadUInt16LittleEndian(_span[Position..], out value))
@@ -36,7 +32,7 @@ internal ref struct WireReader(ReadOnlyMemory<byte> source)
         return true;
     }
 
-    /// <summary>Reads a length or a count.</summary>
+    /// <summary>Reads a length or a count (u32).</summary>
     public bool TryReadLength(out uint value)
     {
         if (!BinaryPrimitives.TryReadUInt32LittleEndian(_span[Position..], out value))
@@ -45,7 +41,6 @@ internal ref struct WireReader(ReadOnlyMemory<byte> source)
         return true;
     }
 
-    /// <summary>Reads an i64.</summary>
     public bool TryReadInt64(out long value)
     {
         if (!BinaryPrimitives.TryReadInt64LittleEndian(_span[Position..], out value))
@@ -54,7 +49,6 @@ internal ref struct WireReader(ReadOnlyMemory<byte> source)
         return true;
     }
 
-    /// <summary>Reads the 32 bytes of a digest.</summary>
     public bool TryReadDigest(out Digest value)
     {
         value = default;

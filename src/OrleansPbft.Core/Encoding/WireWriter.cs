@@ -10,23 +10,18 @@ internal ref struct WireWriter(Span<byte> destination)
 {
     private readonly Span<byte> _destination = destination;
 
-    /// <summary>How many bytes were written.</summary>
     public int Position { get; private set; }
 
-    /// <summary>Writes one byte.</summary>
     public void WriteByte(byte value) => _destination[Position++] = value;
 
-    /// <summary>Writes a u16.</summary>
     public void WriteUInt16(ushort value) => BinaryPrimitives.WriteUInt16LittleEndian(Next(sizeof(ushort)), value);
 
     /// <summary>Writes a length or a count as u32.</summary>
     public void WriteLength(int value) =>
         BinaryPrimitives.WriteUInt32LittleEndian(Next(sizeof(uint)), checked((uint)value));
 
-    /// <summary>Writes an i64.</summary>
     public void WriteInt64(long value) => BinaryPrimitives.WriteInt64LittleEndian(Next(sizeof(long)), value);
 
-    /// <summary>Writes the 32 bytes of a digest.</summary>
     public void WriteDigest(in Digest value) => value.CopyTo(Next(Digest.Bytes));
 
     /// <summary>Writes 16 bytes of a digest, big-endian: in the order in which the digest has them.</summary>

@@ -3,8 +3,10 @@ namespace OrleansPbft.Core;
 /// <summary>
 /// After a restart, executes the journal's batches again, from its newest state up to the last stable checkpoint.
 /// </summary>
-/// <remarks>The journal has the certified digests on the way, so a replay that goes wrong is noticed. If a batch is
-/// missing, the replica was fetching a state when it stopped, and fetches it again. It does the same if a page is damaged.</remarks>
+/// <remarks>
+/// The journal has the certified digests on the way, so a replay that goes wrong is noticed. If a batch is missing, the
+/// replica was fetching a state when it stopped, and fetches it again. It does the same if a page is damaged.
+/// </remarks>
 internal sealed class CommittedReplay
 {
     private readonly ReplicatedState _state;

@@ -5,22 +5,16 @@ namespace OrleansPbft.Core;
 /// </summary>
 /// <param name="Sequence">n, a multiple of K.</param>
 /// <param name="Digest">The digest of the services' states, the sessions and the configuration.</param>
-/// <param name="Sender">i.</param>
 internal sealed record Checkpoint(SequenceNumber Sequence, Digest Digest, ReplicaId Sender) : IPeerMessage
 {
-    /// <inheritdoc/>
     public ReadOnlyMemory<byte> Envelope { get; init; }
 
-    /// <inheritdoc/>
     public MessageKind Kind => MessageKind.Checkpoint;
 
-    /// <inheritdoc/>
     public int BodyBytes => MessageEncoding.CheckpointBodyBytes;
 
-    /// <inheritdoc/>
     public Input AsInput() => Input.Of(this);
 
-    /// <inheritdoc/>
     public void WriteBody(ref WireWriter writer)
     {
         writer.WriteInt64(Sequence.Value);
@@ -31,9 +25,7 @@ internal sealed record Checkpoint(SequenceNumber Sequence, Digest Digest, Replic
     public bool Equals(Checkpoint? other) =>
         (Sequence, Digest, Sender) == (other?.Sequence, other?.Digest, other?.Sender);
 
-    /// <inheritdoc/>
     public override int GetHashCode() => HashCode.Combine(Sequence, Digest, Sender);
 
-    /// <inheritdoc/>
     public override string ToString() => $"CHECKPOINT {Sequence} d:{Digest} from {Sender}";
 }

@@ -3,8 +3,6 @@ namespace OrleansPbft.Core;
 /// <summary>⟨HEALTH, v, e, t, H, i⟩: how replica i is, for the health checks of its peers (ADR 0051).</summary>
 /// <remarks>Hosts send and read it. No rule of the protocol depends on it.</remarks>
 /// <param name="View">The view that it is in or changes to.</param>
-/// <param name="LastExecuted">e, the last sequence number it executed.</param>
-/// <param name="Sender">i.</param>
 internal sealed record HealthMessage(View View, SequenceNumber LastExecuted, ReplicaId Sender) : IPeerMessage
 {
     /// <summary>t, by the wall clock of i.</summary>
@@ -18,16 +16,12 @@ internal sealed record HealthMessage(View View, SequenceNumber LastExecuted, Rep
     /// <summary>True if requests have waited for a long time, and it has executed nothing meanwhile.</summary>
     public bool IsStalled { get; init; }
 
-    /// <inheritdoc/>
     public MessageKind Kind => MessageKind.Health;
 
-    /// <inheritdoc/>
     public int BodyBytes => MessageEncoding.HealthBodyBytes;
 
-    /// <inheritdoc/>
     public Input AsInput() => Input.Of(this);
 
-    /// <inheritdoc/>
     public void WriteBody(ref WireWriter writer)
     {
         writer.WriteInt64(View.Number);
@@ -38,7 +32,6 @@ internal sealed record HealthMessage(View View, SequenceNumber LastExecuted, Rep
         writer.WriteByte(IsStalled ? (byte)1 : (byte)0);
     }
 
-    /// <inheritdoc/>
     public override string ToString() =>
         $"HEALTH {View} {Condition}{(IsStalled ? " stalled" : "")} e:{LastExecuted} hears {Hears} from {Sender}";
 }

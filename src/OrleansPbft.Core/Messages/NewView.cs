@@ -3,10 +3,8 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>⟨NEW-VIEW, v, S, X⟩ of the primary of v: the VIEW-CHANGEs that it gathered, and what they decide.</summary>
-/// <param name="View">v.</param>
 /// <param name="ViewChanges">S: at least q VIEW-CHANGEs for v, in ascending order of their senders.</param>
 /// <param name="Decision">X, as the sender says. Every receiver decides from S itself, and must get the same.</param>
-/// <param name="Sender">The primary of v.</param>
 /// <param name="Envelope">
 /// The signed bytes as received, kept for replicas that missed them. Empty in one's own message.
 /// </param>
@@ -18,16 +16,12 @@ internal sealed record NewView(
     ReadOnlyMemory<byte> Envelope = default
 ) : IPeerMessage
 {
-    /// <inheritdoc/>
     public MessageKind Kind => MessageKind.NewView;
 
-    /// <inheritdoc/>
     public int BodyBytes => CertificateEncoding.BytesOf(this);
 
-    /// <inheritdoc/>
     public Input AsInput() => Input.Of(this);
 
-    /// <inheritdoc/>
     public void WriteBody(ref WireWriter writer) => CertificateEncoding.Write(ref writer, this);
 
     /// <summary>
@@ -41,7 +35,6 @@ internal sealed record NewView(
         && entry.Sequence > Decision.Start.Sequence
         && (entry.Sequence > Decision.Last || Decision.ReproposalAt(entry.Sequence) != entry.Digest);
 
-    /// <inheritdoc/>
     public IPeerMessage SignNested(EnvelopeWriter sign) =>
         this with
         {
@@ -51,7 +44,6 @@ internal sealed record NewView(
             ],
         };
 
-    /// <inheritdoc/>
     public override string ToString() =>
         $"NEW-VIEW {View} of {string.Join(",", ViewChanges.Select(static one => one.Sender.Index))} {Decision} from {Sender}";
 }

@@ -31,8 +31,8 @@ public enum OperationStatus : byte
 public readonly record struct OperationResult(OperationStatus Status, ReadOnlyMemory<byte> Data)
 {
     /// <summary>
-    /// The operation's place in the ledger, from 0, with which its receipt can be had. Null if it was not ordered, or the
-    /// cluster keeps no ledger.
+    /// The operation's place in the ledger, from 0, with which its receipt can be had. Null if it was not ordered, or
+    /// the cluster keeps no ledger.
     /// </summary>
     public long? LedgerIndex { get; init; }
 

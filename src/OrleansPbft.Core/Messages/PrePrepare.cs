@@ -4,49 +4,29 @@ namespace OrleansPbft.Core;
 /// <remarks>
 /// The signature covers (v, n, d). The batch travels behind it and is bound by d, so evidence stays small.
 /// </remarks>
-internal sealed class PrePrepare : IPeerMessage
+internal sealed class PrePrepare(
+    View view,
+    SequenceNumber sequence,
+    Batch batch,
+    ReplicaId sender,
+    ReadOnlyMemory<byte> envelope = default
+) : IPeerMessage
 {
-    /// <summary>Describes a proposal.</summary>
-    /// <param name="view">v.</param>
-    /// <param name="sequence">n.</param>
-    /// <param name="batch">The batch; d is its digest.</param>
-    /// <param name="sender">Who signed it.</param>
-    /// <param name="envelope">The authenticated bytes as received; empty in a proposal not authenticated yet.</param>
-    public PrePrepare(
-        View view,
-        SequenceNumber sequence,
-        Batch batch,
-        ReplicaId sender,
-        ReadOnlyMemory<byte> envelope = default
-    )
-    {
-        View = view;
-        Sequence = sequence;
-        Batch = batch;
-        Sender = sender;
-        Envelope = envelope;
-    }
+    public View View { get; } = view;
 
-    /// <summary>v.</summary>
-    public View View { get; }
+    public SequenceNumber Sequence { get; } = sequence;
 
-    /// <summary>n.</summary>
-    public SequenceNumber Sequence { get; }
+    public Batch Batch { get; } = batch;
 
-    /// <summary>The batch proposed.</summary>
-    public Batch Batch { get; }
-
-    /// <summary>d: the batch's digest.</summary>
     public Digest Digest => Batch.Digest;
 
-    /// <summary>Who signed it.</summary>
-    public ReplicaId Sender { get; }
+    public ReplicaId Sender { get; } = sender;
 
     /// <summary>
     /// The authenticated bytes as received. They are relayed to peers that lack them, and are evidence if another
-    /// proposal contradicts this one.
+    /// proposal contradicts this one. Empty in a proposal that is not signed yet.
     /// </summary>
-    public ReadOnlyMemory<byte> Envelope { get; }
+    public ReadOnlyMemory<byte> Envelope { get; } = envelope;
 
     /// <summary>
     /// True when this replica could verify some request in it neither by its MAC nor by its signature.
@@ -57,22 +37,16 @@ internal sealed class PrePrepare : IPeerMessage
     /// </remarks>
     public bool IsUnauthenticated { get; init; }
 
-    /// <inheritdoc/>
     public MessageKind Kind => MessageKind.PrePrepare;
 
-    /// <inheritdoc/>
     public int BodyBytes => MessageEncoding.ProposalBodyBytes;
 
-    /// <inheritdoc/>
     public ReadOnlyMemory<byte> Payload => Batch.Encoding;
 
-    /// <inheritdoc/>
     public Input AsInput() => Input.Of(this);
 
-    /// <inheritdoc/>
     public void WriteBody(ref WireWriter writer) => MessageEncoding.WriteProposal(ref writer, View, Sequence, Digest);
 
-    /// <inheritdoc/>
     public override string ToString() =>
         $"PRE-PREPARE {View} {Sequence} d:{Digest} from {Sender} ({Batch.Requests.Length} requests)";
 }

@@ -6,41 +6,31 @@ namespace OrleansPbft.Core;
 /// ⟨READ, m, o*⟩: read-only operations that a client asks all replicas, outside any session and without ordering.
 /// </summary>
 /// <remarks>Immutable. A replica answers all its operations from one state.</remarks>
-internal sealed class Read : IClientMessage
+internal sealed class Read(
+    ClientId client,
+    long number,
+    ImmutableArray<ReadOnlyMemory<byte>> operations,
+    ReadOnlyMemory<byte> envelope
+) : IClientMessage
 {
-    /// <summary>Describes a read whose signature the host has verified.</summary>
-    public Read(
-        ClientId client,
-        long number,
-        ImmutableArray<ReadOnlyMemory<byte>> operations,
-        ReadOnlyMemory<byte> envelope
-    )
-    {
-        Client = client;
-        Number = number;
-        Operations = operations;
-        Envelope = envelope;
-    }
-
     /// <summary>Whose key signed it.</summary>
-    public ClientId Client { get; }
+    public ClientId Client { get; } = client;
 
     /// <summary>
     /// m, 1 or more. A client never reuses it, so an answer to an earlier read cannot pass for an answer to this one.
     /// </summary>
-    public long Number { get; }
+    public long Number { get; } = number;
 
     /// <summary>The operations, in order: 1 .. B of them, each opaque to the protocol.</summary>
-    public ImmutableArray<ReadOnlyMemory<byte>> Operations { get; }
+    public ImmutableArray<ReadOnlyMemory<byte>> Operations { get; } = operations;
 
     /// <summary>The signed envelope exactly as received.</summary>
-    public ReadOnlyMemory<byte> Envelope { get; }
+    public ReadOnlyMemory<byte> Envelope { get; } = envelope;
 
     /// <inheritdoc cref="Request.KeyGeneration"/>
     public long KeyGeneration { get; init; }
 
     Input IMessage.AsInput() => Input.Of(this);
 
-    /// <inheritdoc/>
     public override string ToString() => $"READ {Client.ToString()[..8]}/{Number} ({Operations.Length} operations)";
 }

@@ -4,58 +4,41 @@ namespace OrleansPbft.Core;
 /// ⟨READ-REPLY, v, m, e, p, r, i⟩: replica i's answer to a read. <see cref="QuorumRead"/> says what a client makes of q
 /// of them.
 /// </summary>
-internal sealed class ReadReply
+internal sealed class ReadReply(
+    View view,
+    ClientId client,
+    long number,
+    SequenceNumber executed,
+    SequenceNumber prepared,
+    ReadStatus status,
+    ReadOnlyMemory<byte> results,
+    ReplicaId sender
+)
 {
-    /// <summary>Describes a reply.</summary>
-    public ReadReply(
-        View view,
-        ClientId client,
-        long number,
-        SequenceNumber executed,
-        SequenceNumber prepared,
-        ReadStatus status,
-        ReadOnlyMemory<byte> results,
-        ReplicaId sender
-    )
-    {
-        View = view;
-        Client = client;
-        Number = number;
-        Executed = executed;
-        Prepared = prepared;
-        Status = status;
-        Results = results;
-        Sender = sender;
-    }
-
     /// <summary>The view replica i is in: a hint, believed when f + 1 replicas give it.</summary>
-    public View View { get; }
+    public View View { get; } = view;
 
-    /// <summary>Who asked.</summary>
-    public ClientId Client { get; }
+    public ClientId Client { get; } = client;
 
-    /// <summary>The read's number.</summary>
-    public long Number { get; }
+    public long Number { get; } = number;
 
     /// <summary>e: the results come from the state right after executing e.</summary>
-    public SequenceNumber Executed { get; }
+    public SequenceNumber Executed { get; } = executed;
 
     /// <summary>
     /// p: the highest sequence number that replica i had prepared, in any view, when the read arrived. It is below e if
     /// the replica executed more before it answered.
     /// </summary>
-    public SequenceNumber Prepared { get; }
+    public SequenceNumber Prepared { get; } = prepared;
 
-    /// <summary>Whether the read was answered.</summary>
-    public ReadStatus Status { get; }
+    public ReadStatus Status { get; } = status;
 
     /// <summary>
     /// The results in their canonical encoding (<c>OperationResults</c>), or the retry hint of a busy replica.
     /// </summary>
-    public ReadOnlyMemory<byte> Results { get; }
+    public ReadOnlyMemory<byte> Results { get; } = results;
 
-    /// <summary>i.</summary>
-    public ReplicaId Sender { get; }
+    public ReplicaId Sender { get; } = sender;
 
     /// <summary>
     /// The generation of the client's session key for authenticating this reply, or 0 if it must be signed. Not part of
@@ -63,7 +46,6 @@ internal sealed class ReadReply
     /// </summary>
     public long KeyGeneration { get; init; }
 
-    /// <inheritdoc/>
     public override string ToString() =>
         $"READ-REPLY {Client.ToString()[..8]}/{Number} e:{Executed} p:{Prepared} {Status} from {Sender}";
 }

@@ -56,11 +56,8 @@ internal enum ReplyStatus : byte
 /// ⟨REPLY, v, s, m, n, r, i⟩: replica i's answer. A client believes it once f + 1 replicas give the same.
 /// </summary>
 /// <param name="View">The view that replica i is in. It tells the client who the primary is.</param>
-/// <param name="Request">The request that it answers.</param>
 /// <param name="Sequence">n at which the request was executed, or zero if it was not.</param>
-/// <param name="Status">What became of it.</param>
 /// <param name="Results">The results in their canonical encoding (<see cref="OperationResults"/>), or a hint.</param>
-/// <param name="Sender">i.</param>
 internal sealed record Reply(
     View View,
     RequestId Request,
@@ -100,6 +97,5 @@ internal sealed record Reply(
     /// </summary>
     public long KeyGeneration { get; init; }
 
-    /// <inheritdoc/>
     public override string ToString() => $"REPLY {Request} {Sequence} {Status} from {Sender}";
 }

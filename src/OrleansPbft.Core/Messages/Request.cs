@@ -9,21 +9,16 @@ namespace OrleansPbft.Core;
 /// <remarks>
 /// Immutable. Peers digest and verify <see cref="Envelope"/>, the bytes that the client signed, never a re-encoding.
 /// </remarks>
-internal sealed class Request : IClientMessage
+internal sealed class Request(
+    RequestId id,
+    ImmutableArray<ReadOnlyMemory<byte>> operations,
+    ReadOnlyMemory<byte> envelope
+) : IClientMessage
 {
-    /// <summary>Describes a request whose signature the host has verified.</summary>
-    public Request(RequestId id, ImmutableArray<ReadOnlyMemory<byte>> operations, ReadOnlyMemory<byte> envelope)
-    {
-        Id = id;
-        Operations = operations;
-        Envelope = envelope;
-    }
-
-    /// <summary>Client, session and number.</summary>
-    public RequestId Id { get; }
+    public RequestId Id { get; } = id;
 
     /// <summary>The bundle, in order: 1 .. B operations, each opaque to the protocol.</summary>
-    public ImmutableArray<ReadOnlyMemory<byte>> Operations { get; }
+    public ImmutableArray<ReadOnlyMemory<byte>> Operations { get; } = operations;
 
     /// <summary>
     /// SHA-256 of the bundle: count (u32) ‖ count × (length (u32) ‖ operation). A reply names it, because
@@ -50,7 +45,7 @@ internal sealed class Request : IClientMessage
     }
 
     /// <summary>The signed envelope exactly as received.</summary>
-    public ReadOnlyMemory<byte> Envelope { get; }
+    public ReadOnlyMemory<byte> Envelope { get; } = envelope;
 
     /// <summary>
     /// The generation of the client's session key, if the request came with a good MAC for this replica: the answer can
@@ -62,6 +57,5 @@ internal sealed class Request : IClientMessage
 
     Input IMessage.AsInput() => Input.Of(this);
 
-    /// <inheritdoc/>
     public override string ToString() => $"REQUEST {Id} ({Operations.Length} operations)";
 }

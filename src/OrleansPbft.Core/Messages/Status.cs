@@ -7,7 +7,6 @@ namespace OrleansPbft.Core;
 /// <param name="IsActive">a: whether it has the NEW-VIEW of that view; always in view 0.</param>
 /// <param name="StableCheckpoint">h, its last stable checkpoint.</param>
 /// <param name="LastExecuted">e, the last sequence number it executed.</param>
-/// <param name="Sender">i.</param>
 internal sealed record Status(
     View View,
     bool IsActive,
@@ -25,16 +24,12 @@ internal sealed record Status(
     /// <summary>o: the highest sequence number of its view at which it knows of a proposal.</summary>
     public SequenceNumber HighestOpen { get; init; } = LastExecuted;
 
-    /// <inheritdoc/>
     public MessageKind Kind => MessageKind.Status;
 
-    /// <inheritdoc/>
     public int BodyBytes => MessageEncoding.StatusBodyBytes;
 
-    /// <inheritdoc/>
     public Input AsInput() => Input.Of(this);
 
-    /// <inheritdoc/>
     public void WriteBody(ref WireWriter writer)
     {
         writer.WriteInt64(View.Number);
@@ -45,7 +40,6 @@ internal sealed record Status(
         writer.WriteInt64(HighestOpen.Value);
     }
 
-    /// <inheritdoc/>
     public override string ToString() =>
         $"STATUS {View}{(IsActive ? "" : " changing")}{(ViewsGivenUp == 0 ? "" : $" wants {WantedView}")} "
         + $"h:{StableCheckpoint} e:{LastExecuted} from {Sender}";

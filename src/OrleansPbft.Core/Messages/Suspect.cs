@@ -7,8 +7,6 @@ namespace OrleansPbft.Core;
 /// A suspicion is a lease, unless it is final. The replica repeats it with a later t while the cause lasts, and each
 /// message counts only for a short while. So an old one is worth nothing.
 /// </remarks>
-/// <param name="View">v.</param>
-/// <param name="Sender">i.</param>
 internal sealed record Suspect(View View, ReplicaId Sender) : IPeerMessage
 {
     /// <summary>t, by the wall clock of i.</summary>
@@ -17,16 +15,12 @@ internal sealed record Suspect(View View, ReplicaId Sender) : IPeerMessage
     /// <summary>g: true when i has given up v and all views before it, for good.</summary>
     public bool IsFinal { get; init; }
 
-    /// <inheritdoc/>
     public MessageKind Kind => MessageKind.Suspect;
 
-    /// <inheritdoc/>
     public int BodyBytes => MessageEncoding.SuspectBodyBytes;
 
-    /// <inheritdoc/>
     public Input AsInput() => Input.Of(this);
 
-    /// <inheritdoc/>
     public void WriteBody(ref WireWriter writer)
     {
         writer.WriteInt64(View.Number);
@@ -34,6 +28,5 @@ internal sealed record Suspect(View View, ReplicaId Sender) : IPeerMessage
         writer.WriteByte(IsFinal ? (byte)1 : (byte)0);
     }
 
-    /// <inheritdoc/>
     public override string ToString() => $"SUSPECT {View}{(IsFinal ? " for good" : "")} from {Sender}";
 }

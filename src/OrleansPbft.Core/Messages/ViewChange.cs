@@ -5,22 +5,17 @@ namespace OrleansPbft.Core;
 /// <summary>
 /// An entry of P or Q: a digest that a replica prepared, or pre-prepared, at n, and the latest view in which it did.
 /// </summary>
-/// <param name="Sequence">n.</param>
-/// <param name="Digest">d.</param>
-/// <param name="View">v.</param>
 internal readonly record struct LogEntry(SequenceNumber Sequence, Digest Digest, View View);
 
 /// <summary>
 /// ⟨VIEW-CHANGE, v, C, P, Q, i⟩: replica i has left all views before v, and says what it knows (TOCS 2002, section
 /// 4.5).
 /// </summary>
-/// <param name="View">v.</param>
 /// <param name="Certificate">C: the proof of its stable checkpoint h.</param>
 /// <param name="Prepared">
 /// P, in ascending order of n. It names at most one digest for each n: the one that prepared last.
 /// </param>
 /// <param name="PrePrepared">Q, in ascending order of n and digest.</param>
-/// <param name="Sender">i.</param>
 /// <param name="Envelope">The signed bytes as received, which a NEW-VIEW includes. Empty in one's own message.</param>
 internal sealed record ViewChange(
     View View,
@@ -37,10 +32,8 @@ internal sealed record ViewChange(
     /// <summary>h.</summary>
     public SequenceNumber StableCheckpoint => Certificate.Sequence;
 
-    /// <inheritdoc/>
     public MessageKind Kind => MessageKind.ViewChange;
 
-    /// <inheritdoc/>
     public int BodyBytes => CertificateEncoding.BytesOf(this);
 
     /// <summary>The entry of P at <paramref name="sequence"/>, or null.</summary>
@@ -75,13 +68,10 @@ internal sealed record ViewChange(
         return PreparedAt(sequence)?.Digest == digest;
     }
 
-    /// <inheritdoc/>
     public Input AsInput() => Input.Of(this);
 
-    /// <inheritdoc/>
     public void WriteBody(ref WireWriter writer) => CertificateEncoding.Write(ref writer, this);
 
-    /// <inheritdoc/>
     public IPeerMessage SignNested(EnvelopeWriter sign) => this with { Certificate = Certificate.SignNested(sign) };
 
     /// <summary>Returns true when both say the same. Their signatures may differ.</summary>
@@ -107,7 +97,6 @@ internal sealed record ViewChange(
         return low;
     }
 
-    /// <inheritdoc/>
     public override string ToString() =>
         $"VIEW-CHANGE {View} h:{StableCheckpoint} P:{Prepared.Length} Q:{PrePrepared.Length} from {Sender}";
 }

@@ -15,11 +15,6 @@ internal enum VotePhase : byte
 /// <summary>
 /// A PREPARE or a COMMIT (PBFT 4.2). Most messages are votes, so this is a value and costs no allocation.
 /// </summary>
-/// <param name="Phase">PREPARE or COMMIT.</param>
-/// <param name="View">v.</param>
-/// <param name="Sequence">n.</param>
-/// <param name="Digest">d, the digest of the batch voted for.</param>
-/// <param name="Sender">i, whose vote it is.</param>
 internal readonly record struct Vote(
     VotePhase Phase,
     View View,
@@ -28,7 +23,6 @@ internal readonly record struct Vote(
     ReplicaId Sender
 )
 {
-    /// <inheritdoc/>
     public override string ToString() =>
         $"{(Phase == VotePhase.Prepare ? "PREPARE" : "COMMIT")} {View} {Sequence} d:{Digest} from {Sender}";
 }

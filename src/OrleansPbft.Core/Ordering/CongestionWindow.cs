@@ -68,8 +68,6 @@ internal sealed class CongestionWindow(ProtocolOptions options)
     private static TimeSpan Longer(TimeSpan one, TimeSpan other) => one > other ? one : other;
 
     /// <summary>What is remembered of a batch in flight.</summary>
-    /// <param name="Bytes">Its size.</param>
-    /// <param name="ProposedAt">When it was proposed.</param>
     /// <param name="Carried">Its bytes and those ahead of it.</param>
     /// <param name="ProposingTook">Within what time all of those were proposed.</param>
     /// <param name="Since">When the batch before them was executed.</param>

@@ -41,7 +41,6 @@ internal sealed class Leader
     /// <summary>Starts a leader that does not lead until its replica says so.</summary>
     public Leader(ReplicaId self, ProtocolOptions options)
     {
-        ArgumentNullException.ThrowIfNull(options);
         _self = self;
         _options = options;
         _load = new(period: options.RequestTimeout / 20);
@@ -61,7 +60,6 @@ internal sealed class Leader
     /// <summary>Takes one input, and adds what must be done to <paramref name="outbox"/>, in order.</summary>
     public void Step(Instant now, in LeaderInput input, Outbox outbox)
     {
-        ArgumentNullException.ThrowIfNull(outbox);
         if (now > _now)
             _now = now;
         _load.Count(_now);

@@ -12,7 +12,6 @@ internal enum LeaderInputKind : byte
     /// <summary>The replica says where it stands.</summary>
     Update,
 
-    /// <summary>Time passed.</summary>
     Tick,
 
     /// <summary>
@@ -36,30 +35,23 @@ internal readonly struct LeaderInput
         WallTime = wallTime;
     }
 
-    /// <summary>What happened.</summary>
     public LeaderInputKind Kind { get; }
 
-    /// <summary>Time passed.</summary>
     public static LeaderInput Tick => new(LeaderInputKind.Tick, null);
 
-    /// <summary>The whole cluster is about to stop.</summary>
     public static LeaderInput Close => new(LeaderInputKind.Close, null);
 
     /// <summary>What the wall clock shows; only of kind <see cref="LeaderInputKind.WallClock"/>.</summary>
     public Instant WallTime { get; }
 
-    /// <summary>The request; only of kind <see cref="LeaderInputKind.Order"/>.</summary>
     public Request Request => (Request)_subject!;
 
-    /// <summary>The update; only of kind <see cref="LeaderInputKind.Update"/>.</summary>
     public LeaderUpdate Update => (LeaderUpdate)_subject!;
 
     /// <summary>The wall clock shows <paramref name="time"/> now.</summary>
     public static LeaderInput WallClock(Instant time) => new(LeaderInputKind.WallClock, null, time);
 
-    /// <summary>A request to order.</summary>
     public static LeaderInput Of(Request request) => new(LeaderInputKind.Order, request);
 
-    /// <summary>Where the replica stands.</summary>
     public static LeaderInput Of(LeaderUpdate update) => new(LeaderInputKind.Update, update);
 }

@@ -4,13 +4,10 @@ namespace OrleansPbft.Core;
 /// What a replica tells its own leader. It is a snapshot, so only the newest one matters. If one is lost, a client may
 /// lose a turn.
 /// </summary>
-/// <param name="View">The current view.</param>
 /// <param name="IsPrimary">
 /// True if the leader leads: this replica is the primary of the view, and the view is active.
 /// </param>
 /// <param name="NextSequence">The first sequence number that was free to propose when the view became active.</param>
-/// <param name="LastExecuted">The last sequence number executed here.</param>
-/// <param name="StableCheckpoint">h.</param>
 internal sealed record LeaderUpdate(
     View View,
     bool IsPrimary,

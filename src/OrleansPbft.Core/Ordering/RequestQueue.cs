@@ -75,7 +75,6 @@ internal sealed class RequestQueue
     }
 
     /// <summary>Finds each client's share, and which requests are ready within it.</summary>
-    /// <param name="now">The time.</param>
     /// <param name="areShared">
     /// True if the shares apply. Otherwise a client may have any number of requests in flight.
     /// </param>
@@ -203,7 +202,6 @@ internal sealed class RequestQueue
     }
 
     /// <summary>Drops waiting requests that need no turn any more.</summary>
-    /// <param name="requests">Those to drop.</param>
     /// <param name="known">What is dropped is removed from this set.</param>
     public void Drop(IReadOnlyList<RequestId> requests, HashSet<RequestId> known)
     {

@@ -7,7 +7,6 @@ namespace OrleansPbft.Core;
 /// <param name="period">
 /// How long a session counts: at least this long after its last request, and less than twice as long.
 /// </param>
-/// <param name="maxSize">How many sessions are counted, at most.</param>
 internal sealed class SessionCounter(TimeSpan period, int maxSize)
 {
     private readonly HashSet<SessionId> _asked = [];

@@ -79,8 +79,6 @@ internal sealed class ViewTimers(ProtocolOptions options)
     public bool IsRotationExpected(Instant now) => WasBusySince(_termBegan.Plus(options.PrimaryTerm * 0.6), now);
 
     /// <summary>Returns the time-out that has expired, if any.</summary>
-    /// <param name="primary">The primary; null if it is this replica.</param>
-    /// <param name="now">The time.</param>
     public SuspicionCause FindExpired(ReplicaId? primary, Instant now)
     {
         if (primary is { } other && now < _goneUntil[other.Index])

@@ -4,11 +4,8 @@ namespace OrleansPbft.Core;
 /// <remarks>
 /// The client is part of the id. So a stranger cannot block somebody's request by naming the same session.
 /// </remarks>
-/// <param name="Client">Whose key signed it.</param>
-/// <param name="Session">The session.</param>
 /// <param name="Number">Its number in the session, 1 or more.</param>
 internal readonly record struct RequestId(ClientId Client, SessionId Session, long Number)
 {
-    /// <inheritdoc/>
     public override string ToString() => $"{Client.ToString()[..8]}/{Session}/{Number}";
 }

@@ -22,6 +22,5 @@ internal readonly record struct SessionId(long Value)
                 | (uint)(random & int.MaxValue)
         );
 
-    /// <inheritdoc/>
     public override string ToString() => $"s{Value & int.MaxValue:x}";
 }

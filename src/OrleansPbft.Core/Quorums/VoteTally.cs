@@ -24,7 +24,6 @@ internal sealed class VoteTally(int replicas)
     /// <summary>The replicas that voted, for whatever digest.</summary>
     public ReplicaSet Voters { get; private set; }
 
-    /// <summary>Counts <paramref name="voter"/>'s vote for <paramref name="digest"/>.</summary>
     public VoteOutcome Count(ReplicaId voter, Digest digest)
     {
         if (Voters.Contains(voter))
@@ -73,6 +72,5 @@ internal sealed class VoteTally(int replicas)
         return null;
     }
 
-    /// <summary>Forgets every vote.</summary>
     public void Clear() => Voters = ReplicaSet.Empty;
 }

@@ -16,20 +16,19 @@ internal interface IClientList
     /// <summary>True if a client may have this name.</summary>
     static bool IsName(string name)
     {
-        ArgumentNullException.ThrowIfNull(name);
         return name.Length is > 0 and <= MaxNameLength
             && name.All(static c => char.IsAsciiLetterOrDigit(c) || c is '.' or '-' or '_');
     }
 
     /// <summary>Names all services of a cluster.</summary>
-    /// <param name="services">Those of the application, with commas.</param>
-    /// <param name="isListed">True if the cluster serves only the clients on its list.</param>
     static string AddTo(string services, bool isListed) => isListed ? $"{services},{ServiceName}" : services;
 
     /// <summary>How many clients are in the cluster file. They always stay on the list, and may allow others.</summary>
     int PermanentClients { get; }
 
-    /// <summary>Replaces the clients that are in the cluster file. Those that leave take along whom they allowed.</summary>
+    /// <summary>
+    /// Replaces the clients that are in the cluster file. Those that leave take along whom they allowed.
+    /// </summary>
     void SetPermanent(IEnumerable<(ClientId Client, string Name)> clients);
 
     /// <summary>The client that put this one on the list. Zero if it is in the cluster file, or not listed.</summary>

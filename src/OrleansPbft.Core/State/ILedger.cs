@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core;
 
-/// <summary>The service that records every ordered operation in a Merkle log (ADR 0055). It does not count against the quota.</summary>
+/// <summary>
+/// The service that records every ordered operation in a Merkle log (ADR 0055). It does not count against the quota.
+/// </summary>
 internal interface ILedger
 {
     /// <summary>The name under which a cluster has it, behind the services of the application.</summary>
@@ -17,9 +19,7 @@ internal interface ILedger
     long Begin(Request request);
 
     /// <summary>Records the operation that has just ended.</summary>
-    /// <param name="context">Who asked, and when.</param>
     /// <param name="operation">The operation, with its <see cref="ServiceAddress"/>.</param>
-    /// <param name="result">Its result.</param>
     void Append(in OperationContext context, ReadOnlySpan<byte> operation, OperationResult result);
 
     /// <summary>Drops the oldest entries that exceed the retention. It is called after each batch.</summary>
@@ -29,18 +29,23 @@ internal interface ILedger
 /// <summary>A service that tells the ledger what its operations change, and who may read them.</summary>
 internal interface IHistorySource
 {
-    /// <summary>The keys or grains that the last operation changed, each once, in UTF-8. Valid if it was done.</summary>
+    /// <summary>
+    /// The keys or grains that the last operation changed, each once, in UTF-8. Valid if it was done.
+    /// </summary>
     IEnumerable<ReadOnlyMemory<byte>> LastChanged { get; }
 
     /// <summary>Returns a key or grain as <see cref="LastChanged"/> spells it.</summary>
-    /// <param name="name">As the reader spelt it.</param>
     /// <param name="reader">Who wants its history; null for this replica's operator.</param>
-    /// <exception cref="OperationRejectedException">There can be no such thing, or the reader may not see its history.</exception>
+    /// <exception cref="OperationRejectedException">
+    /// There can be no such thing, or the reader may not see its history.
+    /// </exception>
     string ResolveForHistory(string name, ClientId? reader);
 
     /// <summary>True if a client may read an operation of another one, and its result.</summary>
     bool MayRead(ClientId reader, ReadOnlySpan<byte> operation);
 
-    /// <summary>True for an operation that the service offers to every client, whatever the application allows.</summary>
+    /// <summary>
+    /// True for an operation that the service offers to every client, whatever the application allows.
+    /// </summary>
     bool NeedsNoRight(ReadOnlySpan<byte> operation) => false;
 }

@@ -13,17 +13,21 @@ public interface IStateMachine
     /// </summary>
     string Name { get; }
 
-    /// <summary>The whole state, with everything applied so far: the service's own tree, updated when this is read.</summary>
+    /// <summary>
+    /// The whole state, with everything applied so far: the service's own tree, updated when this is read.
+    /// </summary>
     /// <remarks>
-    /// It is read after each batch. A service that keeps its data in this one tree needs no memory for it. One that fills a
-    /// new tree each time works too, but then each batch costs the whole state.
+    /// It is read after each batch. A service that keeps its data in this one tree needs no memory for it. One that
+    /// fills a new tree each time works too, but then each batch costs the whole state.
     /// </remarks>
     StateTree State { get; }
 
     /// <summary>The root of <see cref="State"/>.</summary>
     internal Digest Root => State.Root;
 
-    /// <summary>True if the replica leaves <see cref="StateQuota"/> to this service, which applies it itself or is exempt.</summary>
+    /// <summary>
+    /// True if the replica leaves <see cref="StateQuota"/> to this service, which applies it itself or is exempt.
+    /// </summary>
     internal bool ChecksQuota => false;
 
     /// <summary>
@@ -47,17 +51,24 @@ public interface IStateMachine
     /// <exception cref="OperationRejectedException">The operation is malformed or not read-only.</exception>
     void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result);
 
-    /// <summary>Answers a read-only operation of a client. Implement this too if the answer depends on who asks.</summary>
+    /// <summary>
+    /// Answers a read-only operation of a client. Implement this too if the answer depends on who asks.
+    /// </summary>
     /// <param name="operation">The operation.</param>
     /// <param name="client">The client that signed the read.</param>
     /// <param name="result">Takes the answer.</param>
-    /// <exception cref="OperationRejectedException">The operation is malformed, not read-only or not allowed.</exception>
+    /// <exception cref="OperationRejectedException">
+    /// The operation is malformed, not read-only or not allowed.
+    /// </exception>
     void Query(ReadOnlySpan<byte> operation, ClientId client, IBufferWriter<byte> result) => Query(operation, result);
 
     /// <summary>
     /// Replaces the whole state by <paramref name="state"/>. From then on the tree belongs to the service.
     /// </summary>
     /// <returns>False if this is no state of this service. Nothing has changed then.</returns>
-    /// <remarks>It is called at each start, and to take back an operation that the quota refuses. So it should not read all entries.</remarks>
+    /// <remarks>
+    /// It is called at each start, and to take back an operation that the quota refuses. So it should not read all
+    /// entries.
+    /// </remarks>
     bool Restore(StateTree state);
 }

@@ -66,7 +66,6 @@ internal static class OperationResults
     /// Byzantine replicas can neither hide it nor name another one.
     /// </summary>
     /// <param name="encodings">What each replica answered to the same request.</param>
-    /// <param name="faulty">f.</param>
     public static int FindDispute(ReadOnlyMemory<byte>[] encodings, int faulty)
     {
         var readable = encodings.Select(static one => TryRead(one, out var results) ? results : []).ToArray();
@@ -230,7 +229,6 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
     /// <summary>Copies the results into a new array.</summary>
     public byte[] ToArray() => _buffer.AsSpan(0, _length).ToArray();
 
-    /// <inheritdoc/>
     public void Advance(int count)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(count);
@@ -241,7 +239,6 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
         _room -= count;
     }
 
-    /// <inheritdoc/>
     public Memory<byte> GetMemory(int sizeHint = 0)
     {
         if (sizeHint > _maxRoom)
@@ -253,7 +250,6 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
         return memory;
     }
 
-    /// <inheritdoc/>
     public Span<byte> GetSpan(int sizeHint = 0) => GetMemory(sizeHint).Span;
 
     private void Reserve(int bytes)

@@ -4,8 +4,6 @@ using System.Text;
 namespace OrleansPbft.Core;
 
 /// <summary>Is told that an operation ended with an exception.</summary>
-/// <param name="operation">The operation, as its service got it.</param>
-/// <param name="failure">The exception.</param>
 internal delegate void OperationFailureHandler(ReadOnlySpan<byte> operation, Exception failure);
 
 /// <summary>
@@ -38,16 +36,11 @@ internal sealed class ReplicatedState
     private readonly OperationResultsBuilder _readResults = new();
 
     /// <summary>Starts empty, before the first batch.</summary>
-    /// <param name="options">n, and the limits.</param>
-    /// <param name="cluster">The id of the cluster.</param>
-    /// <param name="pages">Keeps the pages.</param>
     /// <param name="services">
     /// The services, in the same order at every replica. <see cref="ServiceAddress"/> says how operations find theirs.
     /// </param>
     public ReplicatedState(ProtocolOptions options, ClusterId cluster, PageStore pages, params IStateMachine[] services)
     {
-        ArgumentNullException.ThrowIfNull(options);
-        ArgumentNullException.ThrowIfNull(services);
         if (services.Length is 0 or > ServiceAddress.MaxServices)
             throw new ArgumentException($"A cluster has 1 to {ServiceAddress.MaxServices} services.", nameof(services));
         foreach (var service in services)
@@ -90,10 +83,11 @@ internal sealed class ReplicatedState
     /// </summary>
     public bool IsLost => Pages.FailedLoads != _failedLoads;
 
-    /// <summary>How many bytes count against the quota: the <see cref="StateTree.Size"/> of all services but the ledger.</summary>
+    /// <summary>
+    /// How many bytes count against the quota: the <see cref="StateTree.Size"/> of all services but the ledger.
+    /// </summary>
     public long Size => _trees.Skip(1).Where((_, i) => _services[i] is not ILedger).Sum(static tree => tree.Size);
 
-    /// <summary>The last sequence number executed.</summary>
     public SequenceNumber LastExecuted { get; private set; }
 
     /// <summary>True when the epoch has ended. <see cref="LastExecuted"/> is then its last checkpoint.</summary>
@@ -109,7 +103,6 @@ internal sealed class ReplicatedState
     /// <summary>Is told each exception with which an operation ends, for the log. It must not throw.</summary>
     public OperationFailureHandler? OnOperationFailed { get; set; }
 
-    /// <summary>How many sessions there are.</summary>
     public int Sessions => _sessions.Count;
 
     /// <summary>The services, in the order of the cluster.</summary>
@@ -130,7 +123,9 @@ internal sealed class ReplicatedState
         return new(LastExecuted, header.ComputeDigest(Configuration, LastExecuted), header, Pages.Storage);
     }
 
-    /// <summary>Replaces services, sessions, agreed time and last executed at once. It reads only the sessions and the roots.</summary>
+    /// <summary>
+    /// Replaces services, sessions, agreed time and last executed at once. It reads only the sessions and the roots.
+    /// </summary>
     /// <returns>False if these services or options cannot have such a state. Nothing has changed then.</returns>
     /// <exception cref="DamagedPageException">A page cannot be read.</exception>
     public bool Restore(StateSnapshot snapshot)
@@ -206,7 +201,9 @@ internal sealed class ReplicatedState
     /// <summary>
     /// Executes the batch at n = last executed + 1, each request at most once, and replies to all that are not put off.
     /// </summary>
-    /// <returns>False if the state is lost. The batch then does not count as executed, but its replies so far are right.</returns>
+    /// <returns>
+    /// False if the state is lost. The batch then does not count as executed, but its replies so far are right.
+    /// </returns>
     internal bool Execute(SequenceNumber sequence, Batch batch, View view, ReplicaId self, Outbox outbox)
     {
         Invariant.Require(!HasEnded && !IsLost, "nothing is executed after the end of an epoch, or without a state");
@@ -241,10 +238,9 @@ internal sealed class ReplicatedState
     }
 
     /// <summary>
-    /// Returns the results of a read's operations, all from the state after <see cref="LastExecuted"/>. Null if the state is lost.
+    /// Returns the results of a read's operations, all from the state after <see cref="LastExecuted"/>. Null if the
+    /// state is lost.
     /// </summary>
-    /// <param name="read">The read.</param>
-    /// <param name="work">What it cost.</param>
     internal byte[]? Query(Read read, out long work)
     {
         using var culture = CommonCulture.Enter();
@@ -255,7 +251,9 @@ internal sealed class ReplicatedState
         return IsLost ? null : results;
     }
 
-    /// <summary>Returns the results of one operation as a request or read of its own, without a session. For testers.</summary>
+    /// <summary>
+    /// Returns the results of one operation as a request or read of its own, without a session. For testers.
+    /// </summary>
     internal byte[] RunAlone(ReadOnlySpan<byte> operation, in OperationContext context, bool isRead, out long work)
     {
         using var culture = CommonCulture.Enter();
@@ -417,8 +415,8 @@ internal sealed class ReplicatedState
         ServiceAddress.IsFor(operation.Span, _services.Length - 1);
 
     /// <summary>
-    /// Gives each service its tree; the first one is that of the sessions. False if a service refuses its tree, or makes
-    /// something else of it.
+    /// Gives each service its tree; the first one is that of the sessions. False if a service refuses its tree, or
+    /// makes something else of it.
     /// </summary>
     private bool RestoreServices(StateTree[] trees)
     {

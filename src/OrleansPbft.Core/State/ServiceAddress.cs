@@ -13,9 +13,7 @@ internal static class ServiceAddress
     private const byte First = 0x80;
 
     /// <summary>Addresses an operation to a service.</summary>
-    /// <param name="operation">The operation, as the service reads it.</param>
     /// <param name="service">The place of the service, from 0.</param>
-    /// <param name="services">How many services the cluster has.</param>
     public static ReadOnlyMemory<byte> Add(ReadOnlyMemory<byte> operation, int service, int services)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThanOrEqual((uint)service, (uint)services, nameof(service));
@@ -26,7 +24,9 @@ internal static class ServiceAddress
     public static bool IsFor(ReadOnlySpan<byte> operation, int service) =>
         !operation.IsEmpty && operation[0] == First + service;
 
-    /// <summary>The place of an operation's service, in a cluster that has several; null if there is no such service.</summary>
+    /// <summary>
+    /// The place of an operation's service, in a cluster that has several; null if there is no such service.
+    /// </summary>
     public static int? Find(ReadOnlySpan<byte> operation, int services) =>
         operation is [>= First and var address, ..] && address - First < services ? address - First : null;
 

@@ -16,16 +16,13 @@ internal enum RequestState
 }
 
 /// <summary>The result of an executed request.</summary>
-/// <param name="Number">Its number in the session.</param>
-/// <param name="Sequence">Where it was executed.</param>
-/// <param name="Request">The digest of the request.</param>
 /// <param name="Results">Its encoded results; null when they were dropped to save room.</param>
 internal sealed record CachedReply(long Number, SequenceNumber Sequence, Digest Request, byte[]? Results);
 
 /// <summary>One session: its window of executed requests, and their results. Part of the replicated state.</summary>
 /// <remarks>
-/// Each kept reply is also an entry of <paramref name="tree"/>. Key: session (i64) ‖ client ‖ number modulo W (u16), all
-/// big-endian. Version: the number. Value: allowed by ‖ n (i64) ‖ request's digest ‖ has results (u8) ‖ results.
+/// Each kept reply is also an entry of <paramref name="tree"/>. Key: session (i64) ‖ client ‖ number modulo W (u16),
+/// all big-endian. Version: the number. Value: allowed by ‖ n (i64) ‖ request's digest ‖ has results (u8) ‖ results.
 /// </remarks>
 internal sealed class Session(StateTree tree, SessionId id, ClientId client, int window, ClientId allowedBy = default)
 {
@@ -88,7 +85,9 @@ internal sealed class Session(StateTree tree, SessionId id, ClientId client, int
         DropResults(maxBytes);
     }
 
-    /// <summary>Reads all sessions of a tree. Null if it has anything else, or was written with another window.</summary>
+    /// <summary>
+    /// Reads all sessions of a tree. Null if it has anything else, or was written with another window.
+    /// </summary>
     public static List<Session>? ReadAll(StateTree tree, int window)
     {
         List<Session> sessions = [];

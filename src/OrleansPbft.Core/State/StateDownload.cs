@@ -17,7 +17,6 @@ internal sealed class StateDownload
     private readonly Stack<PageId> _ready = []; // may still name pages that have arrived
 
     /// <summary>Begins with the header.</summary>
-    /// <param name="target">A certified checkpoint.</param>
     /// <param name="local">The replica's own state. It may go on, and is not changed.</param>
     /// <param name="completeUpTo">
     /// An earlier checkpoint whose pages are all there. Pages that have not changed since are not even read. Null to
@@ -29,10 +28,8 @@ internal sealed class StateDownload
         Wish(PageId.Header);
     }
 
-    /// <summary>n of the target.</summary>
     public SequenceNumber Sequence { get; }
 
-    /// <summary>The target's digest.</summary>
     public Digest Digest { get; }
 
     /// <summary>The earlier checkpoint that it builds on; null for none.</summary>
@@ -46,16 +43,16 @@ internal sealed class StateDownload
     /// <summary>True if <see cref="Walk"/> has something to do.</summary>
     public bool CanWalk => _unvisited.Count > 0 && _wants.Count < MaxWanted;
 
-    /// <summary>How many chunks were taken so far.</summary>
     public long ChunksTaken { get; private set; }
 
-    /// <summary>How many bytes these chunks had.</summary>
     public long BytesTaken { get; private set; }
 
     /// <summary>How many of the target's <see cref="StateSnapshot.Bytes"/> are known to be there.</summary>
     public long BytesPresent { get; private set; }
 
-    /// <summary>Looks for the next pages in the storage. Returns how many it has tried to read, up to a limit.</summary>
+    /// <summary>
+    /// Looks for the next pages in the storage. Returns how many it has tried to read, up to a limit.
+    /// </summary>
     public int Walk(int maxPages)
     {
         var read = 0;
@@ -78,7 +75,9 @@ internal sealed class StateDownload
         return read;
     }
 
-    /// <summary>Gives the next chunk to ask a donor for. False if every one that is known to be missing is outstanding.</summary>
+    /// <summary>
+    /// Gives the next chunk to ask a donor for. False if every one that is known to be missing is outstanding.
+    /// </summary>
     public bool TryNextWanted(out PageId id)
     {
         while (_ready.TryPop(out id))
@@ -93,7 +92,9 @@ internal sealed class StateDownload
     /// <summary>Returns true when a chunk is missing, whether it is outstanding or not.</summary>
     public bool Wants(PageId id) => _wants.ContainsKey(id);
 
-    /// <summary>Ends the wait for a chunk, so that another donor can be asked for it. If it still comes, it is taken.</summary>
+    /// <summary>
+    /// Ends the wait for a chunk, so that another donor can be asked for it. If it still comes, it is taken.
+    /// </summary>
     public void GiveBack(PageId id)
     {
         if (!_wants.GetValueOrDefault(id))
@@ -102,7 +103,9 @@ internal sealed class StateDownload
         _ready.Push(id);
     }
 
-    /// <summary>Takes a chunk from a donor. Never throws. A bad chunk changes nothing, and can be asked of another donor.</summary>
+    /// <summary>
+    /// Takes a chunk from a donor. Never throws. A bad chunk changes nothing, and can be asked of another donor.
+    /// </summary>
     public ChunkOutcome Offer(PageId id, ReadOnlyMemory<byte> bytes)
     {
         if (!Wants(id))

@@ -10,8 +10,8 @@ namespace OrleansPbft.Core;
 /// </summary>
 /// <remarks>
 /// The first tree holds the sessions and has no name. The others belong to the services and have their names. Encoded:
-/// time (i64) ‖ count (u8) ‖ count × (length (u8) ‖ name ‖ id of the root page ‖ entries (i64) ‖ size (i64) ‖ length (u16)
-/// ‖ header). This is the first chunk of every transfer.
+/// time (i64) ‖ count (u8) ‖ count × (length (u8) ‖ name ‖ id of the root page ‖ entries (i64) ‖ size (i64) ‖ length
+/// (u16) ‖ header). This is the first chunk of every transfer.
 /// </remarks>
 internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<StateHeader.Tree> Trees)
 {

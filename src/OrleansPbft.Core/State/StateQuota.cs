@@ -1,6 +1,8 @@
 namespace OrleansPbft.Core;
 
-/// <summary>The rule of <see cref="ProtocolOptions.MaxStateMiB"/>: while the state is full, no operation may make it larger.</summary>
+/// <summary>
+/// The rule of <see cref="ProtocolOptions.MaxStateMiB"/>: while the state is full, no operation may make it larger.
+/// </summary>
 internal static class StateQuota
 {
     /// <summary>What the caller is told.</summary>

@@ -2,12 +2,12 @@ using System.Text;
 
 namespace OrleansPbft.Core;
 
-/// <summary>The state as it was at one checkpoint: its header, and where its pages are. Any thread may read it.</summary>
-/// <remarks>The pages stay while the replica needs this state, or while it is leased (<see cref="PageCollector"/>).</remarks>
-/// <param name="Sequence">n of the checkpoint.</param>
-/// <param name="Digest">The state's digest there: what the CHECKPOINT says.</param>
-/// <param name="Header">Names the trees and their roots.</param>
-/// <param name="Storage">Has the pages.</param>
+/// <summary>
+/// The state as it was at one checkpoint: its header, and where its pages are. Any thread may read it.
+/// </summary>
+/// <remarks>
+/// The pages stay while the replica needs this state, or while it is leased (<see cref="PageCollector"/>).
+/// </remarks>
 internal sealed record StateSnapshot(SequenceNumber Sequence, Digest Digest, StateHeader Header, IPageStorage Storage)
 {
     private const int MaxNamed = 3;
@@ -20,7 +20,9 @@ internal sealed record StateSnapshot(SequenceNumber Sequence, Digest Digest, Sta
     /// <summary>How many bytes all entries take, with those of the sessions.</summary>
     public long Bytes => Roots.Sum(static root => root.Size);
 
-    /// <summary>The most bytes that any page takes: a leaf with the largest entry, or with the largest result.</summary>
+    /// <summary>
+    /// The most bytes that any page takes: a leaf with the largest entry, or with the largest result.
+    /// </summary>
     public static int MaxChunkBytes(ProtocolOptions options) =>
         1 + PageEntry.HeadBytes + Math.Max(StateEntry.MaxBytes, Session.EntryOverheadBytes + options.MaxResultBytes);
 
@@ -46,7 +48,9 @@ internal sealed record StateSnapshot(SequenceNumber Sequence, Digest Digest, Sta
     /// <exception cref="DamagedPageException">A page cannot be read.</exception>
     public void Verify() => _ = ReadPages().Count();
 
-    /// <summary>Returns the same state in another storage, to which it copies all pages. Nothing is copied to its own.</summary>
+    /// <summary>
+    /// Returns the same state in another storage, to which it copies all pages. Nothing is copied to its own.
+    /// </summary>
     /// <exception cref="DamagedPageException">A page cannot be read.</exception>
     public StateSnapshot CopyTo(IPageStorage other)
     {

@@ -3,12 +3,15 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace OrleansPbft.Core;
 
-/// <summary>A service's whole state as the core understands it: a short header, and entries in the order of their keys.</summary>
+/// <summary>
+/// A service's whole state as the core understands it: a short header, and entries in the order of their keys.
+/// </summary>
 /// <remarks>
-/// <para>After each batch, the replica moves the changes into a Merkle B+ tree, whose pages are on disk if it is durable.
-/// It looks only at what the entries are then, so the order of changes, and changes that were taken back, leave no trace.</para>
-/// <para>Any member may read the disk. Let its exceptions pass: the replica discards the result anyway, repairs its state,
-/// and executes the operation again. Not thread-safe.</para>
+/// <para>After each batch, the replica moves the changes into a Merkle B+ tree, whose pages are on disk if it is
+/// durable. It looks only at what the entries are then, so the order of changes, and changes that were taken back,
+/// leave no trace.</para>
+/// <para>Any member may read the disk. Let its exceptions pass: the replica discards the result anyway, repairs its
+/// state, and executes the operation again. Not thread-safe.</para>
 /// </remarks>
 [Experimental("PBFT901")]
 public sealed class StateTree
@@ -77,7 +80,9 @@ public sealed class StateTree
     /// <inheritdoc cref="Page.UnsavedBytes"/>
     internal long UnsavedBytes => _root?.UnsavedBytes ?? 0;
 
-    /// <summary>Counts the bytes of the leaves that are looked at, cached or not. So it is the same at every replica.</summary>
+    /// <summary>
+    /// Counts the bytes of the leaves that are looked at, cached or not. So it is the same at every replica.
+    /// </summary>
     internal long BytesVisited { get; set; }
 
     /// <summary>Sets the header; the bytes are copied.</summary>
@@ -110,8 +115,12 @@ public sealed class StateTree
     /// <summary>The entry at <paramref name="key"/>, or null.</summary>
     public StateEntry? Find(ReadOnlySpan<byte> key) => Get(key) is { } entry ? StateEntry.Of(entry) : null;
 
-    /// <summary>Returns a tree with the same content, at no cost. Later changes to one do not affect the other.</summary>
-    /// <remarks>Use it within an operation, for example to take changes back. The replica deletes the pages of old forks.</remarks>
+    /// <summary>
+    /// Returns a tree with the same content, at no cost. Later changes to one do not affect the other.
+    /// </summary>
+    /// <remarks>
+    /// Use it within an operation, for example to take changes back. The replica deletes the pages of old forks.
+    /// </remarks>
     public StateTree Fork()
     {
         var fork = new StateTree();
@@ -152,8 +161,6 @@ public sealed class StateTree
 
     /// <summary>Returns the tree that follows this committed one, with the content of another.</summary>
     /// <param name="working">The service's tree. It becomes a fork of the result.</param>
-    /// <param name="updater">Makes the pages.</param>
-    /// <param name="sequence">n of the batch.</param>
     /// <exception cref="DamagedPageException">A page cannot be read.</exception>
     internal StateTree Commit(StateTree working, TreeUpdater updater, SequenceNumber sequence)
     {
@@ -174,7 +181,9 @@ public sealed class StateTree
     /// <inheritdoc cref="Page.SaveLeaves"/>
     internal void SaveLeaves() => _root?.SaveLeaves(_pages!);
 
-    /// <summary>The entries that another saved tree lacks, or has otherwise. It skips the pages that both have.</summary>
+    /// <summary>
+    /// The entries that another saved tree lacks, or has otherwise. It skips the pages that both have.
+    /// </summary>
     internal IEnumerable<PageEntry> Except(StateTree other) => _root is null ? [] : Except(_root, other);
 
     private static IEnumerable<PageEntry> Merge(

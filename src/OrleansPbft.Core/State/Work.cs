@@ -9,7 +9,9 @@ internal static class Work
     /// <summary>What an operation costs if it is rejected or fails. That takes exceptions, which are slow.</summary>
     public const int OfFailure = 16 << 10;
 
-    /// <summary>How many bytes of a leaf the key-value store looks at for one unit. It may have to read and hash them.</summary>
+    /// <summary>
+    /// How many bytes of a leaf the key-value store looks at for one unit. It may have to read and hash them.
+    /// </summary>
     public const int LeafBytesPerUnit = 32;
 
     /// <summary>

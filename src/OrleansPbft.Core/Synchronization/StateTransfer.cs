@@ -7,9 +7,10 @@ namespace OrleansPbft.Core;
 /// </summary>
 /// <remarks>
 /// <para>The promise: a transfer or repair is reported only when the journal has saved its state.</para>
-/// <para>Chunks come from several donors at once, and each is verified against the certified digest (TOCS 2002,
-/// section 6.2). Meanwhile the replica goes on voting. If the checkpoint moves on, the download is finished all the same.
-/// The next one then needs only what has changed since, so they get shorter while pages come faster than they change.</para>
+/// <para>Chunks come from several donors at once, and each is verified against the certified digest (TOCS 2002, section
+/// 6.2). Meanwhile the replica goes on voting. If the checkpoint moves on, the download is finished all the same. The
+/// next one then needs only what has changed since, so they get shorter while pages come faster than they
+/// change.</para>
 /// </remarks>
 internal sealed class StateTransfer(ReplicaContext context, ReplicatedState state) : ReplicaComponent(context)
 {
@@ -25,7 +26,9 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     /// </summary>
     public const int MaxRequests = 32;
 
-    /// <summary>How many local pages are read at a time. The walk then pauses for as long as that took, and the replica votes.</summary>
+    /// <summary>
+    /// How many local pages are read at a time. The walk then pauses for as long as that took, and the replica votes.
+    /// </summary>
     private const int PagesPerSlice = 256;
 
     private readonly Donor[] _donors =
@@ -169,7 +172,9 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
             Raise(new ReplicaEvent.StateUnavailable());
     }
 
-    /// <summary>Starts a transfer. After damage or a divergence, it relies on no page that it has not verified.</summary>
+    /// <summary>
+    /// Starts a transfer. After damage or a divergence, it relies on no page that it has not verified.
+    /// </summary>
     private void Start()
     {
         (_damage, _taken) = (state.Pages.Damage, default);

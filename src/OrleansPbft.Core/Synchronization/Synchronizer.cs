@@ -63,7 +63,6 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
     /// <summary>
     /// Sends a peer the votes that it lacks. If it is ahead, it gets our STATUS, and so sends what we lack.
     /// </summary>
-    /// <param name="peer">Where the peer stands.</param>
     /// <param name="sentBefore">How many messages the other components have sent it, for the report.</param>
     public void Retransmit(Status peer, int sentBefore)
     {

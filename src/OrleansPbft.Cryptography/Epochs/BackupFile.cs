@@ -6,15 +6,14 @@ namespace OrleansPbft.Cryptography;
 
 /// <summary>What a backup says before its chunks.</summary>
 /// <param name="Cluster">The cluster file, up to the epoch of the state.</param>
-/// <param name="State">The checkpoint.</param>
 internal sealed record BackupHead(ClusterFileContent Cluster, CertifiedState State);
 
 /// <summary>
 /// The state at one checkpoint with everything that proves it, as a stream (docs/reference/cluster-file.md#backups).
 /// </summary>
 /// <remarks>
-/// A line that names the format, and then frames of length (u32) ‖ bytes: the <see cref="BackupHead"/> as JSON, each chunk
-/// as id ‖ bytes, and an empty one.
+/// A line that names the format, and then frames of length (u32) ‖ bytes: the <see cref="BackupHead"/> as JSON, each
+/// chunk as id ‖ bytes, and an empty one.
 /// </remarks>
 internal sealed class BackupFile : IDisposable
 {
@@ -45,7 +44,6 @@ internal sealed class BackupFile : IDisposable
     /// <summary>The cluster's history. Compare its id with one that you trust.</summary>
     public ClusterFile Cluster { get; }
 
-    /// <summary>The checkpoint.</summary>
     public CheckpointId Id { get; }
 
     /// <summary>Who signed it; nobody if it is the start of its epoch, which the cluster file proves.</summary>
@@ -57,7 +55,6 @@ internal sealed class BackupFile : IDisposable
     private static ReadOnlySpan<byte> Magic => "OrleansPbft backup 2\n"u8;
 
     /// <summary>Opens a file, and verifies everything but its entries.</summary>
-    /// <param name="path">The file.</param>
     /// <param name="isCertified">False for a state that a recovery makes, which nobody has signed yet.</param>
     /// <exception cref="InvalidDataException">It is damaged or forged.</exception>
     /// <exception cref="IOException">It cannot be read.</exception>
@@ -77,7 +74,6 @@ internal sealed class BackupFile : IDisposable
 
     /// <summary>Makes the bytes of a backup, piece by piece.</summary>
     /// <param name="cluster">The cluster, up to the epoch of the state.</param>
-    /// <param name="state">The checkpoint.</param>
     /// <param name="chunks">The result of <see cref="StateSnapshot.ReadAll"/>.</param>
     public static IEnumerable<ReadOnlyMemory<byte>> Encode(
         ClusterFile cluster,

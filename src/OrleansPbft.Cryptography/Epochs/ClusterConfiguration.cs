@@ -8,8 +8,8 @@ namespace OrleansPbft.Cryptography;
 /// Everything that the replicas of one epoch agree on: members, services, options, clients and program (ADR 0049).
 /// </summary>
 /// <remarks>
-/// It is a set of named settings, and its digest covers all of them. Each configuration has only one spelling. The other
-/// properties are read from the settings.
+/// It is a set of named settings, and its digest covers all of them. Each configuration has only one spelling. The
+/// other properties are read from the settings.
 /// </remarks>
 internal sealed class ClusterConfiguration
 {
@@ -85,11 +85,15 @@ internal sealed class ClusterConfiguration
     /// <summary>The names of the application's services, with commas.</summary>
     public string Service { get; }
 
-    /// <summary>The names of all services: then the ledger and the list of clients if it has them, and the configuration itself.</summary>
+    /// <summary>
+    /// The names of all services: then the ledger and the list of clients if it has them, and the configuration itself.
+    /// </summary>
     public string AllServices =>
         $"{IClientList.AddTo(ILedger.AddTo(Service, Options), isListed: !Clients.IsEmpty)},{IConfigurationService.ServiceName}";
 
-    /// <summary>n and the <see cref="ClusterParameters"/>. All other options have their defaults, which mean nothing here.</summary>
+    /// <summary>
+    /// n and the <see cref="ClusterParameters"/>. All other options have their defaults, which mean nothing here.
+    /// </summary>
     public ProtocolOptions Options { get; }
 
     /// <summary>The clients that may always use the cluster, and may allow others. None if all are served.</summary>
@@ -101,7 +105,9 @@ internal sealed class ClusterConfiguration
     /// <summary>The clients that alone may give clients names and roles. Empty if nobody can have roles.</summary>
     public ImmutableArray<ClientId> RoleAuthority { get; }
 
-    /// <summary>The settings that name the program. Empty until a quorum of a new cluster's silos has declared it.</summary>
+    /// <summary>
+    /// The settings that name the program. Empty until a quorum of a new cluster's silos has declared it.
+    /// </summary>
     public ImmutableSortedDictionary<string, string> Program { get; }
 
     /// <summary>The state with which a recovered cluster began; the empty one for any other.</summary>
@@ -114,7 +120,6 @@ internal sealed class ClusterConfiguration
             .Add(Setting.Program + "protocol", ProtocolVersion);
 
     /// <summary>Makes a founding document.</summary>
-    /// <param name="members">The founders.</param>
     /// <param name="service">The names of the services, with commas.</param>
     /// <param name="options">Only the <see cref="ClusterParameters"/> and the mode of authentication are used.</param>
     /// <param name="clients">The first clients; none if all are served.</param>
@@ -175,15 +180,18 @@ internal sealed class ClusterConfiguration
                 .SetItem(Setting.Cluster, cluster.ToString())
         );
 
-    /// <summary>Finds a setting in <paramref name="changes"/> that has no effect on <see cref="Next"/>; null if there is none.</summary>
+    /// <summary>
+    /// Finds a setting in <paramref name="changes"/> that has no effect on <see cref="Next"/>; null if there is none.
+    /// </summary>
     public string? FindRedundant(ConfigurationChanges changes) =>
         changes.Values.Keys.FirstOrDefault(name =>
             name is Setting.Epoch or Setting.Previous or Setting.Cluster
             || Settings.GetValueOrDefault(name) == changes.Values[name]
         );
 
-    /// <summary>Says how a program differs from the agreed one, such as "Bank.Grains has changed"; null if it does not.</summary>
-    /// <param name="program">Its settings.</param>
+    /// <summary>
+    /// Says how a program differs from the agreed one, such as "Bank.Grains has changed"; null if it does not.
+    /// </summary>
     public string? DescribeDifference(IReadOnlyDictionary<string, string> program) =>
         Program.IsEmpty ? null : ProgramDifference.Describe(Program, program);
 

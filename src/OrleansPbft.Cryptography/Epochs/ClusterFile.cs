@@ -78,7 +78,9 @@ internal sealed class ClusterFile
     public ClusterFile With(EpochCertificate certificate) =>
         new(_configurations.Add(new(certificate.Verify(Current))), Signatures, Certificates.Add(certificate));
 
-    /// <summary>Adds the certificates that somebody has sent for the epochs from the current one on, up to the first false one.</summary>
+    /// <summary>
+    /// Adds the certificates that somebody has sent for the epochs from the current one on, up to the first false one.
+    /// </summary>
     public ClusterFile WithProven(EpochCertificate[] page)
     {
         var proven = EpochCertificate.Verify(Current, page);
@@ -156,7 +158,6 @@ internal sealed class ClusterFile
     }
 
     /// <summary>Reads and verifies a file.</summary>
-    /// <param name="path">The file.</param>
     /// <param name="allowsUnsigned">True to accept a founding document that not all founders have signed.</param>
     /// <exception cref="InvalidDataException">The file is not valid. The message names it and says why.</exception>
     /// <exception cref="IOException">The file cannot be read.</exception>
@@ -164,8 +165,8 @@ internal sealed class ClusterFile
         Read(path, json => Parse(json, allowsUnsigned));
 
     /// <summary>
-    /// Reads the file in a member's or client's own folder. A long history is verified once, and a MAC beside the file says
-    /// so from then on. Its key is the folder's client key, so nobody else can make one.
+    /// Reads the file in a member's or client's own folder. A long history is verified once, and a MAC beside the file
+    /// says so from then on. Its key is the folder's client key, so nobody else can make one.
     /// </summary>
     /// <inheritdoc cref="Load" path="/exception"/>
     public static ClusterFile LoadOwn(string path) => Read(path, json =>
@@ -181,7 +182,9 @@ internal sealed class ClusterFile
     /// <exception cref="InvalidDataException">It is not valid. The message says why.</exception>
     public static ClusterFile Parse(string json, bool allowsUnsigned = false) => Of(Decode(json), allowsUnsigned);
 
-    /// <summary>Reads a text that this program has verified before. It verifies the founding and the last epoch, against damage.</summary>
+    /// <summary>
+    /// Reads a text that this program has verified before. It verifies the founding and the last epoch, against damage.
+    /// </summary>
     /// <inheritdoc cref="Parse" path="/exception"/>
     public static ClusterFile ParseVerified(string json)
     {

@@ -5,10 +5,9 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Cryptography;
 
 /// <summary>
-/// A command to the <see cref="ConfigurationService"/>. It carries its member's signature, so any client may send it. The
-/// result is a <see cref="MemberRecord"/>: that of the proposer for a response, and else that of the member.
+/// A command to the <see cref="ConfigurationService"/>. It carries its member's signature, so any client may send it.
+/// The result is a <see cref="MemberRecord"/>: that of the proposer for a response, and else that of the member.
 /// </summary>
-/// <param name="Member">The member that speaks.</param>
 [JsonDerivedType(typeof(ReadMember), "read")]
 [JsonDerivedType(typeof(RequestCheckpoint), "checkpoint")]
 [JsonDerivedType(typeof(Propose), "propose")]
@@ -27,10 +26,8 @@ internal record ReadMember(string Member) : ConfigurationCommand(Member);
 internal sealed record RequestCheckpoint(string Member) : ReadMember(Member);
 
 /// <summary>Opens a proposal, and approves it.</summary>
-/// <param name="Member">The proposer.</param>
 /// <param name="Id">Its <see cref="MemberRecord.NextProposal"/>.</param>
 /// <param name="Epoch">The epoch that the changes are meant for.</param>
-/// <param name="Changes">What changes.</param>
 /// <param name="Proofs">Each new key's <see cref="SigningInput.Possession"/>, by its fingerprint.</param>
 /// <param name="Signature">The administrator's <see cref="SigningInput.Proposal"/>.</param>
 internal sealed record Propose(
@@ -68,7 +65,9 @@ internal enum ProposalResponse
     /// <summary>The proposer's administrator takes it back.</summary>
     Withdraw,
 
-    /// <summary>Its silo is running, and has built what the proposed epoch needs. The identity key of that epoch signs this.</summary>
+    /// <summary>
+    /// Its silo is running, and has built what the proposed epoch needs. The identity key of that epoch signs this.
+    /// </summary>
     Ready,
 }
 
@@ -99,10 +98,8 @@ internal sealed record ProvenKey(string Key, byte[] Proof)
 }
 
 /// <summary>Replaces a member's voting key. That needs its administrator, and nobody's approval.</summary>
-/// <param name="Member">The member.</param>
 /// <param name="Epoch">The only epoch in which this is valid.</param>
 /// <param name="Time">The agreed time, in microseconds, from which it is valid for <see cref="Lifetime"/>.</param>
-/// <param name="Next">The new key.</param>
 /// <param name="Signature">The administrator's <see cref="SigningInput.Renewal"/>.</param>
 internal sealed record RenewVotingKey(string Member, long Epoch, long Time, ProvenKey Next, byte[] Signature)
     : ConfigurationCommand(Member)
@@ -110,7 +107,9 @@ internal sealed record RenewVotingKey(string Member, long Epoch, long Time, Prov
     /// <summary>How often a member may replace its voting key within a day. Each time is an epoch.</summary>
     public const int MaxPerDay = 3;
 
-    /// <summary>After this time the request cannot be ordered any more. A batch that was prepared in time may commit later.</summary>
+    /// <summary>
+    /// After this time the request cannot be ordered any more. A batch that was prepared in time may commit later.
+    /// </summary>
     public static readonly TimeSpan Lifetime = TimeSpan.FromMinutes(2);
 
     public static RenewVotingKey Of(
@@ -129,7 +128,9 @@ internal sealed record RenewVotingKey(string Member, long Epoch, long Time, Prov
         );
 }
 
-/// <summary>Says which program a silo of a new cluster has. The first one that a quorum declares is the agreed one.</summary>
+/// <summary>
+/// Says which program a silo of a new cluster has. The first one that a quorum declares is the agreed one.
+/// </summary>
 internal sealed record DeclareProgram(string Member, ConfigurationChanges Program, byte[] Signature)
     : ConfigurationCommand(Member)
 {
@@ -147,11 +148,12 @@ internal sealed record DeclareProgram(string Member, ConfigurationChanges Progra
 }
 
 /// <summary>What the replicated state has about one member.</summary>
-/// <param name="Name">The member.</param>
 /// <param name="Proposals">How many proposals it has made.</param>
 /// <param name="Open">Its last proposal, if that is open.</param>
 /// <param name="Outcome">How its last proposal ended, such as "took effect in epoch 3".</param>
-/// <param name="Renewals">When it last replaced its voting key, in microseconds of agreed time, the oldest first.</param>
+/// <param name="Renewals">
+/// When it last replaced its voting key, in microseconds of agreed time, the oldest first.
+/// </param>
 /// <param name="Program">The digest of the program that it has declared.</param>
 /// <param name="Declarations">How many programs it has declared.</param>
 internal sealed record MemberRecord(
@@ -198,10 +200,11 @@ internal sealed record MemberRecord(
 
 /// <summary>An open proposal.</summary>
 /// <param name="Id">Its proposer's name and a number.</param>
-/// <param name="Changes">What it changes.</param>
 /// <param name="Approvals">The members whose administrators have approved it.</param>
 /// <param name="Ready">The members whose silos have said in this round that they are ready for it.</param>
-/// <param name="Round">The agreed time, in microseconds, at which that round began. Null until a quorum has approved.</param>
+/// <param name="Round">
+/// The agreed time, in microseconds, at which that round began. Null until a quorum has approved.
+/// </param>
 internal sealed record Proposal(
     string Id,
     ConfigurationChanges Changes,
@@ -210,7 +213,9 @@ internal sealed record Proposal(
     long? Round
 )
 {
-    /// <summary>How long a silo's word counts. One that is ready later begins a new round, in which all must answer again.</summary>
+    /// <summary>
+    /// How long a silo's word counts. One that is ready later begins a new round, in which all must answer again.
+    /// </summary>
     public static readonly TimeSpan RoundLength = TimeSpan.FromSeconds(30);
 
     /// <summary>The name of the member that made the proposal with this id.</summary>

@@ -7,10 +7,9 @@ namespace OrleansPbft.Cryptography;
 
 /// <summary>The cluster's configuration and the proposals to change it, as a replicated service (ADR 0049).</summary>
 /// <remarks>
-/// Its tree is empty when a cluster begins. Later it has a record for each member, each retired key, and the changes with
-/// which the last epoch ended. Its header is then the digest of the configuration that those changes made.
+/// Its tree is empty when a cluster begins. Later it has a record for each member, each retired key, and the changes
+/// with which the last epoch ended. Its header is then the digest of the configuration that those changes made.
 /// </remarks>
-/// <param name="current">The configuration of this replica's epoch.</param>
 /// <param name="clients">The list of clients, which follows the configuration; null if all are served.</param>
 internal sealed class ConfigurationService(ClusterConfiguration current, IClientList? clients)
     : IStateMachine,
@@ -191,7 +190,9 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         return null;
     }
 
-    /// <summary>An epoch needs silos that run when it begins. So their words count only after the last approval, and together.</summary>
+    /// <summary>
+    /// An epoch needs silos that run when it begins. So their words count only after the last approval, and together.
+    /// </summary>
     private Proposal CountReady(Member member, Proposal proposal, byte[] signature, Instant now)
     {
         if (proposal.Round is not { } round)
@@ -261,8 +262,8 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     }
 
     /// <summary>
-    /// Keeps a proposal open across a new voting key. Otherwise a faulty member could prevent its own removal, because people
-    /// approve slowly. Only a proposal that gives the same key a use becomes stale.
+    /// Keeps a proposal open across a new voting key. Otherwise a faulty member could prevent its own removal, because
+    /// people approve slowly. Only a proposal that gives the same key a use becomes stale.
     /// </summary>
     private void CarryOver(MemberRecord record, ClusterConfiguration next, Instant now)
     {
@@ -352,7 +353,9 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         return ConfigurationRules.Check(before, changes);
     }
 
-    /// <summary>Charges for making the next configuration. That validates each voting key, and each change may be a key.</summary>
+    /// <summary>
+    /// Charges for making the next configuration. That validates each voting key, and each change may be a key.
+    /// </summary>
     private void ChargeConfiguration(ConfigurationChanges changes) =>
         Steps +=
             (StepsOfSettingByte * (current.Length + changes.Length))

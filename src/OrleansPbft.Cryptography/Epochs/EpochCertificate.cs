@@ -3,16 +3,15 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>A checkpoint certificate as files have it. Anybody who knows the epoch's configuration can verify it.</summary>
-/// <param name="Sequence">n of the checkpoint.</param>
-/// <param name="Header">The state's header, from which its digest follows.</param>
-/// <param name="Signatures">The signatures of q members' CHECKPOINTs, by their names. None for the start of an epoch.</param>
+/// <summary>
+/// A checkpoint certificate as files have it. Anybody who knows the epoch's configuration can verify it.
+/// </summary>
+/// <param name="Signatures">
+/// The signatures of q members' CHECKPOINTs, by their names. None for the start of an epoch.
+/// </param>
 internal sealed record CertifiedState(long Sequence, byte[] Header, Dictionary<string, byte[]> Signatures)
 {
     /// <summary>Takes the signatures from a replica's certificate.</summary>
-    /// <param name="configuration">The replica's epoch.</param>
-    /// <param name="certificate">Its stable checkpoint.</param>
-    /// <param name="header">The header of its state there.</param>
     /// <param name="votingKey">Its key. A replica signs its own CHECKPOINT only when it sends it.</param>
     public static CertifiedState Of(
         ClusterConfiguration configuration,
@@ -116,7 +115,9 @@ internal sealed record EpochCertificate(ConfigurationChanges Changes, CertifiedS
             : throw new InvalidDataException($"The members of epoch {current.Epoch} have not signed these changes.");
     }
 
-    /// <summary>Reads the digest of the configuration that it claims to lead to; zero if it names none. Nothing is verified.</summary>
+    /// <summary>
+    /// Reads the digest of the configuration that it claims to lead to; zero if it names none. Nothing is verified.
+    /// </summary>
     /// <exception cref="InvalidDataException">The header is malformed.</exception>
     public Digest ReadNextDigest() =>
         State.Read().Header.Trees[^1]

@@ -1,7 +1,6 @@
 namespace OrleansPbft.Cryptography;
 
 /// <summary>One organisation of a cluster, with its replica.</summary>
-/// <param name="Name">Its name, which stays the same in all epochs.</param>
 /// <param name="Address">Where its silo listens for peers and clients.</param>
 /// <param name="AdminKey">Signs the founding document, approves proposals, and replaces the voting key.</param>
 /// <param name="IdentityKey">Proves its silo in TLS, and says that it is ready.</param>
@@ -14,7 +13,6 @@ internal sealed record Member(
     PublicKey VotingKey
 )
 {
-    /// <summary>Its three keys.</summary>
     public PublicKey[] Keys => [AdminKey, IdentityKey, VotingKey];
 
     /// <summary>Its part of a configuration.</summary>
@@ -27,7 +25,9 @@ internal sealed record Member(
         ];
 }
 
-/// <summary>The names of the settings of a <see cref="ClusterConfiguration"/> (docs/reference/cluster-file.md).</summary>
+/// <summary>
+/// The names of the settings of a <see cref="ClusterConfiguration"/> (docs/reference/cluster-file.md).
+/// </summary>
 internal static class Setting
 {
     public const string Epoch = "epoch";

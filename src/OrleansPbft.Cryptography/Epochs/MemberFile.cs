@@ -3,11 +3,8 @@ using System.Text.Json;
 namespace OrleansPbft.Cryptography;
 
 /// <summary>The public file with which an organisation founds or joins a cluster.</summary>
-/// <param name="Name">The member's name.</param>
 /// <param name="Address">Where its silo listens, as host:port.</param>
 /// <param name="AdminKey">See <see cref="Member"/>. Keys have 128 hexadecimal digits.</param>
-/// <param name="IdentityKey">See <see cref="Member"/>.</param>
-/// <param name="VotingKey">See <see cref="Member"/>.</param>
 /// <param name="ClientKey">The key with which its silo calls the cluster.</param>
 /// <param name="Proofs">Each key's <see cref="SigningInput.Possession"/>, by its fingerprint.</param>
 internal sealed record MemberFile(

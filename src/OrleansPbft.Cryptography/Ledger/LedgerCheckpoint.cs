@@ -10,8 +10,8 @@ namespace OrleansPbft.Cryptography;
 
 /// <summary>The size and root of a ledger, as a signed note (c2sp.org/tlog-checkpoint, c2sp.org/signed-note).</summary>
 /// <remarks>
-/// Every key has the origin as its name, and the type 2: ECDSA with P-256 and SHA-256. A signature is the key's id, which is
-/// 4 bytes of the SHA-256 of its SubjectPublicKeyInfo, and then r and s in DER.
+/// Every key has the origin as its name, and the type 2: ECDSA with P-256 and SHA-256. A signature is the key's id,
+/// which is 4 bytes of the SHA-256 of its SubjectPublicKeyInfo, and then r and s in DER.
 /// </remarks>
 internal sealed record LedgerCheckpoint(string Origin, long Size, Digest Root)
 {
@@ -161,7 +161,9 @@ internal sealed record LedgerCheckpoint(string Origin, long Size, Digest Root)
 /// <remarks>All readers throw an <see cref="InvalidDataException"/> that names the field.</remarks>
 internal static class NoteEncoding
 {
-    /// <summary>Splits a text into lines. Shells, mail and Git may have changed their ends, above all the last one.</summary>
+    /// <summary>
+    /// Splits a text into lines. Shells, mail and Git may have changed their ends, above all the last one.
+    /// </summary>
     public static string[] SplitLines(string text) =>
         text.Replace("\r\n", "\n", StringComparison.Ordinal).TrimEnd('\n').Split('\n');
 

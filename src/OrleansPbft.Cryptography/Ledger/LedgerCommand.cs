@@ -35,14 +35,14 @@ internal sealed record ReadLedgerRange : LedgerCommand;
 
 /// <summary>Asks for bytes of all tiles of a level, one after another. The result is as many of them as fit.</summary>
 /// <param name="Level">The level; null for the entry bundles.</param>
-/// <param name="Offset">The first byte.</param>
-/// <param name="Length">How many.</param>
 internal sealed record ReadTiles(int? Level, long Offset, int Length) : LedgerCommand;
 
 /// <summary>Asks for an <see cref="EntryPart"/>, with as much of the body from an offset on as fits.</summary>
 internal sealed record ReadEntry(long Index, int Offset) : LedgerCommand;
 
-/// <summary>Asks for a <see cref="HistoryPage"/>: up to a limit of entries before an index that changed a key or grain.</summary>
+/// <summary>
+/// Asks for a <see cref="HistoryPage"/>: up to a limit of entries before an index that changed a key or grain.
+/// </summary>
 internal sealed record ReadHistory(string Service, string Name, long Before, int Limit) : LedgerCommand
 {
     public const int MaxLimit = 100;
@@ -52,8 +52,8 @@ internal sealed record ReadHistory(string Service, string Name, long Before, int
 internal sealed record EraseBody(long Index) : LedgerCommand;
 
 /// <summary>
-/// Asks one replica to sign the checkpoint whose last entry has this index. The result is the signature (r ‖ s), and then
-/// the entry's inclusion proof.
+/// Asks one replica to sign the checkpoint whose last entry has this index. The result is the signature (r ‖ s), and
+/// then the entry's inclusion proof.
 /// </summary>
 internal sealed record SignCheckpoint(long Index) : LedgerCommand;
 
@@ -67,9 +67,7 @@ internal sealed record LedgerRange(long First, long Count);
 internal sealed record HistoryPage(long[] Indexes, long? Next);
 
 /// <summary>An entry as a reader may see it: leaf ‖ length of the body (i64) ‖ a part of the body.</summary>
-/// <param name="Leaf">Its leaf.</param>
 /// <param name="BodyBytes">The length of the whole body; 0 if it is erased, and <see cref="Withheld"/>.</param>
-/// <param name="Part">The part.</param>
 internal readonly record struct EntryPart(LedgerLeaf Leaf, long BodyBytes, ReadOnlyMemory<byte> Part)
 {
     /// <summary>The reader may not see the body.</summary>

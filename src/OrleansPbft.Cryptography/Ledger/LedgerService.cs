@@ -13,7 +13,6 @@ namespace OrleansPbft.Cryptography;
 /// Everything is the same at all replicas, except the answers to <see cref="SignCheckpoint"/>.
 /// Those are never ordered, and a client asks each replica for its own.
 /// </remarks>
-/// <param name="options">Have the retention.</param>
 /// <param name="names">The names of all services of the cluster, in their order.</param>
 /// <param name="application">The first of these services.</param>
 /// <param name="authority">The clients that may erase bodies.</param>
@@ -24,7 +23,9 @@ internal sealed class LedgerService(
     ImmutableArray<ClientId> authority
 ) : IStateMachine, ILedger, ICountedService
 {
-    /// <summary>The <see cref="Work"/> after which a request or read gets no more answers. A byte of a block is one unit.</summary>
+    /// <summary>
+    /// The <see cref="Work"/> after which a request or read gets no more answers. A byte of a block is one unit.
+    /// </summary>
     private const int MaxSteps = 1 << 20;
 
     /// <summary>More than a signature and the MACs for the largest cluster, which follow it.</summary>
@@ -47,7 +48,9 @@ internal sealed class LedgerService(
 
     public StateTree State => _store.State;
 
-    /// <summary>The cluster whose checkpoints this replica signs, and its key. Null for one that only executes.</summary>
+    /// <summary>
+    /// The cluster whose checkpoints this replica signs, and its key. Null for one that only executes.
+    /// </summary>
     public (ClusterId Cluster, KeyPair Key)? Signer { get; set; }
 
     /// <summary>How many bytes it retains. Only the simulator lowers it, so that its short runs reach it.</summary>
@@ -76,8 +79,8 @@ internal sealed class LedgerService(
     }
 
     /// <remarks>
-    /// The end of the envelope has the client's signature, which nobody can guess. Its digest is the key of the salts. One
-    /// call of AES for the whole request is much cheaper than a hash for each operation.
+    /// The end of the envelope has the client's signature, which nobody can guess. Its digest is the key of the salts.
+    /// One call of AES for the whole request is much cheaper than a hash for each operation.
     /// </remarks>
     public long Begin(Request request)
     {
@@ -284,7 +287,9 @@ internal sealed class LedgerService(
         return _store.FindChanges(place, name, history, MaxSteps);
     }
 
-    /// <remarks>What is executed has committed, so every correct replica has this root for this size, for ever.</remarks>
+    /// <remarks>
+    /// What is executed has committed, so every correct replica has this root for this size, for ever.
+    /// </remarks>
     private void Sign(long index, IBufferWriter<byte> result)
     {
         var (cluster, key) = Signer ?? throw new OperationRejectedException("This replica has no key.");

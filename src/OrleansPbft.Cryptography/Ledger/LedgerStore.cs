@@ -4,7 +4,9 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>The ledger as a part of the replicated state: tiles, bodies, and what each entry changed. Not thread-safe.</summary>
+/// <summary>
+/// The ledger as a part of the replicated state: tiles, bodies, and what each entry changed. Not thread-safe.
+/// </summary>
 /// <remarks>
 /// The blocks of the first streams are the tiles and entry bundles of c2sp.org/tlog-tiles.
 /// docs/reference/ledger-format.md has the layout of all.
@@ -84,10 +86,14 @@ internal sealed class LedgerStore : MerkleLog
     /// <summary>Where each entry's record begins in <see cref="Records"/> (i64).</summary>
     private BlockStream Offsets => _streams[Levels + 1];
 
-    /// <summary>For each entry: length of the body (i64) ‖ body ‖ any number of (length (u16) ‖ name). Zeroes if erased.</summary>
+    /// <summary>
+    /// For each entry: length of the body (i64) ‖ body ‖ any number of (length (u16) ‖ name). Zeroes if erased.
+    /// </summary>
     private BlockStream Records => _streams[Levels + 2];
 
-    /// <summary>For each of those names: the entry's index (i64) ‖ CRC-32C of its service's place and the name (u32).</summary>
+    /// <summary>
+    /// For each of those names: the entry's index (i64) ‖ CRC-32C of its service's place and the name (u32).
+    /// </summary>
     private BlockStream Changes => _streams[Levels + 3];
 
     /// <summary>Opens a tree, which then belongs to the store. Null if it is not that of a ledger.</summary>
@@ -159,9 +165,6 @@ internal sealed class LedgerStore : MerkleLog
     }
 
     /// <summary>Finds the entries before an index that changed a key or grain, the newest first.</summary>
-    /// <param name="service">The place of its service.</param>
-    /// <param name="name">The key or grain.</param>
-    /// <param name="query">Where to begin, and how many to find.</param>
     /// <param name="maxBytesVisited">It stops after looking at about this much.</param>
     public HistoryPage FindChanges(int service, ReadOnlySpan<byte> name, ReadHistory query, long maxBytesVisited)
     {

@@ -8,7 +8,6 @@ namespace OrleansPbft.Journal.Format;
 /// </summary>
 internal static class Crc32C
 {
-    /// <summary>The checksum of some bytes.</summary>
     public static uint Of(ReadOnlySpan<byte> bytes)
     {
         var crc = uint.MaxValue;

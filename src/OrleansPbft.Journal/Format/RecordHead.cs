@@ -27,7 +27,6 @@ internal readonly record struct RecordHead(byte Kind, int Length, uint BodyCheck
     /// <summary>A body's length with its padding.</summary>
     public static long Padded(int length) => ((long)length + 7) & ~7L;
 
-    /// <summary>Writes it.</summary>
     public void Write(Span<byte> destination, ulong nonce)
     {
         BinaryPrimitives.WriteUInt32LittleEndian(destination[4..], BodyChecksum);

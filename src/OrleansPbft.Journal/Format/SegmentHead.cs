@@ -7,8 +7,6 @@ namespace OrleansPbft.Journal.Format;
 /// The first block of a segment (docs/reference/journal-format.md). It is durable before the segment gets its name, and
 /// never written in place.
 /// </summary>
-/// <param name="Cluster">The cluster that the journal is for.</param>
-/// <param name="Replica">The replica that the journal is for.</param>
 /// <param name="FencingToken">The number of the last opening of the journal that wrote to the segment.</param>
 /// <param name="Segment">Its number: 1, 2, 3 ...</param>
 /// <param name="First">
@@ -61,7 +59,9 @@ internal readonly record struct SegmentHead(
         FileHead.WriteChecksum(block);
     }
 
-    /// <summary>Makes the seal of this segment. It has the form of a record, but no place among their numbers.</summary>
+    /// <summary>
+    /// Makes the seal of this segment. It has the form of a record, but no place among their numbers.
+    /// </summary>
     public byte[] MakeSeal()
     {
         var seal = new byte[RecordHead.Bytes];

@@ -17,7 +17,9 @@ internal sealed class JournalInspector
     private readonly IJournalStorage _storage;
     private readonly IJournalStorage _ofState;
 
-    /// <summary>Inspects a directory of the file system. The state of a member's journal is in the directory above.</summary>
+    /// <summary>
+    /// Inspects a directory of the file system. The state of a member's journal is in the directory above.
+    /// </summary>
     public JournalInspector(string path)
         : this(
             new DirectoryStorage(path),
@@ -29,7 +31,6 @@ internal sealed class JournalInspector
     /// <summary>Inspects any storage, whose state may be in another.</summary>
     public JournalInspector(IJournalStorage storage, IJournalStorage? ofState = null)
     {
-        ArgumentNullException.ThrowIfNull(storage);
         (_storage, _ofState) = (storage, ofState ?? storage);
     }
 

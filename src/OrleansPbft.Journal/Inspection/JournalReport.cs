@@ -5,10 +5,8 @@ namespace OrleansPbft.Journal.Inspection;
 /// <summary>What a <see cref="JournalInspector"/> found.</summary>
 internal sealed record JournalReport
 {
-    /// <summary>The directory.</summary>
     public required string Directory { get; init; }
 
-    /// <summary>The journal's condition.</summary>
     public required JournalHealth Health { get; init; }
 
     /// <summary>What is wrong, with file and offset; null if nothing is.</summary>
@@ -35,17 +33,10 @@ internal sealed record JournalReport
     /// <summary>Files that no longer belong to it, or were never complete.</summary>
     public IReadOnlyList<string> Leftovers { get; init; } = [];
 
-    /// <summary>How many records there are.</summary>
     public long Records => Segments.Sum(static segment => segment.Records);
 }
 
 /// <summary>One segment, for people.</summary>
-/// <param name="File">Its name.</param>
-/// <param name="FencingToken">The number of the opening of the journal that wrote it.</param>
-/// <param name="FirstRecord">The number of its first record.</param>
-/// <param name="Records">How many valid records it has.</param>
-/// <param name="Bytes">How long the file is.</param>
-/// <param name="UsedBytes">How much of it is used.</param>
 internal sealed record InspectedSegment(
     string File,
     long FencingToken,
@@ -56,15 +47,10 @@ internal sealed record InspectedSegment(
 );
 
 /// <summary>One record, for people.</summary>
-/// <param name="Number">Its number in the journal.</param>
-/// <param name="File">The name of the file that it is in.</param>
-/// <param name="Offset">Its offset in the file, in bytes.</param>
-/// <param name="Kind">What it records.</param>
 /// <param name="IsRepeated">True if it repeats a record of an earlier segment.</param>
 /// <param name="View">v; 0 if it has none.</param>
 /// <param name="Sequence">n; 0 if it has none.</param>
 /// <param name="Digest">d; zero if it has none.</param>
-/// <param name="Bytes">How many bytes it takes.</param>
 /// <param name="Detail">What else it says, in words. May be empty.</param>
 internal sealed record InspectedRecord(
     long Number,
@@ -82,7 +68,6 @@ internal sealed record InspectedRecord(
 /// <summary>The newest durable snapshot, for people.</summary>
 /// <param name="Sequence">n of the checkpoint.</param>
 /// <param name="Digest">The state's digest there.</param>
-/// <param name="Bytes">How many bytes its entries take.</param>
 internal sealed record InspectedSnapshot(SequenceNumber Sequence, Digest Digest, long Bytes);
 
 /// <summary>The condition of a journal.</summary>

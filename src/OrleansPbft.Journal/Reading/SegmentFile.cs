@@ -54,7 +54,6 @@ internal sealed class SegmentFile
     }
 
     /// <summary>Copies the segment, with zeroes in place of everything from record <paramref name="end"/> on.</summary>
-    /// <param name="end">The number of the first record to leave out.</param>
     /// <param name="offset">Where the zeroes begin.</param>
     public byte[] CopyUpTo(long end, out long offset)
     {

@@ -2,11 +2,13 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Journal.Reading;
 
-/// <summary>What a record of kind Snapshot says: all pages of the state at n are durable, and the records up to n can be deleted.</summary>
-/// <remarks>Encoded: n (i64) ‖ digest (32 bytes) ‖ the oldest segment that is still needed (i64) ‖ the state's header.</remarks>
-/// <param name="Sequence">n of the state.</param>
-/// <param name="Digest">The state's digest there.</param>
-/// <param name="Header">Names the roots of its trees.</param>
+/// <summary>
+/// What a record of kind Snapshot says: all pages of the state at n are durable, and the records up to n can be
+/// deleted.
+/// </summary>
+/// <remarks>
+/// Encoded: n (i64) ‖ digest (32 bytes) ‖ the oldest segment that is still needed (i64) ‖ the state's header.
+/// </remarks>
 /// <param name="OldestSegment">All segments from this one on are needed. Those before it may be deleted.</param>
 internal readonly record struct SnapshotReference(
     SequenceNumber Sequence,

@@ -7,7 +7,6 @@ namespace OrleansPbft.Journal.Recovery;
 /// Work that the console has a silo's program do instead of starting, because only that has the application's code. The
 /// console writes this into a directory, and names the directory in <see cref="Variable"/>.
 /// </summary>
-/// <param name="Sources">The data to work on.</param>
 /// <param name="IsRecovery">
 /// True to execute the journals and write <see cref="StateFile"/>. False to check that the program can read the backup.
 /// </param>
@@ -34,7 +33,6 @@ internal sealed record OfflineTask(RecoverySources Sources, bool IsRecovery)
 
 /// <summary>What a silo's program answers to an <see cref="OfflineTask"/>.</summary>
 /// <param name="Program">The settings that name the program.</param>
-/// <param name="Report">What it did, in sentences.</param>
 /// <param name="Problems">Why it cannot be done. Empty if it was.</param>
 internal sealed record OfflineResult(Dictionary<string, string> Program, string[] Report, string[] Problems)
 {

@@ -29,9 +29,9 @@ internal sealed class StateRecovery
     private bool _mayHaveLostCalls;
 
     /// <summary>Reads all sources.</summary>
-    /// <param name="sources">What to read.</param>
-    /// <param name="pages">Keeps the states, also the result.</param>
-    /// <exception cref="InvalidDataException">A source is damaged, empty, or of another cluster. The message names it.</exception>
+    /// <exception cref="InvalidDataException">
+    /// A source is damaged, empty, or of another cluster. The message names it.
+    /// </exception>
     /// <exception cref="IOException">A source cannot be read.</exception>
     public StateRecovery(RecoverySources sources, RecoveryPages pages)
     {
@@ -56,14 +56,18 @@ internal sealed class StateRecovery
     /// <summary>What was used and what may be lost, in sentences. <see cref="Run"/> writes it.</summary>
     public IReadOnlyList<string> Report => _report;
 
-    /// <summary>Finds the configuration that applies after a state. Null if the cluster file does not have it.</summary>
+    /// <summary>
+    /// Finds the configuration that applies after a state. Null if the cluster file does not have it.
+    /// </summary>
     public static ClusterConfiguration? ConfigurationAfter(StateHeader state, ClusterFile cluster) =>
         state.Trees[^1].Header is { Length: Digest.Bytes } named
             ? cluster.Configurations.LastOrDefault(one => one.Digest == new Digest(named.AsSpan()))
             : cluster.Founding;
 
     /// <summary>Executes what follows the newest certified state.</summary>
-    /// <param name="createServices">Makes all services of an epoch. It is called only if there is something to execute.</param>
+    /// <param name="createServices">
+    /// Makes all services of an epoch. It is called only if there is something to execute.
+    /// </param>
     /// <exception cref="InvalidDataException">The sources contradict each other, or have no state.</exception>
     public StateSnapshot Run(Func<ClusterConfiguration, IStateMachine[]> createServices)
     {
@@ -240,7 +244,9 @@ internal sealed class StateRecovery
         return state;
     }
 
-    /// <summary>Executes up to the last certificate that the journals reach. Its digest proves all batches before it.</summary>
+    /// <summary>
+    /// Executes up to the last certificate that the journals reach. Its digest proves all batches before it.
+    /// </summary>
     /// <returns>The state there, or <paramref name="start"/> if they reach none.</returns>
     private StateSnapshot? ExecuteCertified(
         EpochLog log,

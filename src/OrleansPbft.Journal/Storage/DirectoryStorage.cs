@@ -13,10 +13,8 @@ internal sealed class DirectoryStorage(string path) : IJournalStorage
     private const int DiskFullWindows = unchecked((int)0x80070070);
     private const int HandleDiskFullWindows = unchecked((int)0x80070027);
 
-    /// <inheritdoc/>
     public string Name { get; } = Path.GetFullPath(path);
 
-    /// <inheritdoc/>
     public IReadOnlyList<string> List()
     {
         if (!Directory.Exists(Name))
@@ -26,17 +24,14 @@ internal sealed class DirectoryStorage(string path) : IJournalStorage
         return names;
     }
 
-    /// <inheritdoc/>
     public IJournalFile Create(string name)
     {
         MakeDirectory();
         return Attempt(() => DirectoryFile.Create(PathOf(name)));
     }
 
-    /// <inheritdoc/>
     public IJournalFile Open(string name) => DirectoryFile.Open(PathOf(name));
 
-    /// <inheritdoc/>
     public void Rename(string from, string to) =>
         Attempt(() =>
         {
@@ -44,23 +39,18 @@ internal sealed class DirectoryStorage(string path) : IJournalStorage
             return true;
         });
 
-    /// <inheritdoc/>
     public void Delete(string name)
     {
         if (Directory.Exists(Name))
             File.Delete(PathOf(name));
     }
 
-    /// <inheritdoc/>
     public void FlushDirectory() => FileSync.FlushDirectory(Name);
 
-    /// <inheritdoc/>
     public IJournalStorage Subdirectory(string name) => new DirectoryStorage(PathOf(name));
 
-    /// <inheritdoc/>
     public IStorageEngine CreateEngine(bool isReadOnly = false) => new RocksEngine(Name, isReadOnly);
 
-    /// <inheritdoc/>
     /// <remarks>A subdirectory stays: it is the copy of a diverged replica's journal.</remarks>
     public void DeleteAll()
     {
@@ -70,7 +60,6 @@ internal sealed class DirectoryStorage(string path) : IJournalStorage
             Directory.Delete(Name);
     }
 
-    /// <inheritdoc/>
     public IDisposable? TryLock(string name)
     {
         MakeDirectory();

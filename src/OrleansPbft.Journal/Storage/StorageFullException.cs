@@ -6,15 +6,12 @@ namespace OrleansPbft.Journal.Storage;
 /// </summary>
 internal sealed class StorageFullException : IOException
 {
-    /// <summary>Makes one.</summary>
     public StorageFullException()
         : this("There is no room on the medium.") { }
 
-    /// <summary>Makes one with a message.</summary>
     public StorageFullException(string message)
         : base(message) { }
 
-    /// <summary>Makes one with a message and its cause.</summary>
     public StorageFullException(string message, Exception innerException)
         : base(message, innerException) { }
 }

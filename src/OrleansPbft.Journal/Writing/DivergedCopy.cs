@@ -26,9 +26,6 @@ internal static class DivergedCopy
     /// <summary>
     /// Copies the journal, and makes the copy durable. Nothing may write to segments or delete files meanwhile.
     /// </summary>
-    /// <param name="journal">The journal's directory.</param>
-    /// <param name="pages">The pages of its states.</param>
-    /// <param name="oldestSegment">The first segment that the journal needs.</param>
     /// <exception cref="StorageFullException">There is no room. The next call begins again.</exception>
     public static void Write(IJournalStorage journal, BufferedPageStorage pages, long oldestSegment)
     {

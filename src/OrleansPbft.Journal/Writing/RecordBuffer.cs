@@ -15,10 +15,9 @@ internal sealed class RecordBuffer
     private byte[] _bytes = new byte[64 << 10];
     private int _length;
 
-    /// <summary>How many records there are.</summary>
     public int Count => _records.Count;
 
-    /// <summary>How many of them are written.</summary>
+    /// <summary>How many of the records are written.</summary>
     public int Written { get; set; }
 
     /// <summary>True if the journal must be copied before any of these records is written.</summary>
@@ -68,11 +67,9 @@ internal sealed class RecordBuffer
         };
     }
 
-    /// <summary>The body of a record.</summary>
     public Span<byte> BodyOf(int index) =>
         _bytes.AsSpan(_records[index].Offset + RecordHead.Bytes, _records[index].BodyBytes);
 
-    /// <summary>Fills in the head of a record.</summary>
     public void WriteHead(int index, long number, long durable, ulong nonce)
     {
         var record = _records[index];
@@ -91,7 +88,6 @@ internal sealed class RecordBuffer
             _records[to - 1].Offset + _records[to - 1].FrameBytes - _records[from].Offset
         );
 
-    /// <summary>Removes all records.</summary>
     public void Clear()
     {
         _records.Clear();
@@ -101,7 +97,6 @@ internal sealed class RecordBuffer
             _bytes = new byte[BytesKept];
     }
 
-    /// <summary>One record.</summary>
     public readonly record struct Pending(
         int Offset,
         int FrameBytes,

@@ -24,7 +24,9 @@ internal sealed class ReplayCoverage
     /// <summary>How many batches and commits it remembers.</summary>
     public int Remembered => _batches.Count + _committed.Count;
 
-    /// <summary>True if an appended record has this batch. That record stays until a snapshot covers the batch.</summary>
+    /// <summary>
+    /// True if an appended record has this batch. That record stays until a snapshot covers the batch.
+    /// </summary>
     public bool HasBatch(long sequence, in Digest digest) => _batches.Contains((sequence, digest));
 
     /// <summary>Notes a record that was appended.</summary>

@@ -30,7 +30,8 @@ internal sealed class SegmentAllocator(
     public int SegmentBytes => options.SegmentBytes;
 
     /// <summary>
-    /// Makes a segment with room for at least <paramref name="bytes"/> bytes of records, and a mark and a seal after them.
+    /// Makes a segment with room for at least <paramref name="bytes"/> bytes of records, and a mark and a seal after
+    /// them.
     /// </summary>
     /// <returns>The file, its head, and the offset of the first record that is not repeated.</returns>
     /// <exception cref="StorageFullException">There is no room.</exception>
@@ -94,7 +95,6 @@ internal sealed class SegmentAllocator(
     }
 
     /// <summary>Replaces a segment by a durable copy that is sealed.</summary>
-    /// <param name="number">The segment.</param>
     /// <param name="end">The number of the next segment's first record.</param>
     /// <exception cref="StorageFullException">There is no room for a copy of it.</exception>
     public void Seal(long number, long end)

@@ -258,7 +258,6 @@ internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions 
     }
 
     /// <summary>A state that is to be written.</summary>
-    /// <param name="Snapshot">The state.</param>
     /// <param name="IsFetched">True if it was fetched, so that the replica waits for it.</param>
     /// <param name="UsedBytes">How many bytes of segments were used when it was appended.</param>
     /// <param name="PageBytes">How many bytes of pages were written by then.</param>
