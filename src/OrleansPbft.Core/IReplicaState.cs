@@ -47,9 +47,7 @@ internal interface IReplicaState
     /// <summary>True while this replica's state differs from the certified one.</summary>
     bool IsDiverged { get; }
 
-    /// <summary>
-    /// True while the state at h has to be fetched, because this replica's own is older, wrong or lost.
-    /// </summary>
+    /// <summary>True while the state at h must be fetched, because our own is older, wrong or lost.</summary>
     bool NeedsState { get; }
 
     /// <summary>False while the journal has yet to save a fetched state. A crash would lose that state.</summary>
@@ -85,9 +83,7 @@ internal interface IReplicaState
 
     SequenceNumber LastExecuted { get; }
 
-    /// <summary>
-    /// True once the last batch of the epoch is executed. Later slots may commit, but are never executed.
-    /// </summary>
+    /// <summary>True once the last batch of the epoch is executed. Later slots are never executed.</summary>
     bool HasEnded { get; }
 
     /// <summary>

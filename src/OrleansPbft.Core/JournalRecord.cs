@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>What a replica makes durable before it says anything that relies on it.</summary>
+/// <summary>What a replica makes durable before it sends anything that relies on it.</summary>
 internal enum JournalRecordKind : byte
 {
     /// <summary>Not a record.</summary>
@@ -47,8 +47,8 @@ internal enum JournalRecordKind : byte
     ViewsGivenUp,
 
     /// <summary>
-    /// This replica's state at n had the digest d, and a quorum certified another one. The journal sets a copy of
-    /// itself aside before it writes this record, because the state is replaced next.
+    /// This replica's state at n had the digest d, and a quorum certified another one. The journal saves a copy of
+    /// itself before it writes this record, because the state is replaced next.
     /// </summary>
     StateDiverged,
 }

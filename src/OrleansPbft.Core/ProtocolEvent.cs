@@ -1,3 +1,6 @@
+using System.Runtime.CompilerServices;
+using static OrleansPbft.Core.ProtocolEventKind;
+
 namespace OrleansPbft.Core;
 
 /// <summary>What a machine reports to people and instruments.</summary>
@@ -6,34 +9,29 @@ internal enum ProtocolEventKind : byte
     /// <summary>Not an event.</summary>
     None = 0,
 
-    /// <summary>The leader proposed a batch of <see cref="ProtocolEvent.Amount"/> requests.</summary>
+    /// <summary>The leader proposed a batch.</summary>
     Proposed,
 
-    /// <summary>A proposal of <see cref="ProtocolEvent.Amount"/> requests was accepted into the log.</summary>
+    /// <summary>A proposal was accepted into the log.</summary>
     PrePrepared,
 
     Prepared,
 
     Committed,
 
-    /// <summary>The batch of <see cref="ProtocolEvent.Amount"/> requests was executed.</summary>
+    /// <summary>The batch at n was executed.</summary>
     Executed,
 
     /// <summary>The checkpoint at n became stable.</summary>
     CheckpointStable,
 
-    /// <summary>An input was ignored; <see cref="ProtocolEvent.Amount"/> is the <see cref="IgnoreReason"/>.</summary>
+    /// <summary>An input was ignored, for an <see cref="ProtocolEvent.IgnoreReason"/>.</summary>
     Ignored,
 
-    /// <summary>
-    /// A request was refused because too many are waiting; <see cref="ProtocolEvent.Amount"/> is how many.
-    /// </summary>
+    /// <summary>A request or read was refused because too many <see cref="ProtocolEvent.Requests"/> wait.</summary>
     RefusedBusy,
 
-    /// <summary>
-    /// Missing messages were resent to <see cref="ProtocolEvent.About"/>; <see cref="ProtocolEvent.Amount"/> is how
-    /// many.
-    /// </summary>
+    /// <summary>Missing messages were resent to <see cref="ProtocolEvent.About"/>.</summary>
     Resent,
 
     /// <summary>
@@ -42,9 +40,7 @@ internal enum ProtocolEventKind : byte
     /// </summary>
     TransferStarted,
 
-    /// <summary>
-    /// The state at n was fetched and saved; <see cref="ProtocolEvent.Amount"/> is how many bytes were transferred.
-    /// </summary>
+    /// <summary>The state at n was fetched and saved.</summary>
     TransferCompleted,
 
     /// <summary>
@@ -56,18 +52,13 @@ internal enum ProtocolEventKind : byte
     /// <summary>This replica's state differs from what q replicas certified.</summary>
     StateDiverged,
 
-    /// <summary>
-    /// This replica suspects the view; <see cref="ProtocolEvent.Amount"/> is the <see cref="SuspicionCause"/>.
-    /// </summary>
+    /// <summary>This replica suspects the view, for a <see cref="ProtocolEvent.SuspicionCause"/>.</summary>
     Suspected,
 
     /// <summary>This replica left the view before v.</summary>
     ViewChangeStarted,
 
-    /// <summary>
-    /// View v is active here; n is the base checkpoint, <see cref="ProtocolEvent.Amount"/> is how many choices it came
-    /// with.
-    /// </summary>
+    /// <summary>View v is active here. n is its starting checkpoint.</summary>
     ViewEntered,
 
     /// <summary>This replica asked <see cref="ProtocolEvent.About"/> for a batch that it lacks.</summary>
@@ -85,27 +76,18 @@ internal enum ProtocolEventKind : byte
     /// </summary>
     StatesDiffer,
 
-    /// <summary>
-    /// This replica has given up view v and all before it. It goes on working in its view until q have done so.
-    /// <see cref="ProtocolEvent.Amount"/> is its own <see cref="SuspicionCause"/>, if it has one.
-    /// </summary>
+    /// <summary>This replica has given up all views up to v. It works on until q replicas have done so.</summary>
     ViewGivenUp,
 
     /// <summary>
-    /// The batch at n put off <see cref="ProtocolEvent.Amount"/> requests. <see cref="ProtocolEvent.Detail"/> names a
-    /// client of them.
+    /// The batch at n deferred requests. <see cref="ProtocolEvent.Detail"/> names one of their clients.
     /// </summary>
     Deferred,
 
-    /// <summary>
-    /// A page of this replica's state is missing or damaged. It verifies all pages of the state at n.
-    /// </summary>
+    /// <summary>A page is missing or damaged. This replica verifies all pages of the state at n.</summary>
     StateDamaged,
 
-    /// <summary>
-    /// All pages of the state at n are there again, and saved. <see cref="ProtocolEvent.Amount"/> is how many were
-    /// fetched.
-    /// </summary>
+    /// <summary>All pages of the state at n are there again, and saved.</summary>
     StateRepaired,
 }
 
@@ -193,7 +175,7 @@ internal enum IgnoreReason : byte
 
 /// <summary>Something that happened, for logs, traces and metrics. Nothing in the protocol depends on one.</summary>
 /// <param name="About">The replica that it concerns, if any.</param>
-/// <param name="Amount">As the kind says.</param>
+/// <param name="RawValue">The value of whichever typed property the kind has, for observers that store events.</param>
 /// <param name="Batch">The batch, with <see cref="ProtocolEventKind.Proposed"/>, PrePrepared and Executed.</param>
 internal readonly record struct ProtocolEvent(
     ProtocolEventKind Kind,
@@ -201,7 +183,30 @@ internal readonly record struct ProtocolEvent(
     SequenceNumber Sequence,
     Digest Digest,
     ReplicaId About,
-    long Amount,
+    long RawValue,
     Batch? Batch,
     string? Detail = null
-);
+)
+{
+    /// <summary>How many requests were in the batch, were deferred, or were waiting when one was refused.</summary>
+    public long Requests => ValueIf(Kind is Proposed or PrePrepared or Executed or Deferred or RefusedBusy);
+
+    public long ResentMessages => ValueIf(Kind is Resent);
+
+    public long FetchedBytes => ValueIf(Kind is TransferCompleted);
+
+    public long FetchedPages => ValueIf(Kind is StateRepaired);
+
+    public long Reproposals => ValueIf(Kind is ViewEntered);
+
+    public IgnoreReason IgnoreReason => (IgnoreReason)ValueIf(Kind is Ignored);
+
+    /// <summary>This replica's own cause. It may have none for giving up a view.</summary>
+    public SuspicionCause SuspicionCause => (SuspicionCause)ValueIf(Kind is Suspected or ViewGivenUp);
+
+    // The generated one would read every property.
+    public override string ToString() => $"{Kind} {View} {Sequence} d:{Digest} {About} {RawValue} {Detail}";
+
+    private long ValueIf(bool hasIt, [CallerMemberName] string property = "") =>
+        hasIt ? RawValue : throw new InvalidOperationException($"An event of kind {Kind} has no {property}.");
+}

@@ -124,7 +124,7 @@ public sealed record ProtocolOptions
 
     /// <summary>
     /// How long a backup hears nothing at all from the primary, while a request waits, before it suspects it. A primary
-    /// speaks three times as often. Every view without progress doubles it.
+    /// sends three heartbeats in that time. Every view without progress doubles it.
     /// </summary>
     /// <value>750 ms by default; 30 ms to 1 h.</value>
     public TimeSpan SilenceTimeout { get; init; } = TimeSpan.FromMilliseconds(750);
@@ -154,9 +154,7 @@ public sealed record ProtocolOptions
     /// <value>30 s by default.</value>
     public TimeSpan MaxTimestampSkew { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>
-    /// No setting, but part of the protocol: the most bytes of a leaf's entries. Only tests lower it.
-    /// </summary>
+    /// <summary>The most bytes of a leaf's entries. It is part of the protocol. Only tests lower it.</summary>
     internal int LeafBytes { get; init; } = DefaultLeafBytes;
 
     /// <summary>

@@ -235,9 +235,7 @@ internal sealed class Replica : IReplicaState
         RunToCompletion();
     }
 
-    /// <summary>
-    /// Keeps the pages of the <see cref="StableState"/> until <see cref="Release"/>, so that the host can read it.
-    /// </summary>
+    /// <summary>Keeps the pages of a state for the host, until <see cref="Release"/>.</summary>
     public void Lease(StateSnapshot state) => _donor.LeasedByHost.Add(state);
 
     public void Release(StateSnapshot state) => _donor.LeasedByHost.Remove(state);

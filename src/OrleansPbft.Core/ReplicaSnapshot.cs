@@ -4,7 +4,7 @@ namespace OrleansPbft.Core;
 /// <remarks>The numbers are on the wire, in a HEALTH.</remarks>
 internal enum ReplicaCondition
 {
-    /// <summary>It takes part.</summary>
+    /// <summary>It votes, executes and replies.</summary>
     Normal = 0,
 
     /// <summary>

@@ -4,8 +4,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Cryptography;
 
 /// <summary>
-/// The clients that may send something to this replica. The replicated list decides what is executed. This one keeps
-/// others out at the door, and may be behind it for a moment.
+/// The clients that may send something to this replica. The replicated list decides what is executed. This one rejects
+/// other clients on arrival, and may lag behind it for a moment.
 /// </summary>
 internal sealed class ClientAccess
 {

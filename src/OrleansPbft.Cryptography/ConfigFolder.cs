@@ -15,9 +15,7 @@ internal static class ConfigFolder
     /// <summary>The private key with which a member's silo proves itself.</summary>
     public const string IdentityKey = "identity.pem";
 
-    /// <summary>
-    /// The private key with which a replica votes. It is in the journal's directory, and is lost with it.
-    /// </summary>
+    /// <summary>A replica's voting key. It is in the journal's directory, and is lost with it.</summary>
     public const string VotingKey = "voting.pem";
 
     /// <summary>A client's private key. In a member's folder it is the key of the HTTP API.</summary>
@@ -29,9 +27,7 @@ internal static class ConfigFolder
     /// <summary>Describes the build that a member has checked and installed for the next upgrade.</summary>
     public const string NextProgram = "program.next.json";
 
-    /// <summary>
-    /// The state with which a recovered cluster begins. It is in the journal's directory, until the journal has it.
-    /// </summary>
+    /// <summary>The first state of a recovered cluster. It is beside the journal, until the journal has it.</summary>
     public const string RecoveredState = "recovered.pbft";
 
     /// <summary>Settings of one silo. They override those of the program.</summary>

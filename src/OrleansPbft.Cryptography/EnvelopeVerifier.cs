@@ -353,7 +353,7 @@ internal sealed class EnvelopeVerifier(
         if (!isKnown)
             _clients.Set(key, client);
         if (!isMacGood)
-            macs?.Remind(SessionParty.Of(client));
+            macs?.RequestKey(SessionParty.Of(client));
         return RejectReason.None;
     }
 

@@ -34,7 +34,7 @@ internal sealed class KeyExchange(
     /// <summary>Where announcements go. Until it is set, none are made.</summary>
     public IEnvelopeSink? Sink { get; set; }
 
-    /// <summary>Takes the announcements that wait to be sent; null if there are none.</summary>
+    /// <summary>Accepts the announcements that wait to be sent; null if there are none.</summary>
     public List<(SessionParty To, byte[] Envelope)>? TakeOutgoing()
     {
         (var taken, _outgoing) = (_outgoing, null);
@@ -66,7 +66,7 @@ internal sealed class KeyExchange(
         }
 
         var peer = keys.FindOrAdd(from);
-        if (peer.Recall(announced.Generation) is not null || !peer.Takes(announced.Generation))
+        if (peer.FindEvenIfExpired(announced.Generation) is not null || !peer.Accepts(announced.Generation))
             return RejectReason.OldSessionKey; // another thread was faster
         peer.Bucket.Take();
         if (from.IsClient)
@@ -101,8 +101,8 @@ internal sealed class KeyExchange(
         // All replicas get the same envelope. Each client gets one with its own id, by which it is delivered.
         var envelope =
             peer.Party.IsClient ? Sign(peer.Party.Client, asks)
-            : asks ? keys.Current.Asking ??= Sign(default, asks)
-            : keys.Current.Telling ??= Sign(default, asks);
+            : asks ? keys.Current.AnnouncementWithRequest ??= Sign(default, asks)
+            : keys.Current.Announcement ??= Sign(default, asks);
         (_outgoing ??= []).Add((peer.Party, envelope));
     }
 
@@ -129,7 +129,7 @@ internal sealed class KeyExchange(
         var known = keys.Find(from);
         if (known?.Newest is { } newest)
         {
-            var same = known.Recall(announced.Generation);
+            var same = known.FindEvenIfExpired(announced.Generation);
             // A replica is only sent MACs under its newest key. If it asks with another, it cannot check them.
             var lacksNewest = announced.Asks && !from.IsClient && same != newest;
             if (same?.PublicKey == announced.Key && same.EndsAt > now && !lacksNewest)
@@ -139,13 +139,13 @@ internal sealed class KeyExchange(
                 return RejectReason.None;
             }
 
-            if (same is not null || !known.Takes(announced.Generation))
+            if (same is not null || !known.Accepts(announced.Generation))
             {
                 // It was replayed, or the sender's clock has gone back, or two programs have its key.
                 // Show the sender its newest announcement.
-                if (!IsRecent(known.ShownAt, now))
+                if (!IsRecent(known.EchoedAt, now))
                 {
-                    known.ShownAt = now;
+                    known.EchoedAt = now;
                     (_outgoing ??= []).Add((from, newest.Envelope));
                 }
 

@@ -11,7 +11,7 @@ public sealed class KeyPair : IDisposable
     internal const int SecretBytes = 32;
 
     private readonly ECParameters _parameters;
-    private readonly KeySlots<ECDsa> _keys;
+    private readonly KeyPool<ECDsa> _keys;
 
     private KeyPair(ECDsa key)
     {

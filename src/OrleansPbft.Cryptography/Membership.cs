@@ -33,9 +33,7 @@ internal sealed class Membership
     /// <summary>The epoch's number, from 0.</summary>
     public long Epoch { get; init; }
 
-    /// <summary>
-    /// The keys with which the replicas prove themselves in TLS. By default those with which they vote.
-    /// </summary>
+    /// <summary>The replicas' TLS keys; by default their voting keys.</summary>
     public ImmutableArray<PublicKey> Identities { get; init; }
 
     /// <summary>n and its thresholds.</summary>

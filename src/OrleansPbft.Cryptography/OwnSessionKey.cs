@@ -12,12 +12,12 @@ internal sealed class OwnSessionKey : IDisposable
 
     /// <summary>Takes over a key.</summary>
     /// <param name="secret">The key, on P-256. It is disposed with this.</param>
-    /// <param name="madeAt">The current time, by the monotonic clock.</param>
-    public OwnSessionKey(long generation, ECDiffieHellman secret, long madeAt)
+    /// <param name="createdAt">The current time, by the monotonic clock.</param>
+    public OwnSessionKey(long generation, ECDiffieHellman secret, long createdAt)
     {
         Generation = generation;
         _secret = secret;
-        MadeAt = madeAt;
+        CreatedAt = createdAt;
         var point = secret.ExportParameters(includePrivateParameters: false).Q;
         PublicKey = new([.. point.X!, .. point.Y!]);
     }
@@ -26,16 +26,16 @@ internal sealed class OwnSessionKey : IDisposable
 
     public PublicKey PublicKey { get; }
 
-    public long MadeAt { get; }
+    public long CreatedAt { get; }
 
     /// <summary>When the key ends, by the monotonic clock: a while after a newer one was made.</summary>
     public long EndsAt { get; set; } = long.MaxValue;
 
-    /// <summary>The SESSION-KEY that announces this key to replicas. It is authenticated when it is first sent.
-    /// <see cref="Asking"/> also asks for their keys.</summary>
-    public byte[]? Telling { get; set; }
+    /// <summary>The SESSION-KEY that announces this key to replicas. It is signed when it is first sent.
+    /// <see cref="AnnouncementWithRequest"/> also asks for their keys.</summary>
+    public byte[]? Announcement { get; set; }
 
-    public byte[]? Asking { get; set; }
+    public byte[]? AnnouncementWithRequest { get; set; }
 
     /// <summary>How many pairs of keys were derived.</summary>
     public int Pairs => _pairs.Count;
@@ -44,10 +44,10 @@ internal sealed class OwnSessionKey : IDisposable
     public bool TryFind(in SessionParty party, long generation, out PairKeys? keys) =>
         _pairs.TryGetValue((party, generation), out keys);
 
-    public void Keep(in SessionParty party, long generation, PairKeys keys) => _pairs.Add((party, generation), keys);
+    public void Add(in SessionParty party, long generation, PairKeys keys) => _pairs.Add((party, generation), keys);
 
     /// <summary>Zeroes and drops the pair of keys with another party's key.</summary>
-    public void Forget(in SessionParty party, long generation)
+    public void Remove(in SessionParty party, long generation)
     {
         if (_pairs.Remove((party, generation), out var keys))
             keys.Zero();

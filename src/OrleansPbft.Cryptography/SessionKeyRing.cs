@@ -98,7 +98,7 @@ internal sealed class SessionKeyRing : IDisposable
             return known!;
         var derived = new PairKeys(_cluster, _self, own, party, theirs);
         Agreements++;
-        own.Keep(party, theirs.Generation, derived);
+        own.Add(party, theirs.Generation, derived);
         return derived;
     }
 
@@ -112,7 +112,7 @@ internal sealed class SessionKeyRing : IDisposable
             Previous = null;
         }
 
-        return now - Current.MadeAt >= _lifetime;
+        return now - Current.CreatedAt >= _lifetime;
     }
 
     /// <summary>
@@ -151,7 +151,7 @@ internal sealed class SessionKeyRing : IDisposable
 
     private void Forget(in SessionParty party, PeerSessionKey key)
     {
-        Current.Forget(party, key.Generation);
-        Previous?.Forget(party, key.Generation);
+        Current.Remove(party, key.Generation);
+        Previous?.Remove(party, key.Generation);
     }
 }

@@ -88,19 +88,7 @@ internal sealed class SessionKeys : IDisposable
         KeyPair keyPair,
         SessionKeyOptions? options = null,
         TimeProvider? time = null
-    )
-    {
-        return new(
-            cluster,
-            replicas,
-            SessionParty.Of(keyPair.PublicKey.ClientId),
-            keyPair,
-            options,
-            time,
-            secret: null,
-            generation: 0
-        );
-    }
+    ) => new(cluster, replicas, SessionParty.Of(keyPair.ClientId), keyPair, options, time, secret: null, generation: 0);
 
     /// <summary>Makes session keys from a given first secret, for test vectors.</summary>
     internal static SessionKeys OfSecret(
@@ -155,7 +143,7 @@ internal sealed class SessionKeys : IDisposable
     }
 
     /// <summary>Tells somebody our key and asks for theirs, because a message had no good MAC for us.</summary>
-    internal void Remind(in SessionParty party)
+    internal void RequestKey(in SessionParty party)
     {
         using var scope = new Scope(this);
         if (!_isDisposed)
@@ -186,7 +174,7 @@ internal sealed class SessionKeys : IDisposable
     /// <param name="generation">Which of a client's session keys to use. For a replica it is always the newest.</param>
     internal bool TryWriteTag(in SessionParty to, long generation, ReadOnlySpan<byte> signed, Span<byte> tag)
     {
-        SessionMacKey? key;
+        SessionMacKey key;
         OwnSessionKey own;
         PeerSessionKey? theirs;
         using (new Scope(this))
@@ -204,8 +192,6 @@ internal sealed class SessionKeys : IDisposable
             key = _keys.PairOf(own, to, theirs).Sending;
         }
 
-        if (key is null)
-            return false;
         var writer = new WireWriter(tag);
         writer.WriteByte((byte)TagType.Mac);
         writer.WriteInt64(own.Generation);
@@ -260,7 +246,7 @@ internal sealed class SessionKeys : IDisposable
         var from = SessionParty.Of(frame.Replica);
         if (from == _self)
             return RejectReason.WrongSender; // our own message to another replica, sent back to us
-        SessionMacKey? key;
+        SessionMacKey key;
         PeerSessionKey? theirs;
         OwnSessionKey? own;
         using (new Scope(this))
@@ -283,7 +269,7 @@ internal sealed class SessionKeys : IDisposable
 
         if (!IsMac(key, theirs.Generation, own.Generation, frame.Signed.Span, frame.Macs.Span))
         {
-            Remind(from); // after a restart it may have another key of the same generation
+            RequestKey(from); // after a restart it may have another key of the same generation
             return RejectReason.BadMac;
         }
 
@@ -303,7 +289,7 @@ internal sealed class SessionKeys : IDisposable
         if (!mac.ContainsAnyExcept((byte)0))
             return false; // the client has no session with us yet
         var from = SessionParty.Of(client);
-        SessionMacKey? key;
+        SessionMacKey key;
         SessionMacKey? previousKey;
         PeerSessionKey? theirs;
         OwnSessionKey current;
@@ -337,7 +323,7 @@ internal sealed class SessionKeys : IDisposable
         }
 
         if (own != current)
-            Remind(from); // it does not know our new key yet
+            RequestKey(from); // it does not know our new key yet
         return true;
     }
 

@@ -10,7 +10,7 @@ namespace OrleansPbft.Cryptography;
 internal sealed class SessionMacKey : IDisposable
 {
     private readonly Memory<byte> _key;
-    private readonly KeySlots<IncrementalHash> _prepared;
+    private readonly KeyPool<IncrementalHash> _prepared;
     private volatile bool _isZeroed;
 
     /// <summary>Takes over a key.</summary>

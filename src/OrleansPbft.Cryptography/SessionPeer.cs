@@ -13,8 +13,8 @@ internal sealed class SessionPeer(SessionParty party, int maxKeys, TokenBucket b
     /// <summary>When this side last announced its own key to the party, by the monotonic clock.</summary>
     public long AnnouncedAt { get; set; } = long.MinValue;
 
-    /// <summary>When this side last showed the party how far its generations have come.</summary>
-    public long ShownAt { get; set; } = long.MinValue;
+    /// <summary>When this side last sent the party's newest announcement back to it.</summary>
+    public long EchoedAt { get; set; } = long.MinValue;
 
     /// <summary>The newest of its keys; null if none is known.</summary>
     public PeerSessionKey? Newest => _keys.Count == 0 ? null : _keys[^1];
@@ -31,15 +31,14 @@ internal sealed class SessionPeer(SessionParty party, int maxKeys, TokenBucket b
         return null;
     }
 
-    /// <summary>Finds one of its keys, valid or not.</summary>
-    public PeerSessionKey? Recall(long generation) => _keys.Find(key => key.Generation == generation);
+    public PeerSessionKey? FindEvenIfExpired(long generation) => _keys.Find(key => key.Generation == generation);
 
     /// <summary>
     /// True if an unknown key would be accepted. A replica is a single program, so its new key must be newer than all
     /// others. Several programs may use one client's key without knowing each other's generations, so a client's new
     /// key needs only to be among the newest.
     /// </summary>
-    public bool Takes(long generation) =>
+    public bool Accepts(long generation) =>
         _keys.Count == 0
         || generation > _keys[^1].Generation
         || (party.IsClient && (_keys.Count < maxKeys || generation > _keys[0].Generation));

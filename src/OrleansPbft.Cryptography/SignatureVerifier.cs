@@ -17,7 +17,7 @@ internal sealed class SignatureVerifier(SignatureCache signatures, int maxKeys =
     [ThreadStatic]
     private static long _doneByThisThread;
 
-    private readonly GenerationalMap<PublicKey, KeySlots<ECDsa>> _keys = new(maxKeys, slots => slots.Dispose());
+    private readonly GenerationalMap<PublicKey, KeyPool<ECDsa>> _keys = new(maxKeys, slots => slots.Dispose());
 
     /// <summary>
     /// How many signatures the calling thread has verified so far, not counting those from the cache. To import a key

@@ -2,9 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>
-/// Reads a state from the chunks of <see cref="StateSnapshot.ReadAll"/>, and verifies each before it is used.
-/// </summary>
+/// <summary>Reads the chunks of <see cref="StateSnapshot.ReadAll"/>, and verifies each before its use.</summary>
 /// <remarks>It keeps one page and the references along its path, so the state can be larger than memory.</remarks>
 internal sealed class StateReader : IDisposable
 {
@@ -27,9 +25,7 @@ internal sealed class StateReader : IDisposable
     /// <summary>Names the trees and their roots. The caller compares its digest with a certified one.</summary>
     public StateHeader Header { get; }
 
-    /// <summary>
-    /// Reads all entries in the order of their keys, each with the place of its tree in the header. Enumerate it once.
-    /// </summary>
+    /// <summary>Reads all entries by key, each with the index of its tree. Enumerate it once.</summary>
     /// <exception cref="InvalidDataException">The chunks are not the whole state that the header describes.</exception>
     public IEnumerable<(int Tree, PageEntry Entry)> ReadEntries() =>
         from one in ReadPages()

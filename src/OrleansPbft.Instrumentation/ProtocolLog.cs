@@ -18,19 +18,19 @@ internal static partial class ProtocolLog
                 log.TransferStarted(replica, what.Sequence);
                 break;
             case ProtocolEventKind.TransferCompleted:
-                log.TransferCompleted(replica, what.Sequence, what.Amount);
+                log.TransferCompleted(replica, what.Sequence, what.FetchedBytes);
                 break;
             case ProtocolEventKind.StateDamaged:
                 log.StateDamaged(replica, what.Sequence);
                 break;
             case ProtocolEventKind.StateRepaired:
-                log.StateRepaired(replica, what.Sequence, what.Amount);
+                log.StateRepaired(replica, what.Sequence, what.FetchedPages);
                 break;
             case ProtocolEventKind.DonorDropped:
                 log.DonorDropped(replica, what.About, what.Sequence);
                 break;
             case ProtocolEventKind.Suspected:
-                log.Suspected(replica, what.View, what.About, (SuspicionCause)what.Amount);
+                log.Suspected(replica, what.View, what.About, what.SuspicionCause);
                 break;
             case ProtocolEventKind.ViewGivenUp:
                 log.ViewGivenUp(replica, what.View);
@@ -39,7 +39,7 @@ internal static partial class ProtocolLog
                 log.ViewChangeStarted(replica, what.View);
                 break;
             case ProtocolEventKind.ViewEntered:
-                log.ViewEntered(replica, what.View, what.About, what.Sequence, what.Amount);
+                log.ViewEntered(replica, what.View, what.About, what.Sequence, what.Reproposals);
                 break;
             case ProtocolEventKind.StatesDiffer:
                 log.StatesDiffer(replica, what.Sequence);

@@ -199,16 +199,16 @@ internal sealed class ReplicaObserver : ILoopObserver
                     OnBatchExecuted(what, now);
                 return;
             case ProtocolEventKind.Ignored:
-                _metrics.OnIgnored(_id.Index, (IgnoreReason)what.Amount);
+                _metrics.OnIgnored(_id.Index, what.IgnoreReason);
                 return;
             case ProtocolEventKind.RefusedBusy:
                 _metrics.OnRefusedBusy(_id.Index);
                 break;
             case ProtocolEventKind.Resent:
-                _metrics.OnResent(_id.Index, what.About.Index, what.Amount);
+                _metrics.OnResent(_id.Index, what.About.Index, what.ResentMessages);
                 break;
             case ProtocolEventKind.Deferred:
-                _metrics.OnDeferred(_id.Index, what.Amount);
+                _metrics.OnDeferred(_id.Index, what.Requests);
                 break;
             default:
                 _maintenance.OnEvent(what, now);
@@ -224,7 +224,7 @@ internal sealed class ReplicaObserver : ILoopObserver
             what.View.Number,
             what.Sequence.Value,
             what.About.Index,
-            what.Amount,
+            what.RawValue,
             what.Detail
         );
     }
@@ -237,8 +237,8 @@ internal sealed class ReplicaObserver : ILoopObserver
         switch (what.Kind)
         {
             case ProtocolEventKind.Suspected:
-                return what.Amount == (long)SuspicionCause.TermEnded;
-            case ProtocolEventKind.ViewGivenUp when what.Amount == (long)SuspicionCause.TermEnded:
+                return what.SuspicionCause == SuspicionCause.TermEnded;
+            case ProtocolEventKind.ViewGivenUp when what.SuspicionCause == SuspicionCause.TermEnded:
                 _rotatesTo = what.View.Next;
                 return true;
             case ProtocolEventKind.ViewEntered when what.View == _rotatesTo:
@@ -301,7 +301,7 @@ internal sealed class ReplicaObserver : ILoopObserver
 
     private void OnBatchExecuted(in ProtocolEvent what, Instant now)
     {
-        _metrics.OnExecuted(_id.Index, what.Amount);
+        _metrics.OnExecuted(_id.Index, what.Requests);
         _requests.OnExecuted(what.Batch);
         if (what.Sequence.Value % _checkpointInterval == 0)
             _timelines.OnCheckpointTaken(what.Sequence, now);

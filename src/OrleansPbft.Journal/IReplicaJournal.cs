@@ -15,9 +15,7 @@ internal interface IReplicaJournal
     /// </value>
     Action<SequenceNumber> OnStateSaved { get; set; }
 
-    /// <summary>
-    /// True if pages of the state wait to be written. A flush does that too, but does not make them durable.
-    /// </summary>
+    /// <summary>True if pages wait to be written. A flush writes them, but does not make them durable.</summary>
     bool HasUnwrittenPages => false;
 
     /// <summary>

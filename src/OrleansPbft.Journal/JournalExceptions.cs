@@ -51,8 +51,8 @@ internal sealed class JournalFailedException(string directory, Exception innerEx
     );
 
 /// <summary>
-/// The journal was opened again, so this earlier opening can append nothing more. Nobody may hear what its holder still
-/// wants to say.
+/// The journal was opened again, so this earlier opening can append nothing more. Its holder must not send anything
+/// more.
 /// </summary>
 internal sealed class JournalFencedException(long fencingToken, long newest)
     : JournalException(

@@ -31,8 +31,8 @@ internal sealed record JournalOptions
     public bool Inline { get; init; }
 
     /// <summary>
-    /// Draws the random number that is in every record of a file. Nobody who sends something that is journalled may
-    /// know it.
+    /// Draws the random number that is in every record of a file. Peers and clients must not know it, or they could
+    /// forge a record inside a message.
     /// </summary>
     /// <value>A cryptographic generator by default; simulations give a seeded one.</value>
     public Func<ulong> DrawNonce { get; init; } =

@@ -15,7 +15,7 @@ namespace OrleansPbft.Journal;
 internal sealed class JournaledOutbox(IReplicaJournal journal)
 {
     private bool _hasUnflushed; // true while appended records are not durable
-    private bool _waits; // true while the effects rely on those
+    private bool _needsFlush; // true while the effects rely on those
 
     /// <summary>Performs one effect that is neither a record nor a wake-up.</summary>
     public delegate void Performer(Instant now, in Effect effect);
@@ -24,9 +24,7 @@ internal sealed class JournaledOutbox(IReplicaJournal journal)
     public Outbox Outbox { get; } = new();
 
     /// <summary>Appends every record in the outbox.</summary>
-    /// <returns>
-    /// True if the records must be durable before the rest may be performed, or if there are pages to write.
-    /// </returns>
+    /// <returns>True if a flush is needed: effects rely on the records, or pages wait to be written.</returns>
     /// <exception cref="JournalException">Nothing can be made durable any more.</exception>
     public bool Append()
     {
@@ -35,14 +33,14 @@ internal sealed class JournaledOutbox(IReplicaJournal journal)
             if (effect.Kind == EffectKind.Persist)
             {
                 _hasUnflushed = true;
-                _waits |= effect.Record.Kind != JournalRecordKind.Committed;
+                _needsFlush |= effect.Record.Kind != JournalRecordKind.Committed;
                 journal.Append(effect.Record);
             }
 
-            _waits |= _hasUnflushed && effect.Kind is EffectKind.Broadcast or EffectKind.Send or EffectKind.Relay;
+            _needsFlush |= _hasUnflushed && effect.Kind is EffectKind.Broadcast or EffectKind.Send or EffectKind.Relay;
         }
 
-        return _waits || journal.HasUnwrittenPages;
+        return _needsFlush || journal.HasUnwrittenPages;
     }
 
     /// <summary>
@@ -53,7 +51,7 @@ internal sealed class JournaledOutbox(IReplicaJournal journal)
     public async ValueTask FlushAsync(CancellationToken cancellationToken)
     {
         await journal.FlushAsync(cancellationToken).ConfigureAwait(false);
-        _hasUnflushed = _waits = false;
+        _hasUnflushed = _needsFlush = false;
     }
 
     /// <summary>Performs the effects in order, and empties the outbox.</summary>
@@ -62,7 +60,7 @@ internal sealed class JournaledOutbox(IReplicaJournal journal)
     /// <exception cref="InvalidOperationException">Appended records are not durable.</exception>
     public Instant? Perform(Instant now, Performer perform)
     {
-        if (_waits)
+        if (_needsFlush)
             throw new InvalidOperationException(
                 "What was appended is not durable, so nothing that relies on it may be sent."
             );

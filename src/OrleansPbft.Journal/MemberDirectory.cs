@@ -47,7 +47,7 @@ internal sealed class MemberDirectory : IDisposable
     private readonly JournalOptions _options;
     private readonly Func<KeyPair> _createKey;
     private readonly IDisposable _lock;
-    private readonly BootstrapMarker _isUnused; // the voting key has never signed anything
+    private readonly BootstrapMarker _bootstrapMarker; // exists while the voting key has never signed anything
 
     private MemberDirectory(
         IJournalStorage storage,
@@ -59,13 +59,11 @@ internal sealed class MemberDirectory : IDisposable
     )
     {
         (_storage, Name, Cluster, _options, _createKey, _lock) = (storage, name, cluster, options, createKey, held);
-        _isUnused = new(storage);
+        _bootstrapMarker = new(storage);
         Pages = new(storage.CreateEngine());
     }
 
-    /// <summary>
-    /// The pages of the member's states. They stay from one epoch to the next, so a handover copies nothing.
-    /// </summary>
+    /// <summary>The pages of the member's states. All epochs share them, so a handover copies nothing.</summary>
     public BufferedPageStorage Pages { get; }
 
     public string Name { get; }
@@ -102,10 +100,8 @@ internal sealed class MemberDirectory : IDisposable
         }
     }
 
-    /// <summary>
-    /// Keeps silos from using a member's directory, which may be read-only, until the result is disposed of.
-    /// </summary>
-    /// <exception cref="JournalInUseException">One does.</exception>
+    /// <summary>Locks a member's directory, which may be read-only, until the result is disposed of.</summary>
+    /// <exception cref="JournalInUseException">A silo uses it.</exception>
     public static IDisposable? LockForReading(DirectoryStorage storage) =>
         !storage.List().Contains(FileNames.Lock)
             ? null
@@ -119,9 +115,7 @@ internal sealed class MemberDirectory : IDisposable
         storage.WriteText(ConfigFolder.VotingKey, votingKey.ToPem());
     }
 
-    /// <summary>
-    /// Checks that a directory can take the place of a lost one: it is empty, or its key has never signed.
-    /// </summary>
+    /// <summary>Checks that a directory can replace a lost one: it is empty, or its key has never signed.</summary>
     /// <exception cref="JournalException">It is in use, or has what is left of a journal.</exception>
     public static void RequireUnused(DirectoryStorage storage)
     {
@@ -140,9 +134,7 @@ internal sealed class MemberDirectory : IDisposable
     /// Copies the state at which a recovered cluster starts into the pages; null if it is not there.
     /// </param>
     /// <param name="createKey">Makes a voting key; a random one by default.</param>
-    /// <exception cref="JournalLostException">
-    /// The voting key or its journal is missing. Nothing was changed.
-    /// </exception>
+    /// <exception cref="JournalLostException">The voting key or its journal is missing.</exception>
     /// <exception cref="JournalException">It is in use, damaged, or of another cluster.</exception>
     /// <exception cref="IOException">The storage cannot be used.</exception>
     public static MemberDirectory Open(
@@ -155,8 +147,9 @@ internal sealed class MemberDirectory : IDisposable
     )
     {
         // Before the lock, which would make the directory, and so be in the way of the real one.
-        var isRetired = storage.List().Contains(RetiredFile);
-        if (!isRetired && !storage.List().Contains(ConfigFolder.VotingKey))
+        var files = storage.List();
+        var isRetired = files.Contains(RetiredFile);
+        if (!isRetired && !files.Contains(ConfigFolder.VotingKey))
             throw Lost(storage, name, ConfigFolder.VotingKey);
         var held = storage.TryLock(FileNames.Lock)
             ?? throw new JournalInUseException(storage.Name, JournalDirectory.ReadOwner(storage));
@@ -179,9 +172,9 @@ internal sealed class MemberDirectory : IDisposable
                 directory.RequireJournal(hasPointer: own is not null);
             storage.WriteText(FileNames.Owner, options.Owner + "\n");
             if (own is null)
-                directory.Enter(known, directory.Holds(known) ? loadStart?.Invoke(directory.Pages) : null);
+                directory.Enter(known, directory.HasVotingKeyOf(known) ? loadStart?.Invoke(directory.Pages) : null);
             else
-                directory.Settle();
+                directory.ReconcileKeys();
             return directory;
         }
         catch
@@ -191,15 +184,11 @@ internal sealed class MemberDirectory : IDisposable
         }
     }
 
-    /// <summary>
-    /// Loads the voting key: the epoch's, or the one that waits to be installed. The caller disposes of it.
-    /// </summary>
+    /// <summary>Loads the epoch's voting key, or the one that waits for an epoch. The caller disposes of it.</summary>
     public KeyPair LoadVotingKey() =>
         Load(ConfigFolder.VotingKey) ?? throw new InvalidOperationException($"{Name} is {Standing}.");
 
-    /// <summary>
-    /// Makes the key that is to replace the voting key, unless it is there. The caller disposes of it.
-    /// </summary>
+    /// <summary>Loads the next voting key, and creates it if there is none. The caller disposes of it.</summary>
     public KeyPair PrepareNextKey()
     {
         if (Load(NextKeyFile) is { } prepared)
@@ -246,7 +235,7 @@ internal sealed class MemberDirectory : IDisposable
 
     private void Enter(ClusterFile cluster, StateSnapshot? state)
     {
-        if (Holds(cluster))
+        if (HasVotingKeyOf(cluster))
         {
             // What is there is left from a crash before the pointer moved, so it has no votes.
             var journal = JournalOf(_storage, cluster.Current.Epoch);
@@ -264,12 +253,10 @@ internal sealed class MemberDirectory : IDisposable
 
         _storage.WriteText(ConfigFolder.Cluster, cluster.ToJson());
         Cluster = cluster;
-        Settle();
+        ReconcileKeys();
     }
 
-    /// <summary>
-    /// Refuses the directory of another member, whose key would otherwise pass for a new one of this member.
-    /// </summary>
+    /// <summary>Refuses another member's directory, whose key would otherwise pass for our next one.</summary>
     private void RequireOwnKey()
     {
         var key = KeyIn(ConfigFolder.VotingKey);
@@ -282,16 +269,16 @@ internal sealed class MemberDirectory : IDisposable
     /// <summary>Refuses a voting key that may have signed something which no journal records.</summary>
     private void RequireJournal(bool hasPointer)
     {
-        if (_isUnused.Exists)
+        if (_bootstrapMarker.Exists)
             return;
         if (!hasPointer)
             throw Lost(_storage, Name, ConfigFolder.Cluster);
-        if (Holds(Cluster) && !Journal.List().Any(static name => FileNames.IsSegment(name, out _)))
+        if (HasVotingKeyOf(Cluster) && !Journal.List().Any(static name => FileNames.IsSegment(name, out _)))
             throw Lost(_storage, Name, $"epoch-{Cluster.Current.Epoch}");
     }
 
     /// <summary>Makes the keys fit the epoch, and erases those that are retired. It can be repeated.</summary>
-    private void Settle()
+    private void ReconcileKeys()
     {
         var member = Cluster.Current.Find(Name);
         if (member is not null && KeyIn(NextKeyFile) == member.VotingKey)
@@ -303,7 +290,7 @@ internal sealed class MemberDirectory : IDisposable
         var key = KeyIn(ConfigFolder.VotingKey);
         if (member is not null && key == member.VotingKey)
         {
-            _isUnused.Delete();
+            _bootstrapMarker.Delete();
             _storage.Delete(ConfigFolder.RecoveredState); // the journal has that state now
             Standing = MemberStanding.Voting;
         }
@@ -331,7 +318,7 @@ internal sealed class MemberDirectory : IDisposable
     }
 
     /// <summary>True if this directory has the voting key of the cluster's current epoch.</summary>
-    private bool Holds(ClusterFile cluster) =>
+    private bool HasVotingKeyOf(ClusterFile cluster) =>
         cluster.Current.Find(Name)?.VotingKey is { } key
         && (KeyIn(ConfigFolder.VotingKey) == key || KeyIn(NextKeyFile) == key);
 

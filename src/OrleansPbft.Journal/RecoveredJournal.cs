@@ -38,7 +38,7 @@ internal sealed class RecoveredJournal(
 /// <param name="Record">The number of the first record that was cut off.</param>
 internal sealed record TornTail(string File, long Offset, long Record);
 
-/// <summary>Whether a journal can make anything durable.</summary>
+/// <summary>Whether a journal can make anything durable. Only a healthy one can.</summary>
 internal enum JournalState
 {
     Healthy = 0,

@@ -32,10 +32,10 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     private readonly Lock _writing = new(); // guards what is marked "writing"; taken before the gate if both are
     private readonly object _gate = new(); // guards what is marked "gate"
     private readonly Thread? _thread;
-    private RecordBuffer _collecting = new(); // gate
-    private RecordBuffer _written = new(); // writing; swapped under the gate too
-    private TaskCompletionSource? _asked; // gate: for those who wait for the next flush
-    private TaskCompletionSource? _served; // gate: for those who wait for the flush under way
+    private RecordBuffer _appending = new(); // gate
+    private RecordBuffer _flushing = new(); // writing; swapped under the gate too
+    private TaskCompletionSource? _nextFlush; // gate: for those who wait for the next flush
+    private TaskCompletionSource? _currentFlush; // gate: for those who wait for the flush under way
     private JournalState _state; // gate
     private Exception? _cause; // gate: why it is in this state
     private bool _closing; // gate
@@ -104,16 +104,16 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
             bodyBytes = RecordCodec.ReferenceBytes;
         lock (_gate)
         {
-            if (IsOver)
+            if (HasEnded)
                 throw Refusal();
-            var body = _collecting.Add((byte)record.Kind, bodyBytes, record.Sequence.Value);
+            var body = _appending.Add((byte)record.Kind, bodyBytes, record.Sequence.Value);
             if (isReference)
                 _codec.WriteReference(body, record, message!.Sender);
             else
                 _codec.Write(body, record, message);
-            _collecting.ComputeChecksum();
-            _collecting.SetsJournalAside |= record.Kind == JournalRecordKind.StateDiverged;
-            _collecting.HasFetchedPages |= record.Kind == JournalRecordKind.StateFetched;
+            _appending.ComputeChecksum();
+            _appending.NeedsDivergedCopy |= record.Kind == JournalRecordKind.StateDiverged;
+            _appending.HasFetchedPages |= record.Kind == JournalRecordKind.StateFetched;
             _recordsAppended++;
             _bytesAppended += RecordHead.FrameBytesOf(bodyBytes);
         }
@@ -128,19 +128,19 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         Task flush;
         lock (_gate)
         {
-            if (IsOver)
+            if (HasEnded)
                 return ValueTask.FromException(Refusal());
             _pages.HasWriter = true;
-            if (_collecting.Count == 0 && _state == JournalState.Healthy && _pages.IsEmpty)
+            if (_appending.Count == 0 && _state == JournalState.Healthy && _pages.IsEmpty)
             {
-                if (_served is null)
+                if (_currentFlush is null)
                     return ValueTask.CompletedTask;
-                flush = _served.Task; // everything that was appended is in the flush under way
+                flush = _currentFlush.Task; // everything that was appended is in the flush under way
             }
             else
             {
-                _asked ??= new(TaskCreationOptions.RunContinuationsAsynchronously);
-                flush = _asked.Task;
+                _nextFlush ??= new(TaskCreationOptions.RunContinuationsAsynchronously);
+                flush = _nextFlush.Task;
                 if (_thread is not null)
                     Monitor.Pulse(_gate);
             }
@@ -187,10 +187,10 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     {
         lock (_gate)
         {
-            if (IsOver)
+            if (HasEnded)
                 return;
-            snapshot.Write(_collecting.Add(RecordKinds.Snapshot, snapshot.Bytes, snapshot.Sequence.Value));
-            _collecting.ComputeChecksum();
+            snapshot.Write(_appending.Add(RecordKinds.Snapshot, snapshot.Bytes, snapshot.Sequence.Value));
+            _appending.ComputeChecksum();
         }
     }
 
@@ -199,14 +199,14 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     {
         lock (_gate)
         {
-            if (IsOver)
+            if (HasEnded)
                 return;
             (_state, _cause) = (JournalState.Failed, failure);
             Monitor.PulseAll(_gate);
         }
     }
 
-    private bool IsOver => _state is JournalState.Failed or JournalState.Fenced or JournalState.Closed;
+    private bool HasEnded => _state is JournalState.Failed or JournalState.Fenced or JournalState.Closed;
 
     private Exception Refusal() =>
         _state switch
@@ -223,9 +223,9 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         {
             lock (_gate)
             {
-                while (_asked is null && !_closing && !IsOver)
+                while (_nextFlush is null && !_closing && !HasEnded)
                     Monitor.Wait(_gate);
-                if (_asked is null)
+                if (_nextFlush is null)
                     return;
             }
 
@@ -241,36 +241,36 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
             try
             {
                 WriteAll();
-                Settle(JournalState.Healthy, cause: null);
+                CompleteFlush(JournalState.Healthy, cause: null);
                 AfterFlush();
             }
             catch (StorageFullException full)
             {
-                Settle(JournalState.OutOfSpace, full);
+                CompleteFlush(JournalState.OutOfSpace, full);
             }
             catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
             {
-                Settle(JournalState.Failed, failure); // this file is never flushed again, see JournalFailedException
+                CompleteFlush(JournalState.Failed, failure); // never retried, see JournalFailedException
             }
         }
     }
 
     private void WriteAll()
     {
-        var isRest = !_written.IsDone; // records that found no room before
+        var hasUnwritten = !_flushing.IsDone; // records that found no room before
         lock (_gate)
         {
-            _served = _asked;
-            _asked = null;
-            if (IsOver)
+            _currentFlush = _nextFlush;
+            _nextFlush = null;
+            if (HasEnded)
                 return; // those who asked are told why
-            if (!isRest)
+            if (!hasUnwritten)
                 Swap();
         }
 
         Write();
         _pages.WriteOut();
-        if (!isRest)
+        if (!hasUnwritten)
             return;
         lock (_gate)
             Swap();
@@ -279,51 +279,51 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
 
     private void Swap()
     {
-        _written.Clear();
-        (_collecting, _written) = (_written, _collecting);
+        _flushing.Clear();
+        (_appending, _flushing) = (_flushing, _appending);
     }
 
     private void Write()
     {
-        if (_written.SetsJournalAside)
+        if (_flushing.NeedsDivergedCopy)
         {
-            _log.SetAside(_pages);
-            _written.SetsJournalAside = false;
+            _log.WriteDivergedCopy(_pages);
+            _flushing.NeedsDivergedCopy = false;
         }
 
         // No snapshot can do this: the one of a repaired state may be saved already, or be under way without these pages.
-        if (_written.HasFetchedPages)
+        if (_flushing.HasFetchedPages)
         {
             _pages.Flush();
-            _written.HasFetchedPages = false;
+            _flushing.HasFetchedPages = false;
         }
 
         var (began, before) = (JournalMetrics.Begin(), _log.WrittenBytes);
-        var snapshot = _log.Write(_written);
+        var snapshot = _log.Write(_flushing);
         if (_log.WrittenBytes > before)
             _metrics.OnFlushed(began, _log.WrittenBytes - before);
         if (snapshot is { } named)
-            _snapshots.OnNamed(named);
+            _snapshots.OnRecordDurable(named);
     }
 
-    private void Settle(JournalState state, Exception? cause)
+    private void CompleteFlush(JournalState state, Exception? cause)
     {
-        TaskCompletionSource? served;
+        TaskCompletionSource? completed;
         Exception? refusal = null;
         lock (_gate)
         {
-            if (!IsOver)
+            if (!HasEnded)
                 (_state, _cause) = (state, cause);
             if (_state != JournalState.Healthy)
                 refusal = Refusal();
-            served = _served;
-            _served = null;
+            completed = _currentFlush;
+            _currentFlush = null;
         }
 
         if (refusal is null)
-            served?.TrySetResult();
+            completed?.TrySetResult();
         else
-            served?.TrySetException(refusal);
+            completed?.TrySetException(refusal);
     }
 
     /// <summary>
@@ -335,15 +335,15 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         bool isIdle;
         lock (_gate)
         {
-            if (IsOver)
+            if (HasEnded)
                 return;
-            isIdle = _collecting.Count == 0;
+            isIdle = _appending.Count == 0;
         }
 
         if (isIdle)
             _log.Mark();
-        if (_snapshots.TakeNamed() is { } named)
-            _log.Drop(named);
+        if (_snapshots.TakeDurable() is { } named)
+            _log.DeleteCovered(named);
         if (_options.Inline && _snapshots.WriteInline())
             FlushOnce();
     }
@@ -355,10 +355,9 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
             if (_state is JournalState.Fenced or JournalState.Closed)
                 return;
             _closing = true;
-            if (state == JournalState.Closed && !IsOver && (_collecting.Count > 0 || _state == JournalState.OutOfSpace))
-            {
-                _asked ??= new(TaskCreationOptions.RunContinuationsAsynchronously);
-            }
+            var hasUnwritten = _appending.Count > 0 || _state == JournalState.OutOfSpace;
+            if (state == JournalState.Closed && !HasEnded && hasUnwritten)
+                _nextFlush ??= new(TaskCreationOptions.RunContinuationsAsynchronously);
 
             Monitor.PulseAll(_gate);
         }
@@ -370,8 +369,8 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         lock (_writing) // waits for a flush under way
         {
             var wasHealthy = State == JournalState.Healthy;
-            Settle(state, cause);
-            SettleAsked();
+            CompleteFlush(state, cause);
+            FailNextFlush();
             _pages.HasWriter = false;
             if (wasHealthy && state == JournalState.Closed)
                 MarkAndClose();
@@ -383,12 +382,12 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
             _thread?.Join();
     }
 
-    private void SettleAsked()
+    private void FailNextFlush()
     {
         lock (_gate)
         {
-            _asked?.TrySetException(Refusal());
-            _asked = null;
+            _nextFlush?.TrySetException(Refusal());
+            _nextFlush = null;
             Monitor.PulseAll(_gate);
         }
     }

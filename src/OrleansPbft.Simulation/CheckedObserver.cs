@@ -396,11 +396,11 @@ internal sealed class CheckedObserver : Observer
             case ProtocolEventKind.StateDamaged when !_plan.IsFaulty(replica.Id):
                 Pages.FoundDamage(replica, _time.Now);
                 break;
-            case ProtocolEventKind.StateRepaired when what.Amount > 0:
+            case ProtocolEventKind.StateRepaired when what.FetchedPages > 0:
                 _report.Count(Occurrence.PagesRepaired);
                 break;
             case ProtocolEventKind.Suspected:
-                OnSuspected((SuspicionCause)what.Amount);
+                OnSuspected(what.SuspicionCause);
                 break;
             case ProtocolEventKind.ViewChangeStarted when IsHonest(replica.Id):
                 if (_plan.Changes.IsCalm == true && !_plan.IsFaulty(replica.Id))
@@ -416,14 +416,14 @@ internal sealed class CheckedObserver : Observer
             case ProtocolEventKind.ViewEntered when IsHonest(replica.Id):
                 _viewsEntered = Math.Max(_viewsEntered, what.View.Number);
                 _report.Count(Occurrence.ViewsEntered);
-                if (what.Amount > 0)
+                if (what.Reproposals > 0)
                     _report.Count(Occurrence.ChoicesCarriedOver);
                 break;
             case ProtocolEventKind.BatchFetched:
                 _report.Count(Occurrence.BatchesFetched);
                 break;
             case ProtocolEventKind.Ignored:
-                OnIgnored(replica, (IgnoreReason)what.Amount);
+                OnIgnored(replica, what.IgnoreReason);
                 break;
             case ProtocolEventKind.StateDiverged:
                 _accusations.Diverged(replica.Id, what.Sequence);

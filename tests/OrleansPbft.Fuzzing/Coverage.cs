@@ -10,7 +10,7 @@ internal static unsafe class Coverage
     private const int MapBytes = 1 << 16;
 
     // The paths through caches depend on earlier inputs, and would look like new coverage.
-    private static readonly string[] Caches = ["GenerationalMap", "KeySlots", "SignatureCache", "SignatureVerifier"];
+    private static readonly string[] Caches = ["GenerationalMap", "KeyPool", "SignatureCache", "SignatureVerifier"];
 
     public static Span<byte> Map => new(Trace.SharedMem, MapBytes);
 

@@ -88,7 +88,7 @@ internal sealed class MessageTarget : ITarget
     private bool Decode(EnvelopeVerifier verifier, ReadOnlyMemory<byte> envelope)
     {
         // What ports and clients read before a replica's verifier would.
-        _ = EnvelopeEncoding.IsRepeated(envelope.Span, bringer: 1, R0);
+        _ = EnvelopeEncoding.IsRepeated(envelope.Span, relayedBy: 1, R0);
         _ = ReplyHeader.TryRead(envelope, Limits, Membership.Id, out _, out _);
         _ = ReplyHeader.AnyInPack(envelope, Limits, static (_, _) => false);
         _ = ReplyHeader.IsRefusal(envelope, Limits, out _);

@@ -120,7 +120,7 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
             Advance(read, step, now);
         }
 
-        if (step == ReadStep.AskAgain)
+        if (step == ReadStep.Resend)
             Send(read, _context.Cluster.All);
         else if (step != ReadStep.Wait)
             StartReads();
@@ -225,10 +225,10 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
     {
         if (step is not (ReadStep.Accept or ReadStep.Order))
         {
-            if (step == ReadStep.AskAgain)
+            if (step == ReadStep.Resend)
                 ClientMetrics.OnRead(ReadOutcome.AskedAgain);
             _timer.FireBy(read.Machine.Due, now);
-            return step == ReadStep.AskAgain;
+            return step == ReadStep.Resend;
         }
 
         _reads.Remove(read.Number);

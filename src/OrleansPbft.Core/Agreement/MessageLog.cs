@@ -51,8 +51,7 @@ internal sealed class MessageLog
     /// <summary>Notes that something was proposed or voted for at <paramref name="sequence"/>.</summary>
     public void MarkOpen(SequenceNumber sequence)
     {
-        if (sequence > HighestOpen)
-            HighestOpen = sequence;
+        HighestOpen = SequenceNumber.Max(HighestOpen, sequence);
     }
 
     /// <summary>The slot of <paramref name="sequence"/>, or null if nothing is known of it.</summary>
@@ -97,7 +96,6 @@ internal sealed class MessageLog
         }
 
         LowWatermark = checkpoint;
-        if (HighestOpen < checkpoint)
-            HighestOpen = checkpoint;
+        HighestOpen = SequenceNumber.Max(HighestOpen, checkpoint);
     }
 }

@@ -82,7 +82,7 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
             else if (!(known?.View >= View))
                 Resume(); // otherwise it changes nothing for this view
         }
-        else if (known.SaysTheSame(viewChange))
+        else if (known.HasSameContent(viewChange))
         {
             Ignore(IgnoreReason.Duplicate, viewChange.Sender);
         }
@@ -249,15 +249,8 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
             var batch = _log.At(n).FindBatch(decision.ReproposalAt(n))!;
             if (_log.At(n).HasAccepted(batch.Digest) || batch == BatchEncoding.Null)
                 continue;
-            Emit(
-                Effect.Persist(
-                    JournalRecordKind.PrePrepared,
-                    View,
-                    n,
-                    batch.Digest,
-                    new PrePrepare(View, n, batch, Self)
-                )
-            );
+            var reproposal = new PrePrepare(View, n, batch, Self);
+            Emit(Effect.Persist(JournalRecordKind.PrePrepared, View, n, batch.Digest, reproposal));
         }
 
         Enter(new(View, set, decision, Self));

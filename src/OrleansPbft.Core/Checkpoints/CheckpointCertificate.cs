@@ -16,9 +16,7 @@ internal sealed class CheckpointCertificate(CheckpointId id, ImmutableArray<Chec
     /// <summary>The empty state at n = 0, which needs no signatures.</summary>
     public static CheckpointCertificate Genesis { get; } = new(default, []);
 
-    /// <summary>
-    /// The checkpoint at which an epoch starts. It needs no signatures, because all its members know it.
-    /// </summary>
+    /// <summary>The first checkpoint of an epoch. It needs no signatures, because all members know it.</summary>
     public static CheckpointCertificate OfStart(CheckpointId start) => start == default ? Genesis : new(start, []);
 
     public CheckpointId Id => id;

@@ -9,8 +9,10 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
 {
     private readonly CheckpointLog _log = new(context.Options);
     private readonly List<StateSnapshot> _snapshots = []; // in ascending order
-    private readonly List<StateSnapshot> _certified = []; // our own states that were stable, from the oldest that is needed
-    private CheckpointCertificate _latest = CheckpointCertificate.OfStart(context.Options.Start); // may be ahead of Stable
+    private readonly List<StateSnapshot> _certified = []; // our own stable states, from the oldest that is needed
+
+    // May be ahead of Stable.
+    private CheckpointCertificate _latest = CheckpointCertificate.OfStart(context.Options.Start);
     private StateSnapshot? _wrongState; // our own, where it differed from the certified one
     private SequenceNumber? _lastFetched;
     private SequenceNumber? _saved;
@@ -61,10 +63,8 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
         _snapshots.Add(snapshot);
         if (IsStateDurable)
             Sign(snapshot);
-        if (
-            (_latest.Sequence == snapshot.Sequence ? _latest : _log.FindCertificate(snapshot.Sequence)) is
-            { } certificate
-        )
+        var certificate = _latest.Sequence == snapshot.Sequence ? _latest : _log.FindCertificate(snapshot.Sequence);
+        if (certificate is not null)
             OnCertificate(certificate);
     }
 
@@ -129,15 +129,8 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
         Stable = certificate;
         if (sequence > _latest.Sequence)
             _latest = certificate;
-        Emit(
-            Effect.Persist(
-                JournalRecordKind.Certificate,
-                Replica.View,
-                sequence,
-                digest,
-                new StableCheckpoint(certificate, Self)
-            )
-        );
+        var message = new StableCheckpoint(certificate, Self);
+        Emit(Effect.Persist(JournalRecordKind.Certificate, Replica.View, sequence, digest, message));
         if (own?.Digest == digest)
         {
             Emit(Effect.Persist(JournalRecordKind.StableState, Replica.View, sequence, digest, own));
@@ -151,7 +144,7 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
         Raise(new ReplicaEvent.CheckpointStable());
     }
 
-    /// <summary>Moves the window to the latest certificate, because the way there through the log is closed.</summary>
+    /// <summary>Moves the window to the latest certificate, because the log no longer leads there.</summary>
     public void SkipToLatest() => MakeStable(_latest);
 
     /// <summary>
@@ -161,14 +154,8 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
     {
         if (_wrongState is { } wrong)
         {
-            Emit(
-                Effect.Report(
-                    ProtocolEventKind.DifferenceFound,
-                    Replica.View,
-                    wrong.Sequence,
-                    wrong.NameDifferences(snapshot)
-                )
-            );
+            var differences = wrong.NameDifferences(snapshot);
+            Emit(Effect.Report(ProtocolEventKind.DifferenceFound, Replica.View, wrong.Sequence, differences));
             _wrongState = null;
             _log.Remove(Self);
         }
@@ -195,7 +182,9 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
         Raise(new ReplicaEvent.StateSaved());
     }
 
-    /// <summary>Skips ahead if a fetched state leads nowhere: what followed it came too early to be kept.</summary>
+    /// <summary>
+    /// Skips ahead after a transfer, because the messages that follow the fetched state were beyond the window.
+    /// </summary>
     public override void Poll()
     {
         if (_lastFetched == Replica.LastExecuted && !NeedsState)

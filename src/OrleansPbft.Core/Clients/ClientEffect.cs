@@ -27,13 +27,19 @@ internal enum ClientEffectKind : byte
 internal sealed record AcceptedReply(Reply Reply, ReplicaSet Agreed);
 
 /// <summary>One thing a client's host must do.</summary>
-/// <param name="To">The destinations, of a <see cref="ClientEffectKind.Send"/>.</param>
-/// <param name="Accepted">The answer, of a <see cref="ClientEffectKind.Complete"/>.</param>
-/// <param name="At">When, of a <see cref="ClientEffectKind.WakeAt"/>.</param>
 internal readonly record struct ClientEffect(
     ClientEffectKind Kind,
     long Number,
     ReplicaSet To,
     AcceptedReply? Accepted,
     Instant At
-);
+)
+{
+    public static ClientEffect Send(long number, ReplicaSet to) =>
+        new(ClientEffectKind.Send, number, to, null, default);
+
+    public static ClientEffect Complete(long number, AcceptedReply accepted) =>
+        new(ClientEffectKind.Complete, number, accepted.Agreed, accepted, default);
+
+    public static ClientEffect WakeAt(Instant at) => new(ClientEffectKind.WakeAt, 0, default, null, at);
+}

@@ -5,7 +5,7 @@ namespace OrleansPbft.Core;
 /// replicas give.
 /// </summary>
 /// <remarks>
-/// This is the third state machine of the core. The client library, the client grain and the simulation share it. It
+/// The client library, the client grain and the simulation share it. It
 /// neither signs nor sends: its host keeps the signed bytes of each request in flight. Deterministic, synchronous, not
 /// thread-safe.
 /// </remarks>
@@ -16,10 +16,10 @@ internal sealed class ClientSession
     private ClientSessionOptions _options;
     private long[] _viewsSeen;
     private long _last;
-    private long _oldest = 1;
-    private long _highest; // the highest number known to be executed
-    private TimeSpan _typical; // how long answers usually take at present
-    private ReplicaSet _lost; // replicas that the host cannot reach
+    private long _oldestInFlight = 1;
+    private long _highestExecuted;
+    private TimeSpan _averageLatency; // a moving average
+    private ReplicaSet _unreachable;
     private Instant _wakeAt = Instant.Never;
 
     /// <summary>Starts a session. The cluster learns of it with its first request.</summary>
@@ -30,8 +30,8 @@ internal sealed class ClientSession
         (_client, _options, Id) = (client, options, id);
         _viewsSeen = previous?._viewsSeen.ToArray() ?? new long[options.Cluster.Replicas];
         // So the very first request waits for RetransmitAfter.
-        _typical = previous?._typical ?? (options.RetransmitAfter - ShortestWait) / 2;
-        BelieveViews();
+        _averageLatency = previous?._averageLatency ?? (options.RetransmitAfter - ShortestWait) / 2;
+        UpdateView();
     }
 
     public SessionId Id { get; }
@@ -53,14 +53,14 @@ internal sealed class ClientSession
     /// A request that was given up may never be executed. If its place were free at once, the requests of a long outage
     /// would end beyond the window, and the session with them.
     /// </remarks>
-    public bool CanBegin => !IsLost && _last + 1 - _oldest < _options.Window && HasNumbers;
+    public bool CanBegin => !IsLost && _last + 1 - _oldestInFlight < _options.Window && HasNumbers;
 
     /// <summary>
     /// True when every number of the window was given up, so that nothing moves it any more: open a new session.
     /// </summary>
     public bool IsUsedUp => _inFlight.Count == 0 && !HasNumbers;
 
-    private bool HasNumbers => _last + 1 - _highest <= _options.Window;
+    private bool HasNumbers => _last + 1 - _highestExecuted <= _options.Window;
 
     /// <summary>The number that the next <see cref="Begin"/> takes. The host first signs the request with it.</summary>
     public long NextNumber => _last + 1;
@@ -79,7 +79,7 @@ internal sealed class ClientSession
     public void Abandon(long number)
     {
         if (_inFlight.Remove(number))
-            Slide();
+            AdvanceWindow();
     }
 
     /// <summary>
@@ -126,11 +126,11 @@ internal sealed class ClientSession
         if (reply.Request.Client != _client || !cluster.Contains(reply.Sender))
             return;
 
-        // Believe a view when f + 1 replicas are in it or beyond: one of them is correct.
+        // Trust a view when f + 1 replicas are in it or beyond: one of them is correct.
         if (reply.View.Number > _viewsSeen[reply.Sender.Index])
         {
             _viewsSeen[reply.Sender.Index] = reply.View.Number;
-            BelieveViews();
+            UpdateView();
         }
 
         // Late or not ours.
@@ -159,7 +159,7 @@ internal sealed class ClientSession
 
         if (agreed.Count < cluster.WeakQuorum)
             return;
-        _typical += (now.Since(request.Began) - _typical) / 8;
+        _averageLatency += (now.Since(request.Began) - _averageLatency) / 8;
         Complete(now, reply.Request.Number, new(reply, agreed), effects);
     }
 
@@ -173,8 +173,8 @@ internal sealed class ClientSession
         {
             if (request.Due <= now)
                 Retransmit(number, request, now, effects);
-            else if (request.AskAgainAt <= now)
-                AskPrimaryAgain(number, request, effects);
+            else if (request.RetryPrimaryAt <= now)
+                RetryPrimary(number, request, effects);
             WakeBy(request.NextDue, effects);
         }
     }
@@ -183,15 +183,13 @@ internal sealed class ClientSession
     /// Notes which replicas the host cannot reach. While the primary is one of them, requests go to all replicas at
     /// once.
     /// </summary>
-    public void OnLost(Instant now, ReplicaSet lost, ICollection<ClientEffect> effects)
+    public void OnUnreachable(Instant now, ReplicaSet unreachable, ICollection<ClientEffect> effects)
     {
-        _lost = lost;
-        foreach (
-            var (number, request) in _inFlight
-                .Where(entry => !entry.Value.WentToAll && lost.Contains(PrimaryOf(entry.Value)))
-                .OrderBy(static entry => entry.Key)
-        )
+        _unreachable = unreachable;
+        foreach (var (number, request) in _inFlight.OrderBy(static entry => entry.Key))
         {
+            if (request.WasBroadcast || !unreachable.Contains(PrimaryOf(request)))
+                continue;
             Retransmit(number, request, now, effects);
             WakeBy(request.Due, effects);
         }
@@ -204,16 +202,16 @@ internal sealed class ClientSession
     public void OnEpoch(Instant now, ClusterSize cluster, ICollection<ClientEffect> effects)
     {
         _options = _options with { Cluster = cluster };
-        (_viewsSeen, View, _lost) = (new long[cluster.Replicas], View.Initial, ReplicaSet.Empty);
+        (_viewsSeen, View, _unreachable) = (new long[cluster.Replicas], View.Initial, ReplicaSet.Empty);
         foreach (var number in _inFlight.Keys.Order().ToArray())
         {
             // It may have been executed, and then f + 1 replicas must repeat their replies.
             var request = _inFlight[number] = new(cluster.Replicas, _options.RetransmitAfter, now)
             {
                 Due = now.Plus(ShortestWait),
-                WentToAll = true,
+                WasBroadcast = true,
             };
-            effects.Add(new(ClientEffectKind.Send, number, cluster.All, null, default));
+            effects.Add(ClientEffect.Send(number, cluster.All));
             WakeBy(request.Due, effects);
         }
     }
@@ -229,18 +227,11 @@ internal sealed class ClientSession
         {
             View = View,
             Due = now.Plus(FirstWait),
-            WentToAll = _lost.Contains(Primary),
+            WasBroadcast = _unreachable.Contains(Primary),
         };
         _inFlight.Add(number, request);
-        effects.Add(
-            new(
-                ClientEffectKind.Send,
-                number,
-                request.WentToAll ? _options.Cluster.All : ReplicaSet.Empty.With(Primary),
-                null,
-                default
-            )
-        );
+        var to = request.WasBroadcast ? _options.Cluster.All : ReplicaSet.Empty.With(Primary);
+        effects.Add(ClientEffect.Send(number, to));
         WakeBy(request.Due, effects);
     }
 
@@ -248,46 +239,31 @@ internal sealed class ClientSession
     /// Twice the usual time of an answer, and <see cref="ShortestWait"/> more. So a quick cluster soon hears that its
     /// primary does not answer, and a busy one is not given more to do.
     /// </summary>
-    private TimeSpan FirstWait
-    {
-        get
-        {
-            var wait = (2 * _typical) + ShortestWait;
-            return wait < MaxBusyWait ? wait : MaxBusyWait;
-        }
-    }
+    private TimeSpan FirstWait => TimeSpans.Min((2 * _averageLatency) + ShortestWait, MaxBusyWait);
 
     private TimeSpan ShortestWait => _options.RetransmitAfter * 0.4;
 
     /// <summary>
     /// How long only the primary is asked, at most. It may be busy, or may say so to keep this client out.
     /// </summary>
-    private TimeSpan MaxBusyWait
-    {
-        get
-        {
-            var limit = 4 * _options.RetransmitAfter;
-            return limit < _options.MaxRetransmitAfter ? limit : _options.MaxRetransmitAfter;
-        }
-    }
+    private TimeSpan MaxBusyWait => TimeSpans.Min(4 * _options.RetransmitAfter, _options.MaxRetransmitAfter);
 
-    private TimeSpan Doubled(TimeSpan wait) =>
-        wait * 2 < _options.MaxRetransmitAfter ? wait * 2 : _options.MaxRetransmitAfter;
+    private TimeSpan Doubled(TimeSpan wait) => TimeSpans.Min(wait * 2, _options.MaxRetransmitAfter);
 
     private void Retransmit(long number, RequestInFlight request, Instant now, ICollection<ClientEffect> effects)
     {
-        effects.Add(new(ClientEffectKind.Send, number, _options.Cluster.All, null, default));
+        effects.Add(ClientEffect.Send(number, _options.Cluster.All));
         request.Busy = ReplicaSet.Empty;
         request.Wait = Doubled(request.Wait);
-        request.WentToAll = true;
-        request.AskAgainAt = Instant.Never;
+        request.WasBroadcast = true;
+        request.RetryPrimaryAt = Instant.Never;
         request.Due = now.Plus(request.Wait);
     }
 
-    private void AskPrimaryAgain(long number, RequestInFlight request, ICollection<ClientEffect> effects)
+    private void RetryPrimary(long number, RequestInFlight request, ICollection<ClientEffect> effects)
     {
-        effects.Add(new(ClientEffectKind.Send, number, ReplicaSet.Empty.With(PrimaryOf(request)), null, default));
-        request.AskAgainAt = Instant.Never;
+        effects.Add(ClientEffect.Send(number, ReplicaSet.Empty.With(PrimaryOf(request))));
+        request.RetryPrimaryAt = Instant.Never;
     }
 
     /// <summary>
@@ -298,19 +274,21 @@ internal sealed class ClientSession
     /// </remarks>
     private void OnNotPrimary(Instant now, Reply reply, RequestInFlight request, ICollection<ClientEffect> effects)
     {
-        if (request.WentToAll || reply.View <= request.View || reply.Sender != _options.Cluster.PrimaryOf(request.View))
+        if (
+            request.WasBroadcast
+            || reply.View <= request.View
+            || reply.Sender != _options.Cluster.PrimaryOf(request.View)
+        )
             return;
         request.View = reply.View > View ? reply.View : View;
-        if (_lost.Contains(PrimaryOf(request)))
+        if (_unreachable.Contains(PrimaryOf(request)))
             request.Due = now;
         else
-            request.AskAgainAt = now;
+            request.RetryPrimaryAt = now;
         WakeBy(now, effects);
     }
 
-    /// <summary>
-    /// The primary has no room. It alone is asked again, when it said, and all replicas a little later than otherwise.
-    /// </summary>
+    /// <summary>Handles a Busy reply. The primary is retried after its hint, and the broadcast is postponed.</summary>
     /// <remarks>
     /// Replicas that never hear of a refused request have less to do, and no reason to blame a busy primary. A primary
     /// that only pretends to be busy gains no more than <see cref="MaxBusyWait"/>.
@@ -318,15 +296,15 @@ internal sealed class ClientSession
     private void OnBusy(Instant now, Reply reply, RequestInFlight request, ICollection<ClientEffect> effects)
     {
         request.Busy = request.Busy.With(reply.Sender);
-        if (reply.Sender != PrimaryOf(request) || request.AskAgainAt != Instant.Never)
+        if (reply.Sender != PrimaryOf(request) || request.RetryPrimaryAt != Instant.Never)
             return;
 
         var hint = RetryHint.Decode(reply.Results.Span, otherwise: _options.RetransmitAfter);
         // Otherwise the primary could make this client flood it.
-        request.AskAgainAt = now.Plus(hint > request.BusyWait ? hint : request.BusyWait);
+        request.RetryPrimaryAt = now.Plus(hint > request.BusyWait ? hint : request.BusyWait);
         request.BusyWait = Doubled(request.BusyWait);
         var limit = request.Began.Plus(MaxBusyWait);
-        if (!request.WentToAll && request.Due < limit)
+        if (!request.WasBroadcast && request.Due < limit)
             request.Due = limit;
         WakeBy(request.NextDue, effects);
     }
@@ -336,29 +314,28 @@ internal sealed class ClientSession
         _inFlight.Remove(number);
         if (Reply.IsExecution(accepted.Reply.Status))
         {
-            _highest = Math.Max(_highest, number);
-            CatchUp(number, now, effects);
+            _highestExecuted = Math.Max(_highestExecuted, number);
+            ShortenBackoffs(number, now, effects);
         }
         else
         {
             IsLost = true;
         }
 
-        Slide();
-        effects.Add(new(ClientEffectKind.Complete, number, accepted.Agreed, accepted, default));
+        AdvanceWindow();
+        effects.Add(ClientEffect.Complete(number, accepted));
     }
 
     /// <summary>
-    /// The cluster works again, so earlier requests need not sit out a wait that doubled. Later calls may be waiting
-    /// for them.
+    /// The cluster works again, so earlier requests end their backoff early. Later calls may be waiting for them.
     /// </summary>
-    private void CatchUp(long answered, Instant now, ICollection<ClientEffect> effects)
+    private void ShortenBackoffs(long answered, Instant now, ICollection<ClientEffect> effects)
     {
-        for (var number = _oldest; number < answered; number++)
+        for (var number = _oldestInFlight; number < answered; number++)
         {
             if (
                 !_inFlight.TryGetValue(number, out var earlier)
-                || !earlier.WentToAll
+                || !earlier.WasBroadcast
                 || earlier.Due <= now.Plus(FirstWait)
             )
                 continue;
@@ -367,13 +344,13 @@ internal sealed class ClientSession
         }
     }
 
-    private void Slide()
+    private void AdvanceWindow()
     {
-        while (_oldest <= _last && !_inFlight.ContainsKey(_oldest))
-            _oldest++;
+        while (_oldestInFlight <= _last && !_inFlight.ContainsKey(_oldestInFlight))
+            _oldestInFlight++;
     }
 
-    private void BelieveViews()
+    private void UpdateView()
     {
         Span<long> views = stackalloc long[ClusterSize.MaxReplicas];
         views = views[.._viewsSeen.Length];
@@ -389,7 +366,7 @@ internal sealed class ClientSession
         if (due >= _wakeAt)
             return;
         _wakeAt = due;
-        effects.Add(new(ClientEffectKind.WakeAt, 0, default, null, due));
+        effects.Add(ClientEffect.WakeAt(due));
     }
 
     private static bool AreEqual(Reply left, Reply right) =>
@@ -416,12 +393,12 @@ internal sealed class ClientSession
         /// <summary>When it goes to all replicas.</summary>
         public Instant Due { get; set; }
 
-        public bool WentToAll { get; set; }
+        public bool WasBroadcast { get; set; }
 
         /// <summary>When the primary is asked again, after a hint.</summary>
-        public Instant AskAgainAt { get; set; } = Instant.Never;
+        public Instant RetryPrimaryAt { get; set; } = Instant.Never;
 
-        public Instant NextDue => AskAgainAt < Due ? AskAgainAt : Due;
+        public Instant NextDue => Instant.Min(RetryPrimaryAt, Due);
     }
 }
 

@@ -9,7 +9,7 @@ internal enum ReadStep
     Wait = 0,
 
     /// <summary>Send the same signed read to all replicas once more.</summary>
-    AskAgain,
+    Resend,
 
     /// <summary>Take <see cref="QuorumRead.Accepted"/> as the answer.</summary>
     Accept,
@@ -36,26 +36,29 @@ internal sealed record AcceptedRead(
 /// </summary>
 /// <remarks>
 /// <para>This is the fourth state machine of the core. Like the others, it neither sends nor signs, and is told the
-/// time. One object is one read.</para> <para><b>The rule.</b> Each answer says two things: the results come from the
-/// state after e, and p was the highest sequence number that the replica had ever prepared when the read arrived. Once
-/// q replicas have answered, let P be the q-th smallest p: q replicas named P or less. A result is accepted when f + 1
-/// replicas give it, each with e at or above P.</para> <para><b>What a read must see.</b> Let s be a sequence number
-/// that a correct replica executed before the read began. Every write that a client knows to be done is at such an s,
-/// because one of its f + 1 equal replies came from a correct replica. So is every state that an earlier read was
-/// answered from, because one of its f + 1 equal answers came from a correct replica that had executed everything up to
-/// its e.</para> <para><b>Why P is at least s.</b> A correct replica executed s after q COMMITs, or took over a
-/// checkpoint from one that did. So by then the correct ones among q replicas had prepared s. Any two quorums share f +
-/// 1 replicas, so a correct one of these is also among the q that named P or less. Its p is at least s, because p never
-/// goes down. Hence P is at least s.</para> <para><b>Why the results are right.</b> One of the f + 1 replicas that gave
-/// the accepted result is correct. It had executed P or more, and so s and everything before it. Its results are what
-/// ordering the operations there would have given. So a read sees every write and every read that ended before it
-/// began. It sees none that began after it ended, because nothing is executed before it is asked for. If each read is
-/// placed right behind the e of that correct replica, the order of execution is a linearization.</para> <para><b>Any q
-/// answers will do.</b> The argument works for any q answers and any f + 1 equal results. So if more than q replicas
-/// answered, the q smallest p count. f Byzantine replicas that name absurd numbers are then ignored; until q others
-/// answer, they only cost the short cut. Answers to the first asking still count after the second, because they came
-/// after the read began. So the replicas must only catch up with what they named then, not with everything prepared
-/// since.</para>
+/// time. One object is one read.</para>
+/// <para><b>The rule.</b> Each answer says two things: the results come from the state after e, and p was the highest
+/// sequence number that the replica had ever prepared when the read arrived. Once q replicas have answered, let P be
+/// the q-th smallest p: q replicas named P or less. A result is accepted when f + 1 replicas give it, each with e at or
+/// above P.</para>
+/// <para><b>What a read must see.</b> Let s be a sequence number that a correct replica executed before the read began.
+/// Every write that a client knows to be done is at such an s, because one of its f + 1 equal replies came from a
+/// correct replica. So is every state that an earlier read was answered from, because one of its f + 1 equal answers
+/// came from a correct replica that had executed everything up to its e.</para>
+/// <para><b>Why P is at least s.</b> A correct replica executed s after q COMMITs, or took over a checkpoint from one
+/// that did. So by then the correct ones among q replicas had prepared s. Any two quorums share f + 1 replicas, so a
+/// correct one of these is also among the q that named P or less. Its p is at least s, because p never goes down. Hence
+/// P is at least s.</para>
+/// <para><b>Why the results are right.</b> One of the f + 1 replicas that gave the accepted result is correct. It had
+/// executed P or more, and so s and everything before it. Its results are what ordering the operations there would have
+/// given. So a read sees every write and every read that ended before it began. It sees none that began after it ended,
+/// because nothing is executed before it is asked for. If each read is placed right behind the e of that correct
+/// replica, the order of execution is a linearization.</para>
+/// <para><b>Any q answers will do.</b> The argument works for any q answers and any f + 1 equal results. So if more
+/// than q replicas answered, the q smallest p count. f Byzantine replicas that name absurd numbers are then ignored;
+/// until q others answer, they only make the client order its read. Answers of the first round still count in the
+/// second, because they came after the read began. So the replicas must only catch up with what they named then, not
+/// with everything prepared since.</para>
 /// </remarks>
 internal sealed class QuorumRead
 {
@@ -67,11 +70,11 @@ internal sealed class QuorumRead
     private readonly ReadReply?[] _newest;
     private readonly long[] _prepared;
     private ReplicaSet _answered; // since the read began
-    private ReplicaSet _answeredNow; // since the read was last sent; so is the next
-    private ReplicaSet _refusedNow;
+    private ReplicaSet _answeredThisRound; // since the read was last sent
+    private ReplicaSet _refusedThisRound;
     private TimeSpan _retryAfter = TimeSpan.MaxValue;
-    private Instant _askAgainAt = Instant.Never;
-    private bool _askedAgain;
+    private Instant _resendAt = Instant.Never;
+    private bool _wasResent;
     private bool _isOver;
 
     /// <summary>Begins a read, which its host sends to all replicas.</summary>
@@ -89,14 +92,12 @@ internal sealed class QuorumRead
     }
 
     /// <summary>When to call <see cref="Tick"/>.</summary>
-    public Instant Due => _askAgainAt < _giveUpAt ? _askAgainAt : _giveUpAt;
+    public Instant Due => _resendAt < _giveUpAt ? _resendAt : _giveUpAt;
 
     /// <summary>The answer, once there is one.</summary>
     public AcceptedRead? Accepted { get; private set; }
 
-    /// <summary>
-    /// True if the service has rejected an operation. It may be no query, and only ordering it can tell.
-    /// </summary>
+    /// <summary>True if the service has rejected an operation. It may be a write, which must be ordered.</summary>
     public static bool NeedsOrdering(ImmutableArray<OperationResult> results) =>
         results.Any(static result => result.Status == OperationStatus.Rejected);
 
@@ -108,7 +109,7 @@ internal sealed class QuorumRead
 
         if (reply.Status == ReadStatus.Busy)
         {
-            _refusedNow = _refusedNow.With(reply.Sender);
+            _refusedThisRound = _refusedThisRound.With(reply.Sender);
             var after = RetryHint.Decode(reply.Results.Span, otherwise: _pause);
             // A Byzantine replica may say "never" or "at once"; that only costs this read its second chance.
             if (after < _retryAfter)
@@ -116,30 +117,30 @@ internal sealed class QuorumRead
         }
         else
         {
-            Take(reply);
+            Record(reply);
             if (FindAcceptable() is { } acceptable)
                 return Accept(acceptable);
         }
 
-        return NextAsking(now);
+        return ScheduleResend(now);
     }
 
-    /// <summary>Lets time pass.</summary>
+    /// <summary>Handles the time-out, and resends the read when that is due.</summary>
     public ReadStep Tick(Instant now)
     {
         if (_isOver)
             return ReadStep.Wait;
         if (now >= _giveUpAt)
             return End(ReadStep.Order);
-        if (now < _askAgainAt)
+        if (now < _resendAt)
             return ReadStep.Wait;
-        return AskAgain();
+        return Resend();
     }
 
-    private void Take(ReadReply reply)
+    private void Record(ReadReply reply)
     {
         var i = reply.Sender.Index;
-        _answeredNow = _answeredNow.With(reply.Sender);
+        _answeredThisRound = _answeredThisRound.With(reply.Sender);
         if (!_answered.Contains(reply.Sender) || reply.Prepared.Value < _prepared[i])
             _prepared[i] = reply.Prepared.Value;
         if (_newest[i] is not { } known || reply.Executed >= known.Executed)
@@ -155,7 +156,7 @@ internal sealed class QuorumRead
     {
         if (_answered.Count < _cluster.Quorum)
             return null;
-        var bound = BoundOfQuorum();
+        var bound = QuorumPrepared();
         foreach (var candidate in _answered)
         {
             var results = _newest[candidate.Index]!.Results;
@@ -172,14 +173,14 @@ internal sealed class QuorumRead
             }
 
             if (agreed.Count >= _cluster.WeakQuorum)
-                return new(results, ViewOf(), sequence, agreed);
+                return new(results, ViewHint(), sequence, agreed);
         }
 
         return null;
     }
 
     /// <summary>P: the q-th smallest p.</summary>
-    private long BoundOfQuorum()
+    private long QuorumPrepared()
     {
         Span<long> named = stackalloc long[ClusterSize.MaxReplicas];
         var count = 0;
@@ -190,7 +191,7 @@ internal sealed class QuorumRead
         return named[_cluster.Quorum - 1];
     }
 
-    private View ViewOf()
+    private View ViewHint()
     {
         Span<long> views = stackalloc long[ClusterSize.MaxReplicas];
         var count = 0;
@@ -211,40 +212,40 @@ internal sealed class QuorumRead
     /// Decides when to ask again: at once if all replicas have answered, a little later if some still may. The read is
     /// repeated only once.
     /// </summary>
-    private ReadStep NextAsking(Instant now)
+    private ReadStep ScheduleResend(Instant now)
     {
-        var isHeard = new ReplicaSet(_answeredNow.Bits | _refusedNow.Bits) == _cluster.All;
-        if (_answeredNow.Count < _cluster.Quorum && !isHeard && !CanNotBeAnswered)
+        var haveAllReplied = new ReplicaSet(_answeredThisRound.Bits | _refusedThisRound.Bits) == _cluster.All;
+        if (_answeredThisRound.Count < _cluster.Quorum && !haveAllReplied && !IsRefused)
             return ReadStep.Wait;
-        if (_askedAgain)
+        if (_wasResent)
             return End(ReadStep.Order);
 
         var pause =
-            CanNotBeAnswered ? _retryAfter
-            : isHeard ? TimeSpan.Zero
+            IsRefused ? _retryAfter
+            : haveAllReplied ? TimeSpan.Zero
             : _pause;
         var at = now.Plus(pause);
-        if (at < _askAgainAt)
-            _askAgainAt = at;
-        return now >= _askAgainAt ? AskAgain() : ReadStep.Wait;
+        if (at < _resendAt)
+            _resendAt = at;
+        return now >= _resendAt ? Resend() : ReadStep.Wait;
     }
 
-    private bool CanNotBeAnswered => _refusedNow.Count > _cluster.Replicas - _cluster.Quorum;
+    private bool IsRefused => _refusedThisRound.Count > _cluster.Replicas - _cluster.Quorum;
 
-    private ReadStep AskAgain()
+    private ReadStep Resend()
     {
-        _askedAgain = true;
-        _askAgainAt = Instant.Never;
-        _answeredNow = ReplicaSet.Empty;
-        _refusedNow = ReplicaSet.Empty;
+        _wasResent = true;
+        _resendAt = Instant.Never;
+        _answeredThisRound = ReplicaSet.Empty;
+        _refusedThisRound = ReplicaSet.Empty;
         _retryAfter = TimeSpan.MaxValue;
-        return ReadStep.AskAgain;
+        return ReadStep.Resend;
     }
 
     private ReadStep End(ReadStep step)
     {
         _isOver = true;
-        _askAgainAt = Instant.Never;
+        _resendAt = Instant.Never;
         return step;
     }
 }

@@ -19,10 +19,11 @@ internal static class ChunkEncoding
     }
 
     /// <summary>
-    /// The most bytes of a CHUNKS body: one byte less than the aim, and then one more chunk of the largest size.
+    /// The most bytes of a CHUNKS body: one byte less than <see cref="Chunks.TargetBytes"/>, and then one more chunk of
+    /// the largest size.
     /// </summary>
     public static int MaxChunksBytes(int maxChunkBytes) =>
-        HeaderBytes + (FetchChunks.MaxIds * MinItemBytes) + Chunks.BytesAim + maxChunkBytes;
+        HeaderBytes + (FetchChunks.MaxIds * MinItemBytes) + Chunks.TargetBytes + maxChunkBytes;
 
     public static void Write(ref WireWriter writer, FetchChunks fetch)
     {

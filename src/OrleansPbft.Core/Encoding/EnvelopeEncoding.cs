@@ -84,7 +84,7 @@ internal static class EnvelopeEncoding
         && System.Buffers.Binary.BinaryPrimitives.ReadUInt128BigEndian(envelope[2..]) == epoch.Value;
 
     /// <summary>
-    /// Returns true when a replica passes on what only its sender may bring: a READ, a session key, a lone CHECKPOINT,
+    /// Returns true when a replica passes on what only its author may send: a READ, a session key, a lone CHECKPOINT,
     /// or a message that needs only a MAC.
     /// </summary>
     /// <remarks>
@@ -92,19 +92,19 @@ internal static class EnvelopeEncoding
     /// of the receiver.
     /// </remarks>
     /// <param name="envelope">As received; nothing in it is authenticated yet.</param>
-    /// <param name="bringer">Who handed it on, as the transport knows it.</param>
+    /// <param name="relayedBy">The replica whose connection delivered it; negative for a client.</param>
     /// <param name="receiver">
     /// The replica that receives it; null for a client. It may be shown its own session key.
     /// </param>
-    public static bool IsRepeated(ReadOnlySpan<byte> envelope, int bringer, ReplicaId? receiver = null)
+    public static bool IsRepeated(ReadOnlySpan<byte> envelope, int relayedBy, ReplicaId? receiver = null)
     {
         const int role = 2 + ClusterId.Bytes; // behind version, kind and cluster
         if (envelope.Length < role + 2)
             return false;
         var kind = (MessageKind)envelope[1];
         if (kind == MessageKind.Read)
-            return bringer >= 0;
-        if (envelope[role] != ReplicaRole || envelope[role + 1] == bringer)
+            return relayedBy >= 0;
+        if (envelope[role] != ReplicaRole || envelope[role + 1] == relayedBy)
             return false;
         return kind == MessageKind.SessionKey
             ? envelope[role + 1] != receiver?.Index

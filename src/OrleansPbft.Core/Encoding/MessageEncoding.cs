@@ -24,7 +24,7 @@ internal static class MessageEncoding
     /// <summary>Bytes of a HEALTH body: view ‖ last executed ‖ time ‖ heard peers ‖ condition ‖ stalled.</summary>
     public const int HealthBodyBytes = (4 * sizeof(long)) + (2 * sizeof(byte));
 
-    /// <summary>Bytes of a SUSPECT body: view ‖ time.</summary>
+    /// <summary>Bytes of a SUSPECT body: view ‖ time ‖ final.</summary>
     public const int SuspectBodyBytes = (2 * sizeof(long)) + sizeof(byte);
 
     /// <summary>Bytes of the body of a FETCH-BATCH or BATCH: sequence ‖ digest.</summary>

@@ -85,7 +85,7 @@ internal enum RejectReason : byte
     TooManySessionKeys,
 
     /// <summary>
-    /// A replica passed on a message that only its sender may bring, such as a vote, a fetch or a session key.
+    /// A replica passed on a message that only its author may send, such as a vote, a fetch or a session key.
     /// </summary>
     Repeated,
 }

@@ -66,12 +66,10 @@ internal sealed class WireLimits
     /// <summary>q: how many CHECKPOINTs a certificate has.</summary>
     public int Quorum { get; }
 
-    /// <summary>q as well, except for a reader of trusted bytes that does not know n.</summary>
+    /// <summary>q as well, except for the journal, which does not know n.</summary>
     public int MinCertificateSigners { get; init; }
 
-    /// <summary>
-    /// The one checkpoint that needs no signatures; null for a reader of trusted bytes that does not know it.
-    /// </summary>
+    /// <summary>The one checkpoint that needs no signatures; null for the journal, which accepts any.</summary>
     public CheckpointId? Start { get; init; }
 
     public int MaxCertificateBytes { get; }

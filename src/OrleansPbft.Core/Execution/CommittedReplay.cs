@@ -54,13 +54,8 @@ internal sealed class CommittedReplay
             _batches[record.Sequence].Add(proposal.Batch);
         }
 
-        while (
-            _state.LastExecuted.Next is var next
-            && !_state.HasEnded
-            && !_state.IsLost
-            && FindCommitted(next) is { } batch
-        )
-            Execute(next, batch);
+        while (!_state.HasEnded && !_state.IsLost && FindCommitted(_state.LastExecuted.Next) is { } batch)
+            Execute(_state.LastExecuted.Next, batch);
     }
 
     private bool TryRestore(StateSnapshot saved)
@@ -89,15 +84,12 @@ internal sealed class CommittedReplay
         if (!isExecuted)
             return;
         sequence = _state.LastExecuted; // the last batch of an epoch leads to the next checkpoint
-        if (
-            _checkpoints.Digests.TryGetValue(sequence, out var certified)
-            && _state.ComputeDigest() is var actual
-            && actual != certified
-        )
+        if (_checkpoints.Digests.TryGetValue(sequence, out var certified) && _state.ComputeDigest() != certified)
         {
             throw new ArgumentException(
-                $"Executing the journal again gives d:{actual} at {sequence}, but the cluster certified d:{certified}. Use the program, runtime, time zone and "
-                    + $"options that the journal was written with. If you already do, the service is not deterministic. {ErrorHints.FetchFromOthers}"
+                $"Executing the journal again gives d:{_state.ComputeDigest()} at {sequence}, but the cluster certified d:{certified}. "
+                    + "Use the program, runtime, time zone and options that the journal was written with. "
+                    + $"If you already do, the service is not deterministic. {ErrorHints.FetchFromOthers}"
             );
         }
 

@@ -3,20 +3,20 @@ namespace OrleansPbft.Core;
 /// <summary>Limits how much a replica does for reads in a short period, in total and for each client.</summary>
 /// <remarks>
 /// A period is as long as a refused client is told to wait. A read is charged for its operations, and for its
-/// <see cref="Work"/>. The first half of the room is first come, first served. Of the other half, no client gets more
-/// than an equal share. What a read costs is known only afterwards. So a client that took several times its half is
-/// refused for as many more periods.
+/// <see cref="Work"/>. The first half of the budget is first come, first served. Of the other half, no client gets more
+/// than an equal share. What a read costs is known only afterwards. So a client that spent k times half the budget is
+/// refused for k - 1 more periods, at most 16.
 /// </remarks>
 internal sealed class ReadAdmission(ProtocolOptions options)
 {
     /// <summary>The fixed cost of an operation: as much as this many bytes.</summary>
     public const int OperationCost = 1024;
 
-    private const int MaxDebtPeriods = 16;
+    private const int MaxBlockedPeriods = 16;
 
-    private readonly long _room = (long)options.MaxPendingRequests * OperationCost;
+    private readonly long _budget = (long)options.MaxPendingRequests * OperationCost;
     private readonly Dictionary<ClientId, long> _byClient = [];
-    private readonly Dictionary<ClientId, Instant> _inDebtUntil = [];
+    private readonly Dictionary<ClientId, Instant> _blockedUntil = [];
     private Instant _until = new(long.MinValue);
     private long _spent;
 
@@ -31,21 +31,21 @@ internal sealed class ReadAdmission(ProtocolOptions options)
     {
         if (now >= _until)
         {
-            NoteDebts(now);
+            BlockOverspenders(now);
             _until = now.Plus(options.BusyRetryAfter);
             _byClient.Clear();
             _spent = 0;
         }
 
-        if (_inDebtUntil.ContainsKey(client))
+        if (_blockedUntil.ContainsKey(client))
             return false;
         var spent = _spent - charged;
-        if (spent < _room / 2)
+        if (spent < _budget / 2)
             return true;
-        if (spent >= _room)
+        if (spent >= _budget)
             return false;
         var isKnown = _byClient.TryGetValue(client, out var mine);
-        return mine - charged < _room / 2 / (isKnown ? _byClient.Count : _byClient.Count + 1);
+        return mine - charged < _budget / 2 / (isKnown ? _byClient.Count : _byClient.Count + 1);
     }
 
     /// <summary>Returns true when a client was charged in the current period.</summary>
@@ -58,22 +58,22 @@ internal sealed class ReadAdmission(ProtocolOptions options)
         _spent += cost;
     }
 
-    private void NoteDebts(Instant now)
+    private void BlockOverspenders(Instant now)
     {
         foreach (var (client, cost) in _byClient)
         {
             var periods = Math.Min(
-                MaxDebtPeriods,
-                (cost / Math.Max(_room / 2, options.MaxResultBytes + Work.OfFailure)) - 1
+                MaxBlockedPeriods,
+                (cost / Math.Max(_budget / 2, options.MaxResultBytes + Work.OfFailure)) - 1
             );
             if (periods > 0)
-                _inDebtUntil[client] = _until.Plus(periods * options.BusyRetryAfter);
+                _blockedUntil[client] = _until.Plus(periods * options.BusyRetryAfter);
         }
 
-        foreach (var (client, until) in _inDebtUntil)
+        foreach (var (client, until) in _blockedUntil)
         {
             if (until <= now)
-                _inDebtUntil.Remove(client);
+                _blockedUntil.Remove(client);
         }
     }
 }

@@ -13,7 +13,7 @@ internal readonly record struct Chunk(PageId Id, ReadOnlyMemory<byte> Bytes);
 internal sealed record Chunks(SequenceNumber Sequence, ImmutableArray<Chunk> Items, ReplicaId Sender) : IPeerMessage
 {
     /// <summary>Once an answer has this many bytes, no further chunk is added. A single chunk may be larger.</summary>
-    public const int BytesAim = 256 << 10;
+    public const int TargetBytes = 256 << 10;
 
     public MessageKind Kind => MessageKind.Chunks;
 

@@ -75,7 +75,7 @@ internal sealed record ViewChange(
     public IPeerMessage SignNested(EnvelopeWriter sign) => this with { Certificate = Certificate.SignNested(sign) };
 
     /// <summary>Returns true when both say the same. Their signatures may differ.</summary>
-    public bool SaysTheSame(ViewChange other) =>
+    public bool HasSameContent(ViewChange other) =>
         View == other.View
         && Certificate.Id == other.Certificate.Id
         && Sender == other.Sender

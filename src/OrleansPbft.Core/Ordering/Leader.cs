@@ -29,11 +29,11 @@ internal sealed class Leader
     private SequenceNumber _requestedCheckpoint;
     private Instant _mayPadAt; // when it may again propose empty batches for a requested checkpoint
     private Instant _now;
-    private long _wallAhead; // microseconds that the wall clock is ahead of _now
+    private long _wallOffset; // microseconds that the wall clock is ahead of _now
     private int _expected; // how many requests may be ready soon after the last execution; see RequestQueue.Expect
 
-    // While it waits for many sessions: how many requests were ready when it last grew enough.
-    private (int Ready, Instant Began, Instant GrewAt)? _stream;
+    // While it waits for a burst: how many requests were ready when the burst last grew by RequestQueue.BatchCost.
+    private (int Ready, Instant Began, Instant GrewAt)? _burst;
     private Instant _executedAt; // when a batch was last executed
     private TimeSpan _lastTook; // how long the last batch took, from its proposal to its execution
     private Instant _wakeAt = Instant.Never;
@@ -60,9 +60,8 @@ internal sealed class Leader
     /// <summary>Takes one input, and adds what must be done to <paramref name="outbox"/>, in order.</summary>
     public void Step(Instant now, in LeaderInput input, Outbox outbox)
     {
-        if (now > _now)
-            _now = now;
-        _load.Count(_now);
+        _now = Instant.Max(_now, now);
+        _load.Advance(_now);
 
         switch (input.Kind)
         {
@@ -76,7 +75,7 @@ internal sealed class Leader
                 _wakeAt = Instant.Never;
                 break;
             case LeaderInputKind.WallClock:
-                _wallAhead = input.WallTime.Microseconds - _now.Microseconds;
+                _wallOffset = input.WallTime.Microseconds - _now.Microseconds;
                 break;
             case LeaderInputKind.Close:
                 IsClosed = true;
@@ -87,7 +86,7 @@ internal sealed class Leader
 
         while (IsTimeToPropose(outbox))
             Propose(outbox);
-        _load.Tell(isIdle: _outstanding.Count == 0 && (_stream is null || _queue.Count == 0));
+        _load.SetIdle( _outstanding.Count == 0 && (_burst is null || _queue.Count == 0));
     }
 
     private void OnOrder(Request request)
@@ -120,16 +119,13 @@ internal sealed class Leader
             _known.Clear();
             _outstanding.Clear();
             _window = new(_options);
-            (_expected, _stream) = (0, null);
+            (_expected, _burst) = (0, null);
             _lastTook = _options.MaxBatchDelay;
         }
 
-        if (update.LastExecuted > _lastExecuted)
-            _lastExecuted = update.LastExecuted;
-        if (update.StableCheckpoint > _stableCheckpoint)
-            _stableCheckpoint = update.StableCheckpoint;
-        if (update.RequestedCheckpoint > _requestedCheckpoint)
-            _requestedCheckpoint = update.RequestedCheckpoint;
+        _lastExecuted = SequenceNumber.Max(_lastExecuted, update.LastExecuted);
+        _stableCheckpoint = SequenceNumber.Max(_stableCheckpoint, update.StableCheckpoint);
+        _requestedCheckpoint = SequenceNumber.Max(_requestedCheckpoint, update.RequestedCheckpoint);
         if (update.Evicted is { } evicted)
             _queue.Drop(evicted, _known);
         Finish(update.Deferred);
@@ -141,7 +137,7 @@ internal sealed class Leader
     private void Finish(IReadOnlySet<RequestId>? deferred)
     {
         var before = _outstanding.Count;
-        Stack<Request>? toTakeBack = null;
+        Stack<Request>? toRequeue = null;
         while (_outstanding.TryPeek(out var outstanding) && outstanding.Proposal.Sequence <= _lastExecuted)
         {
             _outstanding.Dequeue();
@@ -153,14 +149,14 @@ internal sealed class Leader
                 _known.Remove(request.Id);
                 _queue.Finish(request.Id, until: _now.Plus(2 * _lastTook));
                 if (deferred?.Contains(request.Id) == true)
-                    (toTakeBack ??= []).Push(request);
+                    (toRequeue ??= []).Push(request);
             }
         }
 
-        while (toTakeBack is not null && toTakeBack.TryPop(out var request))
+        while (toRequeue is not null && toRequeue.TryPop(out var request))
         {
             if (_known.Add(request.Id))
-                _queue.TakeBack(request, _now);
+                _queue.Requeue(request, _now);
         }
 
         if (_outstanding.Count == before)
@@ -197,8 +193,8 @@ internal sealed class Leader
             return true;
         var since = _queue.ReadySince;
         var hold = _lastTook < _options.MaxBatchDelay ? _lastTook : _options.MaxBatchDelay;
-        if (Math.Max(_queue.Ready, _expected) >= RequestQueue.BatchWorth && _queue.Ready < _sessions.Size)
-            return IsDue(StreamEnds(hold), outbox);
+        if (Math.Max(_queue.Ready, _expected) >= RequestQueue.BatchCost && _queue.Ready < _sessions.Size)
+            return IsDue(BurstEnds(hold), outbox);
         if (_outstanding.Count == 0)
         {
             if (_queue.Ready >= _expected)
@@ -217,25 +213,23 @@ internal sealed class Leader
     }
 
     /// <summary>
-    /// When to stop waiting for many sessions: once a batch's time brings less than a batch is worth, and at the latest
-    /// after the longest delay.
+    /// Returns when to stop waiting for a burst of requests: after <paramref name="hold"/> with fewer than
+    /// <see cref="RequestQueue.BatchCost"/> new ones, and at the latest after
+    /// <see cref="ProtocolOptions.MaxBatchDelay"/>.
     /// </summary>
     /// <remarks>
     /// Only ready requests prolong the wait, and this wait counts as busy. So one client prolongs it by no more than
     /// its share.
     /// </remarks>
-    private Instant StreamEnds(TimeSpan hold)
+    private Instant BurstEnds(TimeSpan hold)
     {
-        var stream = _stream ?? (_queue.Ready, _now, _now);
-        if (_queue.Ready >= stream.Ready + RequestQueue.BatchWorth)
-            (stream.Ready, stream.GrewAt) = (_queue.Ready, _now);
-        _stream = stream;
+        var burst = _burst ?? (_queue.Ready, _now, _now);
+        if (_queue.Ready >= burst.Ready + RequestQueue.BatchCost)
+            (burst.Ready, burst.GrewAt) = (_queue.Ready, _now);
+        _burst = burst;
         // Those in flight will ask again too.
-        var pause =
-            _outstanding.Count > 0
-                ? Instant.Never
-                : (stream.GrewAt > _executedAt ? stream.GrewAt : _executedAt).Plus(hold);
-        return Instant.Min(pause, stream.Began.Plus(_options.MaxBatchDelay));
+        var pause = _outstanding.Count > 0 ? Instant.Never : Instant.Max(burst.GrewAt, _executedAt).Plus(hold);
+        return Instant.Min(pause, burst.Began.Plus(_options.MaxBatchDelay));
     }
 
     private bool IsDue(Instant due, Outbox outbox)
@@ -258,7 +252,7 @@ internal sealed class Leader
     private void Propose(Outbox outbox)
     {
         // Our own clock, and no earlier batch's time: the log may hold any time that a faulty primary invented.
-        var timestamp = new Instant(Math.Clamp(_now.Microseconds + _wallAhead, 0, WireLimits.MaxTimestamp));
+        var timestamp = new Instant(Math.Clamp(_now.Microseconds + _wallOffset, 0, WireLimits.MaxTimestamp));
         var batch = BatchEncoding.Encode(timestamp, TakeBatch());
         var proposal = new PrePrepare(_view, _next, batch, _self);
         Invariant.Require(
@@ -268,21 +262,12 @@ internal sealed class Leader
         if (_next == _requestedCheckpoint)
             _mayPadAt = _now.Plus(_options.CheckpointRequestPause);
         _next = _next.Next;
-        _stream = null;
+        _burst = null;
         _outstanding.Enqueue((proposal, _window.Add(batch.Encoding.Length, _now)));
 
-        outbox.Add(
-            Effect.Report(
-                ProtocolEventKind.Proposed,
-                _view,
-                proposal.Sequence,
-                batch.Digest,
-                _self,
-                batch.Requests.Length,
-                batch
-            )
-        );
-        outbox.Add(Effect.Persist(JournalRecordKind.PrePrepared, _view, proposal.Sequence, batch.Digest, proposal));
+        var (sequence, requests) = (proposal.Sequence, batch.Requests.Length);
+        outbox.Add(Effect.Report(ProtocolEventKind.Proposed, _view, sequence, batch.Digest, _self, requests, batch));
+        outbox.Add(Effect.Persist(JournalRecordKind.PrePrepared, _view, sequence, batch.Digest, proposal));
         outbox.Add(Effect.Broadcast(proposal));
     }
 

@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// What a replica tells its own leader. It is a snapshot, so only the newest one matters. If one is lost, a client may
-/// lose a turn.
+/// What a replica tells its own leader. It is a snapshot, so only the newest one matters. If one is lost, a request may
+/// wait until it is forwarded again.
 /// </summary>
 /// <param name="IsPrimary">
 /// True if the leader leads: this replica is the primary of the view, and the view is active.

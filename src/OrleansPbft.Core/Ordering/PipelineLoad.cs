@@ -17,8 +17,8 @@ internal sealed class PipelineLoad(TimeSpan period)
     /// <summary>True when something was in flight for at least a quarter of the last whole period.</summary>
     public bool IsBusy { get; private set; }
 
-    /// <summary>Counts the time since the last call.</summary>
-    public void Count(Instant now)
+    /// <summary>Accounts for the time since the last call.</summary>
+    public void Advance(Instant now)
     {
         if (_isIdle)
             _idle += now.Microseconds - _last.Microseconds;
@@ -30,5 +30,5 @@ internal sealed class PipelineLoad(TimeSpan period)
     }
 
     /// <summary>Notes whether anything is in flight from now on.</summary>
-    public void Tell(bool isIdle) => _isIdle = isIdle;
+    public void SetIdle(bool isIdle) => _isIdle = isIdle;
 }

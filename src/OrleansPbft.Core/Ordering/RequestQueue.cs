@@ -22,15 +22,12 @@ internal sealed class RequestQueue
     /// </summary>
     public const int OperationBytes = 128;
 
-    /// <summary>
-    /// What a batch costs by itself, whatever is in it: as much work as this many requests (ADR 0017 has the
-    /// measurement).
-    /// </summary>
-    public const int BatchWorth = 8;
+    /// <summary>The fixed cost of a batch, in requests (ADR 0017 has the measurement).</summary>
+    public const int BatchCost = 8;
 
     private readonly Dictionary<ClientId, Lane> _byClient = [];
     private readonly Queue<Lane> _turns = [];
-    private readonly List<Lane> _gone = [];
+    private readonly List<Lane> _idle = [];
 
     /// <summary>How many requests wait.</summary>
     public int Count { get; private set; }
@@ -39,11 +36,9 @@ internal sealed class RequestQueue
     /// How many requests a client may have in flight, as last found by <see cref="ComputeShares"/>. Unlimited before.
     /// </summary>
     /// <remarks>
-    /// Turns are dealt in rounds, and a client with nothing to ask for lets its turn pass. The rounds end when
-    /// <see cref="BatchWorth"/> turns have passed: that is what a batch costs by itself, and clients share this cost
-    /// like everything else. So a client alone gets all it asks for. Beside one client that asks for one request at a
-    /// time, it gets nine. Beside nine or more of these, it gets one, as they do. Clients that all ask for much get
-    /// much.
+    /// The share is the number of rounds in which clients with no more demand skip at most <see cref="BatchCost"/>
+    /// turns together. So a client alone is unlimited. Beside one client that sends one request at a time, its share is
+    /// 9. Beside nine or more of those, it is 1. Clients that all send many requests get large shares.
     /// </remarks>
     public int Share { get; private set; } = int.MaxValue;
 
@@ -80,7 +75,7 @@ internal sealed class RequestQueue
     /// </param>
     public void ComputeShares(Instant now, bool areShared)
     {
-        ForgetWhoIsGone(now);
+        RemoveIdleLanes(now);
         Share = areShared && _byClient.Count > 1 ? FindShare() : int.MaxValue;
         (Ready, ReadyBytes, ReadySince) = (0, 0, Instant.Never);
         foreach (var lane in _byClient.Values)
@@ -90,7 +85,7 @@ internal sealed class RequestQueue
             var ready = (int)Math.Clamp((long)ShareOf(lane) - lane.InFlight, 0, lane.Count);
             if (ready == 0)
             {
-                lane.HeldAt = now;
+                lane.ThrottledAt = now;
                 continue;
             }
 
@@ -99,9 +94,8 @@ internal sealed class RequestQueue
             // It asks for more than its share, so its requests go along with those of others.
             if (ready < lane.Count)
                 continue;
-            var since = lane.OldestArrival > lane.HeldAt ? lane.OldestArrival : lane.HeldAt;
-            if (since < ReadySince)
-                ReadySince = since;
+            var since = Instant.Max(lane.OldestArrival, lane.ThrottledAt);
+            ReadySince = Instant.Min(ReadySince, since);
         }
     }
 
@@ -110,18 +104,18 @@ internal sealed class RequestQueue
     {
         if (Count == 0)
         {
-            // Debts are owed to others that wait, and nobody does.
+            // A deficit only matters while other clients wait.
             foreach (var lane in _turns)
                 (lane.Credit, lane.HasTurn) = (1, false);
             _turns.Clear();
             return null;
         }
 
-        for (var heldBack = 0; heldBack < _turns.Count; )
+        for (var throttled = 0; throttled < _turns.Count; )
         {
             var lane = _turns.Peek();
-            var isHeldBack = !lane.IsEmpty && lane.InFlight >= ShareOf(lane);
-            if (lane is { Credit: > 0, IsEmpty: false } && !isHeldBack)
+            var isThrottled = !lane.IsEmpty && lane.InFlight >= ShareOf(lane);
+            if (lane is { Credit: > 0, IsEmpty: false } && !isThrottled)
                 return lane.Peek().Request;
             _turns.Dequeue();
             if (lane is { Credit: > 0, IsEmpty: true })
@@ -130,8 +124,8 @@ internal sealed class RequestQueue
                 continue;
             }
 
-            heldBack = isHeldBack ? heldBack + 1 : 0;
-            if (!isHeldBack)
+            throttled = isThrottled ? throttled + 1 : 0;
+            if (!isThrottled)
                 lane.Credit += TurnBytes;
             _turns.Enqueue(lane);
         }
@@ -167,19 +161,15 @@ internal sealed class RequestQueue
         lane.Answered++;
         if (lane.MaxInFlight < int.MaxValue)
             lane.MaxInFlight++;
-        if (until > lane.Until)
-            lane.Until = until;
+        lane.Until = Instant.Max(lane.Until, until);
     }
 
-    /// <summary>
-    /// Takes a finished request back that was put off. It is its client's next one, so nothing new in the queue gets
-    /// ahead of it.
-    /// </summary>
+    /// <summary>Requeues a finished request that was deferred, ahead of all others of its client.</summary>
     /// <remarks>
     /// The client may now have one request in flight, and one more for each that is finished. Otherwise each batch
     /// would be full of its requests, of which one is executed.
     /// </remarks>
-    public void TakeBack(Request request, Instant now)
+    public void Requeue(Request request, Instant now)
     {
         Add(request, now, goesFirst: true);
         _byClient[request.Id.Client].MaxInFlight = 1;
@@ -201,7 +191,7 @@ internal sealed class RequestQueue
         return expected;
     }
 
-    /// <summary>Drops waiting requests that need no turn any more.</summary>
+    /// <summary>Drops waiting requests that were executed or evicted.</summary>
     /// <param name="known">What is dropped is removed from this set.</param>
     public void Drop(IReadOnlyList<RequestId> requests, HashSet<RequestId> known)
     {
@@ -223,17 +213,17 @@ internal sealed class RequestQueue
 
     private int ShareOf(Lane lane) => Math.Min(Share, lane.MaxInFlight);
 
-    private void ForgetWhoIsGone(Instant now)
+    private void RemoveIdleLanes(Instant now)
     {
         foreach (var lane in _byClient.Values)
         {
             if (!lane.HasTurn && lane.InFlight == 0 && lane.Until < now)
-                _gone.Add(lane);
+                _idle.Add(lane);
         }
 
-        foreach (var lane in _gone)
+        foreach (var lane in _idle)
             _byClient.Remove(lane.Client);
-        _gone.Clear();
+        _idle.Clear();
     }
 
     private int FindShare()
@@ -243,22 +233,22 @@ internal sealed class RequestQueue
             least = Math.Min(least, lane.Demand);
 
         // How many clients ask for the least, for one more than that, and so on.
-        Span<int> asking = stackalloc int[BatchWorth];
+        Span<int> asking = stackalloc int[BatchCost];
         asking.Clear();
         foreach (var lane in _byClient.Values)
         {
-            if (lane.Demand - least < BatchWorth)
+            if (lane.Demand - least < BatchCost)
                 asking[lane.Demand - least]++;
         }
 
         // When the share grows by one, every client that asks for no more than the old share lets one more turn pass.
-        // The share never exceeds least + BatchWorth.
+        // The share never exceeds least + BatchCost.
         var (share, passing, passed) = (least, 0, 0);
-        while (share - least < BatchWorth)
+        while (share - least < BatchCost)
         {
             passing += asking[share - least];
             passed += passing;
-            if (passed > BatchWorth)
+            if (passed > BatchCost)
                 break;
             share++;
         }
@@ -293,7 +283,7 @@ internal sealed class RequestQueue
         /// <summary>How many requests were taken and not finished.</summary>
         public int InFlight { get; set; }
 
-        /// <summary>See <see cref="TakeBack"/>.</summary>
+        /// <summary>See <see cref="Requeue"/>.</summary>
         public int MaxInFlight { get; set; } = int.MaxValue;
 
         /// <summary>
@@ -314,7 +304,7 @@ internal sealed class RequestQueue
         public Instant Until { get; set; } = new(long.MinValue);
 
         /// <summary>When the client was last seen with its whole share in flight.</summary>
-        public Instant HeldAt { get; set; } = new(long.MinValue);
+        public Instant ThrottledAt { get; set; } = new(long.MinValue);
 
         public Instant OldestArrival => _byArrival.First!.Value.Arrived;
 
@@ -325,16 +315,16 @@ internal sealed class RequestQueue
                 _bySession.Add(session, turn = _turns.AddLast(new LinkedList<Queued>()));
             if (goesFirst)
             {
-                turn.Value.AddFirst(queued.InLine);
+                turn.Value.AddFirst(queued.SessionNode);
                 _turns.Remove(turn);
                 _turns.AddFirst(turn);
             }
             else
             {
-                turn.Value.AddLast(queued.InLine);
+                turn.Value.AddLast(queued.SessionNode);
             }
 
-            _byArrival.AddLast(queued.Place);
+            _byArrival.AddLast(queued.ArrivalNode);
             Bytes += BytesOf(queued.Request);
         }
 
@@ -366,10 +356,10 @@ internal sealed class RequestQueue
 
         private void Remove(Queued queued)
         {
-            _byArrival.Remove(queued.Place);
+            _byArrival.Remove(queued.ArrivalNode);
             Bytes -= BytesOf(queued.Request);
-            var line = queued.InLine.List!;
-            line.Remove(queued.InLine);
+            var line = queued.SessionNode.List!;
+            line.Remove(queued.SessionNode);
             if (line.Count == 0 && _bySession.Remove(queued.Request.Id.Session, out var turn))
                 _turns.Remove(turn);
         }
@@ -381,8 +371,8 @@ internal sealed class RequestQueue
         {
             Request = request;
             Arrived = arrived;
-            Place = new(this);
-            InLine = new(this);
+            ArrivalNode = new(this);
+            SessionNode = new(this);
         }
 
         public Request Request { get; }
@@ -390,9 +380,9 @@ internal sealed class RequestQueue
         public Instant Arrived { get; }
 
         /// <summary>Its place among all that waits of its client.</summary>
-        public LinkedListNode<Queued> Place { get; }
+        public LinkedListNode<Queued> ArrivalNode { get; }
 
         /// <summary>Its place in its session's queue.</summary>
-        public LinkedListNode<Queued> InLine { get; }
+        public LinkedListNode<Queued> SessionNode { get; }
     }
 }

@@ -4,7 +4,7 @@ namespace OrleansPbft.Core;
 /// Decides when a view ends. It is a view synchronizer with the two steps of Bracha's broadcast (ADR 0034).
 /// </summary>
 /// <remarks>
-/// A replica that finds fault with its view broadcasts SUSPECT, and keeps working. When f + 1 replicas suspect the view
+/// A replica that suspects its view broadcasts SUSPECT, and keeps working. When f + 1 replicas suspect the view
 /// at the same time, it gives the view up for good. When q have given it up, it leaves. So wherever one correct replica
 /// goes, f + 1 correct ones bring all others along.
 /// </remarks>
@@ -47,7 +47,7 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
     public void Start()
     {
         _timedView = Replica.View;
-        _timers.Listen(Now);
+        _timers.ResetSilence(Now);
         if (!Replica.IsActive)
             _timers.OnNewView();
     }
@@ -142,20 +142,24 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
 
         var isSuspicionDue = UpdateSuspicion();
         var isSuspected = CountSuspecting() >= Cluster.WeakQuorum;
-        if (
-            isSuspected
-            && (IsViewOver ? ViewWantedBy(Cluster.WeakQuorum) : Replica.View.Next) is var wanted
-            && wanted > WantedView
-        )
-        {
-            GiveUpBefore(wanted);
+        if (isSuspected && TryGiveUp())
             isSuspicionDue = true;
-        }
-
         if (isSuspicionDue)
             BroadcastSuspicion();
-        if (isSuspected && ViewWantedBy(Cluster.Quorum) is var next && next > Replica.View)
-            Raise(new ReplicaEvent.ViewEnded(next));
+        var next = isSuspected ? ViewWantedBy(Cluster.Quorum) : Replica.View;
+        if (next <= Replica.View)
+            return;
+        Raise(new ReplicaEvent.ViewEnded(next));
+    }
+
+    /// <summary>Gives up the view, or as many views as f + 1 others. Returns false if it already has.</summary>
+    private bool TryGiveUp()
+    {
+        var wanted = IsViewOver ? ViewWantedBy(Cluster.WeakQuorum) : Replica.View.Next;
+        if (wanted <= WantedView)
+            return false;
+        GiveUpBefore(wanted);
+        return true;
     }
 
     /// <summary>Why this replica suspects the current view now.</summary>
@@ -211,18 +215,12 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
             _cause == SuspicionCause.None && _timers.IsRotationExpected(Now) ? SuspicionCause.TermEnded : _cause;
         NoteWanted(Self, wanted);
         Emit(Effect.Persist(JournalRecordKind.ViewsGivenUp, wanted, SequenceNumber.Zero, Digest.Zero));
-        Emit(
-            Effect.Report(
-                ProtocolEventKind.ViewGivenUp,
-                new(wanted.Number - 1),
-                Replica.LastExecuted,
-                amount: (long)cause
-            )
-        );
+        var givenUp = new View(wanted.Number - 1);
+        Emit(Effect.Report(ProtocolEventKind.ViewGivenUp, givenUp, Replica.LastExecuted, amount: (long)cause));
     }
 
     /// <summary>
-    /// Forgets what was held against the last view. A NEW-VIEW can bring this replica to a view without a view change.
+    /// Clears the suspicion of the last view. A NEW-VIEW can bring this replica to a view without a view change.
     /// </summary>
     private void BeginView()
     {

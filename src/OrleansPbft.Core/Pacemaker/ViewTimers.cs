@@ -20,7 +20,7 @@ internal sealed class ViewTimers(ProtocolOptions options)
     private int _viewsWithoutProgress;
 
     /// <summary>
-    /// How long this replica must have waited, and how late a tick may be, before either says something about silence.
+    /// The least wait before a silent primary is suspected. A tick that is later than this counts as a pause.
     /// </summary>
     private TimeSpan Grace => options.SilenceTimeout / 6;
 
@@ -29,13 +29,15 @@ internal sealed class ViewTimers(ProtocolOptions options)
     private Instant ProgressDue =>
         _waitingSince.Plus(_viewsWithoutProgress == 0 ? options.RequestTimeout : BackOff(options.ViewChangeTimeout));
 
-    public void Listen(Instant now) => _listeningSince = now;
+    public void ResetSilence(Instant now) => _listeningSince = now;
 
-    /// <summary>The primary may have spoken while this replica did not run.</summary>
+    /// <summary>
+    /// Restarts the silence timer after a pause, in which messages of the primary may have queued up.
+    /// </summary>
     public void OnWokenLate(TimeSpan delay, Instant now)
     {
         if (delay > Grace)
-            Listen(now);
+            ResetSilence(now);
     }
 
     public void OnHeard(ReplicaId peer, Instant now) => _heardAt[peer.Index] = now;

@@ -26,9 +26,7 @@ internal interface IClientList
     /// <summary>How many clients are in the cluster file. They always stay on the list, and may allow others.</summary>
     int PermanentClients { get; }
 
-    /// <summary>
-    /// Replaces the clients that are in the cluster file. Those that leave take along whom they allowed.
-    /// </summary>
+    /// <summary>Replaces the clients of the cluster file. Removing one also removes those that it allowed.</summary>
     void SetPermanent(IEnumerable<(ClientId Client, string Name)> clients);
 
     /// <summary>The client that put this one on the list. Zero if it is in the cluster file, or not listed.</summary>

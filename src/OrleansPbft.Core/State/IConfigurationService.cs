@@ -16,13 +16,9 @@ internal interface IConfigurationService
     /// <summary>True once it has decided on the next configuration. Nothing is executed after that batch.</summary>
     bool HasEnded { get; }
 
-    /// <summary>
-    /// False in a new cluster whose replicas have yet to agree on their program. Only this service runs then.
-    /// </summary>
+    /// <summary>False until the replicas of a new cluster agree on their program. No other service runs then.</summary>
     bool IsProgramAgreed { get; }
 
-    /// <summary>
-    /// The last batch that asked for a checkpoint. It is a hint for the leader, and no part of the state.
-    /// </summary>
+    /// <summary>The last batch that asked for a checkpoint. A hint for the leader, not part of the state.</summary>
     SequenceNumber CheckpointRequestedAt => SequenceNumber.Zero;
 }

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// The service that records every ordered operation in a Merkle log (ADR 0055). It does not count against the quota.
-/// </summary>
+/// <summary>Records every ordered operation in a Merkle log (ADR 0055). It is exempt from the quota.</summary>
 internal interface ILedger
 {
     /// <summary>The name under which a cluster has it, behind the services of the application.</summary>
@@ -29,23 +27,17 @@ internal interface ILedger
 /// <summary>A service that tells the ledger what its operations change, and who may read them.</summary>
 internal interface IHistorySource
 {
-    /// <summary>
-    /// The keys or grains that the last operation changed, each once, in UTF-8. Valid if it was done.
-    /// </summary>
+    /// <summary>The keys or grains that the last operation changed if it succeeded, each once, in UTF-8.</summary>
     IEnumerable<ReadOnlyMemory<byte>> LastChanged { get; }
 
     /// <summary>Returns a key or grain as <see cref="LastChanged"/> spells it.</summary>
     /// <param name="reader">Who wants its history; null for this replica's operator.</param>
-    /// <exception cref="OperationRejectedException">
-    /// There can be no such thing, or the reader may not see its history.
-    /// </exception>
+    /// <exception cref="OperationRejectedException">The name is invalid, or the reader has no access.</exception>
     string ResolveForHistory(string name, ClientId? reader);
 
     /// <summary>True if a client may read an operation of another one, and its result.</summary>
     bool MayRead(ClientId reader, ReadOnlySpan<byte> operation);
 
-    /// <summary>
-    /// True for an operation that the service offers to every client, whatever the application allows.
-    /// </summary>
+    /// <summary>True for an operation that every client may call, whatever the application allows.</summary>
     bool NeedsNoRight(ReadOnlySpan<byte> operation) => false;
 }

@@ -109,7 +109,7 @@ internal static class OperationResults
 internal sealed class OperationResultsBuilder : IBufferWriter<byte>
 {
     private const int MinRoom = 1024;
-    private const int MaxMisfits = 4;
+    private const int MaxOversized = 4;
 
     private byte[] _buffer = new byte[MinRoom];
     private int _length;
@@ -120,7 +120,7 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
     private bool _isShared; // by several operations
 
     /// <summary>How many results did not fit.</summary>
-    public int Misfits { get; private set; }
+    public int Oversized { get; private set; }
 
     /// <summary>How many operations were rejected or failed.</summary>
     public int Failures { get; private set; }
@@ -140,7 +140,7 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
     /// A service makes a whole result before it is found to be too large. Without this limit, a small request for a
     /// thousand large results would cost every replica a sixth of a second.
     /// </remarks>
-    public bool IsFull => Misfits == MaxMisfits;
+    public bool IsFull => Oversized == MaxOversized;
 
     /// <summary>
     /// Starts the results of <paramref name="operations"/> operations, which may take <paramref name="maxBytes"/> bytes
@@ -153,7 +153,7 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
         _maxRoom = Math.Max(64 << 10, 4 * maxBytes); // text writers ask for three times what they write
         _length = 0;
         _isShared = operations > 1;
-        Misfits = Failures = 0;
+        Oversized = Failures = 0;
         Reserve(OperationResults.HeaderBytes);
         BinaryPrimitives.WriteUInt32LittleEndian(_buffer, (uint)operations);
         _length = OperationResults.HeaderBytes;
@@ -212,9 +212,9 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
     }
 
     /// <summary>Ends a result that was too large.</summary>
-    public void EndMisfit(string sizes)
+    public void EndTooLarge(string sizes)
     {
-        Misfits++;
+        Oversized++;
         EndResult(OperationStatus.ResultTooLarge, System.Text.Encoding.UTF8.GetBytes(sizes));
     }
 

@@ -83,9 +83,7 @@ internal sealed class ReplicatedState
     /// </summary>
     public bool IsLost => Pages.FailedLoads != _failedLoads;
 
-    /// <summary>
-    /// How many bytes count against the quota: the <see cref="StateTree.Size"/> of all services but the ledger.
-    /// </summary>
+    /// <summary>The bytes that count against the quota: those of all services but the ledger.</summary>
     public long Size => _trees.Skip(1).Where((_, i) => _services[i] is not ILedger).Sum(static tree => tree.Size);
 
     public SequenceNumber LastExecuted { get; private set; }
@@ -123,9 +121,7 @@ internal sealed class ReplicatedState
         return new(LastExecuted, header.ComputeDigest(Configuration, LastExecuted), header, Pages.Storage);
     }
 
-    /// <summary>
-    /// Replaces services, sessions, agreed time and last executed at once. It reads only the sessions and the roots.
-    /// </summary>
+    /// <summary>Replaces the whole state. It reads only the sessions and the roots.</summary>
     /// <returns>False if these services or options cannot have such a state. Nothing has changed then.</returns>
     /// <exception cref="DamagedPageException">A page cannot be read.</exception>
     public bool Restore(StateSnapshot snapshot)
@@ -199,11 +195,10 @@ internal sealed class ReplicatedState
     internal IReadOnlySet<RequestId> Deferred => _deferred;
 
     /// <summary>
-    /// Executes the batch at n = last executed + 1, each request at most once, and replies to all that are not put off.
+    /// Executes the batch at n = last executed + 1, each request at most once, and replies to all that are not
+    /// deferred.
     /// </summary>
-    /// <returns>
-    /// False if the state is lost. The batch then does not count as executed, but its replies so far are right.
-    /// </returns>
+    /// <returns>False if the state is lost. The batch then counts as not executed, but its replies are valid.</returns>
     internal bool Execute(SequenceNumber sequence, Batch batch, View view, ReplicaId self, Outbox outbox)
     {
         Invariant.Require(!HasEnded && !IsLost, "nothing is executed after the end of an epoch, or without a state");
@@ -251,9 +246,7 @@ internal sealed class ReplicatedState
         return IsLost ? null : results;
     }
 
-    /// <summary>
-    /// Returns the results of one operation as a request or read of its own, without a session. For testers.
-    /// </summary>
+    /// <summary>Runs one operation as a request or read of its own, without a session. For tests.</summary>
     internal byte[] RunAlone(ReadOnlySpan<byte> operation, in OperationContext context, bool isRead, out long work)
     {
         using var culture = CommonCulture.Enter();
@@ -345,14 +338,14 @@ internal sealed class ReplicatedState
         var bytes = results.ToArray();
         work =
             bytes.Length
-            + ((long)results.Misfits * _options.MaxResultBytes)
+            + ((long)results.Oversized * _options.MaxResultBytes)
             + ((long)results.Failures * Work.OfFailure);
         foreach (var service in _counted)
             work += service.Steps;
         return bytes;
     }
 
-    /// <summary>Returns the reply, or null if the request is put off.</summary>
+    /// <summary>Returns the reply, or null if the request is deferred.</summary>
     private Reply? Execute(Batch batch, Request request, OperationContext context, View view, ReplicaId self)
     {
         if (Answer(request, view, self) is { } known)
@@ -361,20 +354,15 @@ internal sealed class ReplicatedState
             return Reply.Refuse(request, view, ReplyStatus.NotListed, default, self);
         if (request.Id.Session.Expiry > LastTimestamp.Plus(_options.MaxSessionLifetime))
         {
-            return Reply.Refuse(
-                request,
-                view,
-                ReplyStatus.ExpiryTooFar,
-                AgreedTimeEncoding.Encode(LastTimestamp, _options),
-                self
-            );
+            var agreedTime = AgreedTimeEncoding.Encode(LastTimestamp, _options);
+            return Reply.Refuse(request, view, ReplyStatus.ExpiryTooFar, agreedTime, self);
         }
 
         var session = _sessions.Find(request.Id);
         if (request.Id.Number - (session?.Highest ?? 0) > _options.SessionWindow)
             return Reply.Refuse(request, view, ReplyStatus.AboveWindow, default, self);
 
-        // Only its own client's work can put a request off. Otherwise a faulty primary could censor it by what it puts
+        // Only its own client's work can defer a request. Otherwise a faulty primary could censor it by what it puts
         // before it.
         var before = _workInBatch.GetValueOrDefault(request.Id.Client);
         if (before >= _options.MaxClientWork)
@@ -388,15 +376,8 @@ internal sealed class ReplicatedState
         var firstIndex = _ledger?.Begin(request);
         foreach (var operation in request.Operations)
         {
-            Run(
-                operation.Span,
-                context with
-                {
-                    Seed = SeedOf(batch.Digest, context.Position),
-                },
-                _results,
-                isRead: false
-            );
+            var seeded = context with { Seed = SeedOf(batch.Digest, context.Position) };
+            Run(operation.Span, seeded, _results, isRead: false);
             RequireState();
             _ledger?.Append(context, operation.Span, _results.Last);
             context = context with { Position = context.Position + 1 };
@@ -476,7 +457,7 @@ internal sealed class ReplicatedState
         }
         catch (ResultTooLargeException tooLarge)
         {
-            results.EndMisfit(tooLarge.Sizes);
+            results.EndTooLarge(tooLarge.Sizes);
         }
         catch (Exception failure) when (isRead || !IsOfThisMachine(failure))
         {

@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Says for which service of a cluster an operation is: its first byte is 0x80 plus the place of the service. If the
+/// Says for which service of a cluster an operation is: its first byte is 0x80 plus the index of the service. If the
 /// cluster has only one service, there is no such byte (ADR 0027).
 /// </summary>
 internal static class ServiceAddress
@@ -13,24 +13,22 @@ internal static class ServiceAddress
     private const byte First = 0x80;
 
     /// <summary>Addresses an operation to a service.</summary>
-    /// <param name="service">The place of the service, from 0.</param>
+    /// <param name="service">The index of the service, from 0.</param>
     public static ReadOnlyMemory<byte> Add(ReadOnlyMemory<byte> operation, int service, int services)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThanOrEqual((uint)service, (uint)services, nameof(service));
         return services == 1 ? operation : (byte[])[(byte)(First + service), .. operation.Span];
     }
 
-    /// <summary>True if an operation is for the service at this place, in a cluster that has several.</summary>
+    /// <summary>True if an operation is for the service at this index, in a cluster that has several.</summary>
     public static bool IsFor(ReadOnlySpan<byte> operation, int service) =>
         !operation.IsEmpty && operation[0] == First + service;
 
-    /// <summary>
-    /// The place of an operation's service, in a cluster that has several; null if there is no such service.
-    /// </summary>
+    /// <summary>The index of an operation's service in a cluster with several; null if there is none.</summary>
     public static int? Find(ReadOnlySpan<byte> operation, int services) =>
         operation is [>= First and var address, ..] && address - First < services ? address - First : null;
 
-    /// <summary>Takes the address off an operation. Returns the place of the service.</summary>
+    /// <summary>Takes the address off an operation. Returns the index of the service.</summary>
     /// <exception cref="OperationRejectedException">There is no such service.</exception>
     internal static int Take(ref ReadOnlySpan<byte> operation, int services)
     {

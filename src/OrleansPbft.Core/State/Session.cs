@@ -85,9 +85,7 @@ internal sealed class Session(StateTree tree, SessionId id, ClientId client, int
         DropResults(maxBytes);
     }
 
-    /// <summary>
-    /// Reads all sessions of a tree. Null if it has anything else, or was written with another window.
-    /// </summary>
+    /// <summary>Reads all sessions of a tree. Null if an entry is invalid, or of another window size.</summary>
     public static List<Session>? ReadAll(StateTree tree, int window)
     {
         List<Session> sessions = [];

@@ -25,7 +25,7 @@ internal sealed class StateDownload
     public StateDownload(CheckpointId target, ReplicatedState local, SequenceNumber? completeUpTo = null)
     {
         (Sequence, Digest, _local, CompleteUpTo) = (target.Sequence, target.Digest, local, completeUpTo);
-        Wish(PageId.Header);
+        Want(PageId.Header);
     }
 
     public SequenceNumber Sequence { get; }
@@ -50,9 +50,7 @@ internal sealed class StateDownload
     /// <summary>How many of the target's <see cref="StateSnapshot.Bytes"/> are known to be there.</summary>
     public long BytesPresent { get; private set; }
 
-    /// <summary>
-    /// Looks for the next pages in the storage. Returns how many it has tried to read, up to a limit.
-    /// </summary>
+    /// <summary>Looks for the next pages in the storage. Returns how many it has tried to read.</summary>
     public int Walk(int maxPages)
     {
         var read = 0;
@@ -69,15 +67,13 @@ internal sealed class StateDownload
             if (_local.Pages.Find(next.Id) is { } page)
                 Visit(page);
             else
-                Wish(next.Id);
+                Want(next.Id);
         }
 
         return read;
     }
 
-    /// <summary>
-    /// Gives the next chunk to ask a donor for. False if every one that is known to be missing is outstanding.
-    /// </summary>
+    /// <summary>Gets the next chunk to request. False if all that are known to be missing are outstanding.</summary>
     public bool TryNextWanted(out PageId id)
     {
         while (_ready.TryPop(out id))
@@ -92,10 +88,8 @@ internal sealed class StateDownload
     /// <summary>Returns true when a chunk is missing, whether it is outstanding or not.</summary>
     public bool Wants(PageId id) => _wants.ContainsKey(id);
 
-    /// <summary>
-    /// Ends the wait for a chunk, so that another donor can be asked for it. If it still comes, it is taken.
-    /// </summary>
-    public void GiveBack(PageId id)
+    /// <summary>Lets another donor be asked for a chunk. A late answer is still accepted.</summary>
+    public void Release(PageId id)
     {
         if (!_wants.GetValueOrDefault(id))
             return;
@@ -103,16 +97,14 @@ internal sealed class StateDownload
         _ready.Push(id);
     }
 
-    /// <summary>
-    /// Takes a chunk from a donor. Never throws. A bad chunk changes nothing, and can be asked of another donor.
-    /// </summary>
+    /// <summary>Verifies and stores a chunk. Never throws. A bad chunk changes nothing.</summary>
     public ChunkOutcome Offer(PageId id, ReadOnlyMemory<byte> bytes)
     {
         if (!Wants(id))
             return ChunkOutcome.NotWanted;
         if (!(id.IsHeader ? TryTakeHeader(bytes) : TryTakePage(id, bytes)))
         {
-            GiveBack(id);
+            Release(id);
             return ChunkOutcome.Bad;
         }
 
@@ -158,7 +150,7 @@ internal sealed class StateDownload
             _unvisited.Push(child);
     }
 
-    private void Wish(PageId id)
+    private void Want(PageId id)
     {
         if (_wants.TryAdd(id, false))
             _ready.Push(id);

@@ -7,9 +7,7 @@ namespace OrleansPbft.Core;
 [Experimental("PBFT901")]
 public sealed class StateEntry
 {
-    /// <summary>
-    /// The most bytes that an entry's key and value take together. One chunk must be able to carry it.
-    /// </summary>
+    /// <summary>The most bytes of an entry's key and value together, so that it fits in one chunk.</summary>
     public const int MaxBytes = 256 << 10;
 
     /// <summary>The most bytes of a key. The pages above an entry may repeat it.</summary>

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// The rule of <see cref="ProtocolOptions.MaxStateMiB"/>: while the state is full, no operation may make it larger.
-/// </summary>
+/// <summary>While the state is at <see cref="ProtocolOptions.MaxStateMiB"/>, no operation may enlarge it.</summary>
 internal static class StateQuota
 {
     /// <summary>What the caller is told.</summary>

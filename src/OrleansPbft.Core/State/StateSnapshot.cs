@@ -2,12 +2,8 @@ using System.Text;
 
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// The state as it was at one checkpoint: its header, and where its pages are. Any thread may read it.
-/// </summary>
-/// <remarks>
-/// The pages stay while the replica needs this state, or while it is leased (<see cref="PageCollector"/>).
-/// </remarks>
+/// <summary>The state at one checkpoint: its header, and where its pages are. Any thread may read it.</summary>
+/// <remarks><see cref="PageCollector"/> keeps the pages while the state is needed or leased.</remarks>
 internal sealed record StateSnapshot(SequenceNumber Sequence, Digest Digest, StateHeader Header, IPageStorage Storage)
 {
     private const int MaxNamed = 3;
@@ -20,9 +16,7 @@ internal sealed record StateSnapshot(SequenceNumber Sequence, Digest Digest, Sta
     /// <summary>How many bytes all entries take, with those of the sessions.</summary>
     public long Bytes => Roots.Sum(static root => root.Size);
 
-    /// <summary>
-    /// The most bytes that any page takes: a leaf with the largest entry, or with the largest result.
-    /// </summary>
+    /// <summary>The most bytes of a page: a leaf with the largest entry or result.</summary>
     public static int MaxChunkBytes(ProtocolOptions options) =>
         1 + PageEntry.HeadBytes + Math.Max(StateEntry.MaxBytes, Session.EntryOverheadBytes + options.MaxResultBytes);
 
@@ -48,9 +42,7 @@ internal sealed record StateSnapshot(SequenceNumber Sequence, Digest Digest, Sta
     /// <exception cref="DamagedPageException">A page cannot be read.</exception>
     public void Verify() => _ = ReadPages().Count();
 
-    /// <summary>
-    /// Returns the same state in another storage, to which it copies all pages. Nothing is copied to its own.
-    /// </summary>
+    /// <summary>Copies all pages to a storage, unless it is their own, and returns the state there.</summary>
     /// <exception cref="DamagedPageException">A page cannot be read.</exception>
     public StateSnapshot CopyTo(IPageStorage other)
     {

@@ -3,9 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// A service's whole state as the core understands it: a short header, and entries in the order of their keys.
-/// </summary>
+/// <summary>A service's whole state: a short header, and entries in the order of their keys.</summary>
 /// <remarks>
 /// <para>After each batch, the replica moves the changes into a Merkle B+ tree, whose pages are on disk if it is
 /// durable. It looks only at what the entries are then, so the order of changes, and changes that were taken back,
@@ -80,9 +78,7 @@ public sealed class StateTree
     /// <inheritdoc cref="Page.UnsavedBytes"/>
     internal long UnsavedBytes => _root?.UnsavedBytes ?? 0;
 
-    /// <summary>
-    /// Counts the bytes of the leaves that are looked at, cached or not. So it is the same at every replica.
-    /// </summary>
+    /// <summary>The bytes of all leaves that were visited, cached or not, so it is equal at every replica.</summary>
     internal long BytesVisited { get; set; }
 
     /// <summary>Sets the header; the bytes are copied.</summary>
@@ -115,9 +111,7 @@ public sealed class StateTree
     /// <summary>The entry at <paramref name="key"/>, or null.</summary>
     public StateEntry? Find(ReadOnlySpan<byte> key) => Get(key) is { } entry ? StateEntry.Of(entry) : null;
 
-    /// <summary>
-    /// Returns a tree with the same content, at no cost. Later changes to one do not affect the other.
-    /// </summary>
+    /// <summary>Returns an independent tree with the same content, without copying any entries.</summary>
     /// <remarks>
     /// Use it within an operation, for example to take changes back. The replica deletes the pages of old forks.
     /// </remarks>
@@ -181,9 +175,7 @@ public sealed class StateTree
     /// <inheritdoc cref="Page.SaveLeaves"/>
     internal void SaveLeaves() => _root?.SaveLeaves(_pages!);
 
-    /// <summary>
-    /// The entries that another saved tree lacks, or has otherwise. It skips the pages that both have.
-    /// </summary>
+    /// <summary>The entries that are missing or different in another saved tree. It skips shared pages.</summary>
     internal IEnumerable<PageEntry> Except(StateTree other) => _root is null ? [] : Except(_root, other);
 
     private static IEnumerable<PageEntry> Merge(

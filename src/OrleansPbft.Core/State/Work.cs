@@ -9,14 +9,12 @@ internal static class Work
     /// <summary>What an operation costs if it is rejected or fails. That takes exceptions, which are slow.</summary>
     public const int OfFailure = 16 << 10;
 
-    /// <summary>
-    /// How many bytes of a leaf the key-value store looks at for one unit. It may have to read and hash them.
-    /// </summary>
+    /// <summary>How many bytes of a leaf the key-value store may read and hash for one unit.</summary>
     public const int LeafBytesPerUnit = 32;
 
     /// <summary>
-    /// Once a client's requests in a batch have cost this much, its other requests in that batch are put off to a later
-    /// one.
+    /// Once a client's requests in a batch have cost this much, its other requests in that batch are deferred to a
+    /// later one.
     /// </summary>
     public const int OfClientInBatch = 4 << 20;
 }

@@ -92,12 +92,9 @@ internal sealed class BatchFetcher(ReplicaContext context) : ReplicaComponent(co
         for (var (i, first) = (0, _nextPeer); i < _outstanding.Length; i++)
         {
             var peer = new ReplicaId((first + i) % _outstanding.Length);
-            if (
-                peer == Self
-                || _outstanding[peer.Index] is not null
-                || FindMissing(peer, last) is not var (sequence, digest)
-            )
+            if (peer == Self || _outstanding[peer.Index] is not null || FindMissing(peer, last) is not { } missing)
                 continue;
+            var (sequence, digest) = missing;
             _outstanding[peer.Index] = new(sequence, digest, Now, Now.Plus(_timeouts[peer.Index]));
             _nextPeer = peer.Index + 1;
             Report(ProtocolEventKind.BatchFetched, sequence, digest, peer);
@@ -152,14 +149,15 @@ internal sealed class BatchFetcher(ReplicaContext context) : ReplicaComponent(co
         return null;
     }
 
-    private bool Lacks(SequenceNumber sequence, Digest digest) =>
-        sequence > LowWatermark
-        && Replica.FindSlot(sequence) is var slot
-        && (
-            digest == FetchBatch.AnyProposal
-                ? slot is null or { Proposal: null, Buffered: null, Reproposed: null }
-                : slot?.FindBatch(digest) is null
-        );
+    private bool Lacks(SequenceNumber sequence, Digest digest)
+    {
+        if (sequence <= LowWatermark)
+            return false;
+        var slot = Replica.FindSlot(sequence);
+        return digest == FetchBatch.AnyProposal
+            ? slot is null or { Proposal: null, Buffered: null, Reproposed: null }
+            : slot?.FindBatch(digest) is null;
+    }
 
     /// <summary>
     /// Returns true if some peer was asked lately. After that a second one may be, because the first may be faulty.

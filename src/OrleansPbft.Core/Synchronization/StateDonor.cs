@@ -3,14 +3,10 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>Sends peers the pages that they ask for, and keeps the states that are being read.</summary>
-/// <remarks>
-/// A peer has at most one lease. So whatever it asks for, it costs no more disk than one copy of the state.
-/// </remarks>
+/// <remarks>A peer has at most one lease, so it costs no more disk than one copy of the state.</remarks>
 internal sealed class StateDonor(ReplicaContext context, PageStore pages) : ReplicaComponent(context)
 {
-    /// <summary>
-    /// How long a peer's lease lasts after its last request. It may be verifying its own pages meanwhile.
-    /// </summary>
+    /// <summary>How long a lease outlasts the last request. The peer may be verifying its own pages.</summary>
     private static readonly TimeSpan LeaseTime = TimeSpan.FromMinutes(5);
 
     private readonly Quota<ReplicaId> _served = new(context.Options, 2 * StateTransfer.MaxRequests);
@@ -48,7 +44,7 @@ internal sealed class StateDonor(ReplicaContext context, PageStore pages) : Repl
 
         // A page proves itself, so it is sent whichever state has it here.
         var items = ImmutableArray.CreateBuilder<Chunk>();
-        for (var (i, bytes) = (0, 0); i < fetch.Ids.Length && bytes < Chunks.BytesAim && !Replica.IsDiverged; i++)
+        for (var (i, bytes) = (0, 0); i < fetch.Ids.Length && bytes < Chunks.TargetBytes && !Replica.IsDiverged; i++)
         {
             if ((fetch.Ids[i].IsHeader ? state?.Header.Encode() : pages.Find(fetch.Ids[i])?.Bytes) is not { } chunk)
                 continue;
@@ -59,9 +55,7 @@ internal sealed class StateDonor(ReplicaContext context, PageStore pages) : Repl
         Emit(Effect.Send(fetch.Sender, new Chunks(fetch.Sequence, items.ToImmutable(), Self)));
     }
 
-    /// <summary>
-    /// Ends the peers' leases. This replica's own state at that checkpoint may have been the wrong one.
-    /// </summary>
+    /// <summary>Ends the peers' leases, because they may be on the state that was just replaced.</summary>
     public void OnStateRestored() => Array.Clear(_leases);
 
     /// <summary>Ends the lease of a peer that has got beyond its state.</summary>

@@ -26,9 +26,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     /// </summary>
     public const int MaxRequests = 32;
 
-    /// <summary>
-    /// How many local pages are read at a time. The walk then pauses for as long as that took, and the replica votes.
-    /// </summary>
+    /// <summary>How many local pages are read in one step. The walk then pauses for as long as that took.</summary>
     private const int PagesPerSlice = 256;
 
     private readonly Donor[] _donors =
@@ -71,9 +69,9 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
             );
 
     /// <summary>
-    /// True when all donors that still help may be Byzantine. The others have probably dropped this state.
+    /// True when at most f donors are usable. The others have probably dropped this state.
     /// </summary>
-    private bool LacksDonors => _donors.Count(static donor => donor.Helps) <= Cluster.MaxFaulty;
+    private bool LacksDonors => _donors.Count(static donor => donor.IsUsable) <= Cluster.MaxFaulty;
 
     private bool LacksPages => state.Pages.Damage != _repairedDamage;
 
@@ -99,7 +97,8 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
             Start();
         else if (_download.Sequence != LowWatermark && (_isUnavailable || _download.Target is null))
             Begin(_download.CompleteUpTo);
-        for (Walk(); _download!.IsComplete; Walk())
+        Walk();
+        while (_download!.IsComplete)
         {
             if (!Replica.NeedsState || _download.Sequence == LowWatermark)
             {
@@ -108,6 +107,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
             }
 
             Begin(_download.Sequence);
+            Walk();
         }
 
         var hasTimedOut = false;
@@ -131,7 +131,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
         var donor = Array.Find(_donors, one => one.Id == chunks.Sender)!;
         if (donor.Unanswered > 0)
             donor.Unanswered--;
-        if (_download is not { } download || chunks.Sequence != download.Sequence || donor.HasLied)
+        if (_download is not { } download || chunks.Sequence != download.Sequence || donor.IsFaulty)
         {
             Ignore(IgnoreReason.NotWanted, chunks.Sender);
             return;
@@ -139,23 +139,23 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
 
         // A late answer is as good as any, because every chunk is verified.
         var requested = donor.Part?.Ids ?? [];
-        var hasHelped = false;
+        var wasUseful = false;
         foreach (var chunk in chunks.Items)
         {
             var outcome = download.Offer(chunk.Id, chunk.Bytes);
             // Another donor may have been quicker.
-            hasHelped |= outcome == ChunkOutcome.Accepted || requested.Contains(chunk.Id);
+            wasUseful |= outcome == ChunkOutcome.Accepted || requested.Contains(chunk.Id);
             if (outcome != ChunkOutcome.Bad)
                 continue;
-            donor.HasLied = true;
+            donor.IsFaulty = true;
             Accuse(new(EvidenceKind.WrongChunk, donor.Id, Replica.View, download.Sequence, download.Digest, default));
             break;
         }
 
-        // A donor that keeps sending chunks that nobody asked for helps as little as one that has nothing.
-        donor.LacksState = !hasHelped && (chunks.Items.IsEmpty || requested.Any(download.Wants));
+        // A donor that sends only chunks that were not requested counts as one that lacks the state.
+        donor.LacksState = !wasUseful && (chunks.Items.IsEmpty || requested.Any(download.Wants));
         Release(donor);
-        if (!donor.Helps)
+        if (!donor.IsUsable)
             ReportDropped(donor.Id);
         if (
             !download.IsComplete
@@ -172,9 +172,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
             Raise(new ReplicaEvent.StateUnavailable());
     }
 
-    /// <summary>
-    /// Starts a transfer. After damage or a divergence, it relies on no page that it has not verified.
-    /// </summary>
+    /// <summary>Starts a transfer. After damage or a divergence, it verifies every local page.</summary>
     private void Start()
     {
         (_damage, _taken) = (state.Pages.Damage, default);
@@ -185,7 +183,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
             Replica.Stable.Digest
         );
         foreach (var donor in _donors)
-            (donor.HasLied, donor.Unanswered) = (false, 0);
+            (donor.IsFaulty, donor.Unanswered) = (false, 0);
         Begin(LacksPages || Replica.IsDiverged ? null : Replica.LastCertified);
     }
 
@@ -225,14 +223,14 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     private void RequestChunks()
     {
         var isNewInterval = Now >= _intervalBegan.Plus(Options.StatusInterval);
-        var triesAllAgain = LacksDonors; // they may have the state by now, or name a newer one
+        var retriesAll = LacksDonors; // they may have the state by now, or name a newer one
         if (isNewInterval)
             _intervalBegan = Now;
         foreach (var donor in _donors)
         {
             if (isNewInterval)
                 donor.Requests = 0;
-            if (triesAllAgain)
+            if (retriesAll)
                 donor.LacksState = false;
         }
 
@@ -240,7 +238,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
         {
             var index = (first + i) % _donors.Length;
             var donor = _donors[index];
-            if (!donor.Helps || donor.Part is not null || donor.Requests >= MaxRequests)
+            if (!donor.IsUsable || donor.Part is not null || donor.Requests >= MaxRequests)
                 continue;
             if (NextPart() is not { } part)
                 return;
@@ -253,16 +251,8 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
             _nextDonor = index + 1;
 
             // An answer may have room for only some chunks, so every other donor of a part begins at its end.
-            Emit(
-                Effect.Send(
-                    donor.Id,
-                    new FetchChunks(
-                        _download!.Sequence,
-                        part.Donors % 2 == 1 ? part.Ids : [.. part.Ids.Reverse()],
-                        Self
-                    )
-                )
-            );
+            var ids = part.Donors % 2 == 1 ? part.Ids : [.. part.Ids.Reverse()];
+            Emit(Effect.Send(donor.Id, new FetchChunks(_download!.Sequence, ids, Self)));
         }
     }
 
@@ -291,7 +281,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     private void Release(Donor donor)
     {
         foreach (var id in donor.Part?.Ids ?? [])
-            _download!.GiveBack(id);
+            _download!.Release(id);
         donor.Part = null;
     }
 
@@ -355,9 +345,9 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
 
         public bool LacksState { get; set; }
 
-        public bool HasLied { get; set; }
+        public bool IsFaulty { get; set; }
 
-        public bool Helps => !LacksState && !HasLied;
+        public bool IsUsable => !LacksState && !IsFaulty;
     }
 
     /// <summary>Chunks that are requested together, from one donor or several.</summary>

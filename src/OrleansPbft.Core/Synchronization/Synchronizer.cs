@@ -9,7 +9,9 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
     /// <summary>For how many sequence numbers votes are sent again at a time.</summary>
     public const int MaxResentSlots = 16;
 
-    /// <summary>How often a primary speaks within <see cref="ProtocolOptions.SilenceTimeout"/>, at least.</summary>
+    /// <summary>
+    /// How many heartbeats a primary sends within <see cref="ProtocolOptions.SilenceTimeout"/>, at least.
+    /// </summary>
     private const int HeartbeatsPerTimeout = 3;
 
     private readonly Instant[] _answeredAt =
@@ -17,24 +19,24 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
         .. Enumerable.Repeat(new Instant(long.MinValue / 2), context.Options.Cluster.Replicas),
     ];
     private Instant _statusDue = Instant.Never;
-    private Instant _spokeAt; // when this replica last sent something to all
+    private Instant _broadcastAt;
     private bool _wasIdle = true; // when _statusDue was set
 
     public override Instant NextDue => Instant.Min(_statusDue, HeartbeatDue);
 
     private Instant HeartbeatDue =>
         IsPrimary && Replica.IsActive && Cluster.Replicas > 1
-            ? _spokeAt.Plus(Options.SilenceTimeout / HeartbeatsPerTimeout)
+            ? _broadcastAt.Plus(Options.SilenceTimeout / HeartbeatsPerTimeout)
             : Instant.Never;
 
-    public void Start() => _spokeAt = Now;
+    public void Start() => _broadcastAt = Now;
 
     /// <summary>Postpones the next STATUS, unless this replica lacks something that execution does not bring.</summary>
     public void OnExecuted()
     {
         if (Replica.IsDiverged)
             return;
-        _spokeAt = Now; // it has just voted
+        _broadcastAt = Now; // it has just voted
         if (Replica.IsActive && !Replica.IsViewOver)
             _statusDue = Instant.Never;
     }
@@ -80,13 +82,9 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
             && LowWatermark < peer.StableCheckpoint.Plus(2L * Options.LogWindow);
         if (keepsOurVotes)
             ResendVotes(peer.Sender, peer.LastExecuted);
-        if (Context.Outbox.Count > before)
-            Report(
-                ProtocolEventKind.Resent,
-                peer.LastExecuted,
-                about: peer.Sender,
-                amount: Context.Outbox.Count - before
-            );
+        var sent = Context.Outbox.Count - before;
+        if (sent > 0)
+            Report(ProtocolEventKind.Resent, peer.LastExecuted, about: peer.Sender, amount: sent);
     }
 
     /// <summary>
@@ -117,7 +115,7 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
 
     private void BroadcastStatus()
     {
-        _spokeAt = Now;
+        _broadcastAt = Now;
         Emit(Effect.Broadcast(Replica.Status));
     }
 

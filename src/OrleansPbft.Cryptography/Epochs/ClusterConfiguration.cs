@@ -85,15 +85,11 @@ internal sealed class ClusterConfiguration
     /// <summary>The names of the application's services, with commas.</summary>
     public string Service { get; }
 
-    /// <summary>
-    /// The names of all services: then the ledger and the list of clients if it has them, and the configuration itself.
-    /// </summary>
+    /// <summary>The names of all services: the application's, the ledger, the client list, the configuration.</summary>
     public string AllServices =>
         $"{IClientList.AddTo(ILedger.AddTo(Service, Options), isListed: !Clients.IsEmpty)},{IConfigurationService.ServiceName}";
 
-    /// <summary>
-    /// n and the <see cref="ClusterParameters"/>. All other options have their defaults, which mean nothing here.
-    /// </summary>
+    /// <summary>n and the <see cref="ClusterParameters"/>. All other options are unused defaults.</summary>
     public ProtocolOptions Options { get; }
 
     /// <summary>The clients that may always use the cluster, and may allow others. None if all are served.</summary>
@@ -105,9 +101,7 @@ internal sealed class ClusterConfiguration
     /// <summary>The clients that alone may give clients names and roles. Empty if nobody can have roles.</summary>
     public ImmutableArray<ClientId> RoleAuthority { get; }
 
-    /// <summary>
-    /// The settings that name the program. Empty until a quorum of a new cluster's silos has declared it.
-    /// </summary>
+    /// <summary>The settings that name the program. Empty until a quorum of a new cluster has declared it.</summary>
     public ImmutableSortedDictionary<string, string> Program { get; }
 
     /// <summary>The state with which a recovered cluster began; the empty one for any other.</summary>
@@ -180,18 +174,14 @@ internal sealed class ClusterConfiguration
                 .SetItem(Setting.Cluster, cluster.ToString())
         );
 
-    /// <summary>
-    /// Finds a setting in <paramref name="changes"/> that has no effect on <see cref="Next"/>; null if there is none.
-    /// </summary>
+    /// <summary>Finds a change that has no effect on <see cref="Next"/>; null if there is none.</summary>
     public string? FindRedundant(ConfigurationChanges changes) =>
         changes.Values.Keys.FirstOrDefault(name =>
             name is Setting.Epoch or Setting.Previous or Setting.Cluster
             || Settings.GetValueOrDefault(name) == changes.Values[name]
         );
 
-    /// <summary>
-    /// Says how a program differs from the agreed one, such as "Bank.Grains has changed"; null if it does not.
-    /// </summary>
+    /// <summary>Says how a program differs from the agreed one ("Bank.Grains has changed"); null if equal.</summary>
     public string? DescribeDifference(IReadOnlyDictionary<string, string> program) =>
         Program.IsEmpty ? null : ProgramDifference.Describe(Program, program);
 
@@ -301,8 +291,11 @@ internal sealed class ClusterConfiguration
     private static void RequireDistinct<T>(IEnumerable<T> values, Func<T, string> problem)
     {
         HashSet<T> seen = [];
-        foreach (var value in values.Where(value => !seen.Add(value)))
-            throw new InvalidDataException(problem(value));
+        foreach (var value in values)
+        {
+            if (!seen.Add(value))
+                throw new InvalidDataException(problem(value));
+        }
     }
 
     private string Text(string name)

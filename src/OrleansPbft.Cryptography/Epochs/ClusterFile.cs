@@ -78,9 +78,7 @@ internal sealed class ClusterFile
     public ClusterFile With(EpochCertificate certificate) =>
         new(_configurations.Add(new(certificate.Verify(Current))), Signatures, Certificates.Add(certificate));
 
-    /// <summary>
-    /// Adds the certificates that somebody has sent for the epochs from the current one on, up to the first false one.
-    /// </summary>
+    /// <summary>Adds untrusted certificates of the next epochs, up to the first invalid one.</summary>
     public ClusterFile WithProven(EpochCertificate[] page)
     {
         var proven = EpochCertificate.Verify(Current, page);
@@ -136,9 +134,8 @@ internal sealed class ClusterFile
         RequireSameHistory(copy.Id, copy.Epochs);
         if (copy.Epochs.Length >= Certificates.Count)
             return WithAll(copy.Epochs[Certificates.Count..]);
-        var json = ToJson();
-        FileSync.Replace(path, file => file.Write(Encoding.UTF8.GetBytes(json)));
-        MarkVerified(path, json);
+        Save(path);
+        MarkVerified(path, ToJson());
         return this;
     }
 
@@ -182,9 +179,7 @@ internal sealed class ClusterFile
     /// <exception cref="InvalidDataException">It is not valid. The message says why.</exception>
     public static ClusterFile Parse(string json, bool allowsUnsigned = false) => Of(Decode(json), allowsUnsigned);
 
-    /// <summary>
-    /// Reads a text that this program has verified before. It verifies the founding and the last epoch, against damage.
-    /// </summary>
+    /// <summary>Reads a text that was verified before. It checks only the first and last epoch, for damage.</summary>
     /// <inheritdoc cref="Parse" path="/exception"/>
     public static ClusterFile ParseVerified(string json)
     {

@@ -56,7 +56,7 @@ internal sealed record Propose(
         );
 }
 
-/// <summary>What a member says to a proposal.</summary>
+/// <summary>A member's answer to a proposal.</summary>
 internal enum ProposalResponse
 {
     /// <summary>Its administrator approves it.</summary>
@@ -65,9 +65,7 @@ internal enum ProposalResponse
     /// <summary>The proposer's administrator takes it back.</summary>
     Withdraw,
 
-    /// <summary>
-    /// Its silo is running, and has built what the proposed epoch needs. The identity key of that epoch signs this.
-    /// </summary>
+    /// <summary>Its silo runs and has built the proposed epoch. The identity key of that epoch signs this.</summary>
     Ready,
 }
 
@@ -107,9 +105,7 @@ internal sealed record RenewVotingKey(string Member, long Epoch, long Time, Prov
     /// <summary>How often a member may replace its voting key within a day. Each time is an epoch.</summary>
     public const int MaxPerDay = 3;
 
-    /// <summary>
-    /// After this time the request cannot be ordered any more. A batch that was prepared in time may commit later.
-    /// </summary>
+    /// <summary>How long the request can be ordered. A batch that was prepared in time may commit later.</summary>
     public static readonly TimeSpan Lifetime = TimeSpan.FromMinutes(2);
 
     public static RenewVotingKey Of(
@@ -128,9 +124,7 @@ internal sealed record RenewVotingKey(string Member, long Epoch, long Time, Prov
         );
 }
 
-/// <summary>
-/// Says which program a silo of a new cluster has. The first one that a quorum declares is the agreed one.
-/// </summary>
+/// <summary>Declares the program of a silo in a new cluster. The first one with a quorum is agreed.</summary>
 internal sealed record DeclareProgram(string Member, ConfigurationChanges Program, byte[] Signature)
     : ConfigurationCommand(Member)
 {
@@ -213,16 +207,14 @@ internal sealed record Proposal(
     long? Round
 )
 {
-    /// <summary>
-    /// How long a silo's word counts. One that is ready later begins a new round, in which all must answer again.
-    /// </summary>
+    /// <summary>How long silos have to answer Ready. A later answer begins a new round for all of them.</summary>
     public static readonly TimeSpan RoundLength = TimeSpan.FromSeconds(30);
 
     /// <summary>The name of the member that made the proposal with this id.</summary>
     public static string ProposerOf(string id) => id[..Math.Max(0, id.LastIndexOf('-'))];
 
     /// <summary>Begins a new round if a quorum has approved.</summary>
-    public Proposal AskSilos(ClusterConfiguration current, Instant now) =>
+    public Proposal BeginRound(ClusterConfiguration current, Instant now) =>
         Approvals.Length < current.Membership.Cluster.Quorum
             ? this
             : this with

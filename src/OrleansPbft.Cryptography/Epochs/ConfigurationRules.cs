@@ -60,13 +60,9 @@ internal static class ConfigurationRules
     private static string? FindProblem(ClusterConfiguration current, ClusterConfiguration next)
     {
         var (before, after) = (ClusterParameters.ValuesOf(current.Options), ClusterParameters.ValuesOf(next.Options));
-        if (
-            ClusterParameters
-                .Names.Where((name, i) => after[i] < before[i] && OnlyRaised.Contains(name))
-                .FirstOrDefault() is
-            { } lowered
-        )
-            return $"{lowered} can only be raised, because sessions and requests may need what it allows now.";
+        var lowered = ClusterParameters.Names.Where((_, i) => after[i] < before[i]);
+        if (lowered.FirstOrDefault(OnlyRaised.Contains) is { } name)
+            return $"{name} can only be raised, because sessions and requests may need what it allows now.";
         if (next.Options.LedgerMiB > 0 != current.Options.LedgerMiB > 0)
             return "Whether a cluster keeps a ledger is decided when it is founded. LedgerMiB cannot change from or to 0.";
         if (next.Access != current.Access)

@@ -67,16 +67,12 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
 
     public void BeginRequest() => Steps = 0;
 
-    public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
-        result.Write(
-            Load(
-                    (
-                        Read(operation) as ReadMember
-                        ?? throw new OperationRejectedException("Only reading is a query.")
-                    ).Member
-                )
-                .Encode()
-        );
+    public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result)
+    {
+        if (Read(operation) is not ReadMember read)
+            throw new OperationRejectedException("Only reading is a query.");
+        result.Write(Load(read.Member).Encode());
+    }
 
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
@@ -167,7 +163,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         Require(record.Open is null, $"{member.Name} has an open proposal already. Withdraw {record.Open?.Id} first.");
         RequireNewKeys(Check(current, propose.Changes), propose.Proofs);
         var proposal = new Proposal(propose.Id, propose.Changes, [member.Name], Ready: [], Round: null);
-        return Keep(record with { Proposals = record.Proposals + 1 }, proposal.AskSilos(current, now));
+        return Update(record with { Proposals = record.Proposals + 1 }, proposal.BeginRound(current, now));
     }
 
     private ClusterConfiguration? Count(Member member, Respond respond, Instant now)
@@ -176,13 +172,13 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         if (record.Open is not { } proposal || proposal.Id != respond.Id)
             throw new OperationRejectedException(MemberRecord.WhyNotOpen(record, respond.Id));
         if (respond.Response == ProposalResponse.Ready)
-            return Keep(record, CountReady(member, proposal, respond.Signature, now));
+            return Update(record, CountReady(member, proposal, respond.Signature, now));
         RequireAdmin(Respond.Statement(current, proposal, respond.Response), member, respond.Signature);
         if (respond.Response == ProposalResponse.Approve)
         {
             Require(!proposal.Approvals.Contains(member.Name), $"{member.Name} has approved {proposal.Id} already.");
             var approved = proposal with { Approvals = [.. proposal.Approvals, member.Name] };
-            return Keep(record, approved.AskSilos(current, now));
+            return Update(record, approved.BeginRound(current, now));
         }
 
         Require(member.Name == record.Name, $"Only {record.Name} can withdraw {proposal.Id}.");
@@ -190,9 +186,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         return null;
     }
 
-    /// <summary>
-    /// An epoch needs silos that run when it begins. So their words count only after the last approval, and together.
-    /// </summary>
+    /// <summary>Silos must be running when an epoch begins, so Ready counts only within one round.</summary>
     private Proposal CountReady(Member member, Proposal proposal, byte[] signature, Instant now)
     {
         if (proposal.Round is not { } round)
@@ -209,7 +203,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
             $"This is not signed for this round with the identity key that {member.Name} is to have."
         );
         return now > new Instant(round).Plus(Proposal.RoundLength)
-            ? proposal.AskSilos(current, now)
+            ? proposal.BeginRound(current, now)
             : proposal with
             {
                 Ready = [.. proposal.Ready, member.Name],
@@ -217,7 +211,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     }
 
     /// <summary>Stores a proposal, or lets it take effect if nothing is missing.</summary>
-    private ClusterConfiguration? Keep(MemberRecord record, Proposal proposal)
+    private ClusterConfiguration? Update(MemberRecord record, Proposal proposal)
     {
         Write(record with { Open = proposal, Outcome = null });
         ChargeConfiguration(proposal.Changes);
@@ -270,7 +264,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         try
         {
             Check(next, record.Open!.Changes);
-            Write(record with { Open = record.Open.AskSilos(next, now) });
+            Write(record with { Open = record.Open.BeginRound(next, now) });
         }
         catch (InvalidDataException)
         {
@@ -353,9 +347,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         return ConfigurationRules.Check(before, changes);
     }
 
-    /// <summary>
-    /// Charges for making the next configuration. That validates each voting key, and each change may be a key.
-    /// </summary>
+    /// <summary>Charges for building the next configuration, which validates each voting key and new key.</summary>
     private void ChargeConfiguration(ConfigurationChanges changes) =>
         Steps +=
             (StepsOfSettingByte * (current.Length + changes.Length))

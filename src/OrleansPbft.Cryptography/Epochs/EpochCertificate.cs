@@ -3,9 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>
-/// A checkpoint certificate as files have it. Anybody who knows the epoch's configuration can verify it.
-/// </summary>
+/// <summary>A checkpoint certificate as stored in files. The epoch's configuration verifies it.</summary>
 /// <param name="Signatures">
 /// The signatures of q members' CHECKPOINTs, by their names. None for the start of an epoch.
 /// </param>
@@ -86,7 +84,7 @@ internal sealed record EpochCertificate(ConfigurationChanges Changes, CertifiedS
     public static byte[] EncodePage(EpochCertificate[] page) =>
         JsonSerializer.SerializeToUtf8Bytes(page, EpochJson.Default.EpochCertificateArray);
 
-    /// <summary>Returns the configurations that certificates lead to, up to the first false one.</summary>
+    /// <summary>Returns the configurations that certificates lead to, up to the first invalid one.</summary>
     public static ClusterConfiguration[] Verify(ClusterConfiguration current, EpochCertificate[] page)
     {
         List<ClusterConfiguration> proven = [];
@@ -115,9 +113,7 @@ internal sealed record EpochCertificate(ConfigurationChanges Changes, CertifiedS
             : throw new InvalidDataException($"The members of epoch {current.Epoch} have not signed these changes.");
     }
 
-    /// <summary>
-    /// Reads the digest of the configuration that it claims to lead to; zero if it names none. Nothing is verified.
-    /// </summary>
+    /// <summary>Reads the claimed digest of the next configuration, unverified; zero if there is none.</summary>
     /// <exception cref="InvalidDataException">The header is malformed.</exception>
     public Digest ReadNextDigest() =>
         State.Read().Header.Trees[^1]

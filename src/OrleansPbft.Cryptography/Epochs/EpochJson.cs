@@ -7,9 +7,7 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>
-/// The JSON of cluster files, members' files, backups and the configuration service. It is read strictly.
-/// </summary>
+/// <summary>The strict JSON of cluster files, members' files, backups and the configuration service.</summary>
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow,

@@ -4,7 +4,7 @@ namespace OrleansPbft.Cryptography;
 /// <param name="Address">Where its silo listens for peers and clients.</param>
 /// <param name="AdminKey">Signs the founding document, approves proposals, and replaces the voting key.</param>
 /// <param name="IdentityKey">Proves its silo in TLS, and says that it is ready.</param>
-/// <param name="VotingKey">Signs what its replica says. It exists only beside the journal that records this.</param>
+/// <param name="VotingKey">Signs its replica's messages. It exists only beside the journal that records them.</param>
 internal sealed record Member(
     string Name,
     ReplicaAddress Address,
@@ -25,9 +25,7 @@ internal sealed record Member(
         ];
 }
 
-/// <summary>
-/// The names of the settings of a <see cref="ClusterConfiguration"/> (docs/reference/cluster-file.md).
-/// </summary>
+/// <summary>The names in a <see cref="ClusterConfiguration"/> (docs/reference/cluster-file.md).</summary>
 internal static class Setting
 {
     public const string Epoch = "epoch";

@@ -3,9 +3,7 @@ using System.Text.Json;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>
-/// The file in a member's folder that names the build which it has checked and installed for an upgrade.
-/// </summary>
+/// <summary>The file that names the build which a member has checked and installed for an upgrade.</summary>
 internal static class NextProgram
 {
     /// <summary>Reads the settings that name the build; null if there is no such file.</summary>

@@ -5,9 +5,7 @@ namespace OrleansPbft.Cryptography;
 /// <summary>Compares two programs, each given by the settings that name its parts.</summary>
 internal static class ProgramDifference
 {
-    /// <summary>
-    /// Says which parts differ, such as "Bank.Grains has changed, Bank.Fees is new"; null if none does.
-    /// </summary>
+    /// <summary>Says which parts differ ("Bank.Grains has changed, Bank.Fees is new"); null if none does.</summary>
     public static string? Describe(
         IReadOnlyDictionary<string, string> before,
         IReadOnlyDictionary<string, string> after

@@ -15,9 +15,7 @@ internal readonly struct SigningInput
     /// <summary>By an administrator: we found this cluster.</summary>
     public static SigningInput Founding(ClusterConfiguration founding) => Of("found", founding.Digest.ToHex());
 
-    /// <summary>
-    /// By a new key: it belongs to this member. So nobody can claim a key that another member is about to use.
-    /// </summary>
+    /// <summary>By a new key: it belongs to this member. So nobody can claim another member's next key.</summary>
     public static SigningInput Possession(string member) => Of("possess", member);
 
     /// <summary>By an administrator, in one epoch: we propose and approve these changes.</summary>
@@ -40,9 +38,7 @@ internal readonly struct SigningInput
     public static SigningInput Renewal(ClusterConfiguration current, string key, long time) =>
         Of("renew", current.Digest.ToHex(), key, Text(time));
 
-    /// <summary>
-    /// By an identity key, in a new cluster: our silo has this program, after so many other declarations.
-    /// </summary>
+    /// <summary>By an identity key, in a new cluster: our silo has this program. The count prevents replays.</summary>
     public static SigningInput Program(ClusterId cluster, ConfigurationChanges program, long earlier) =>
         Of("run", cluster.ToString(), program.Digest.ToHex(), Text(earlier));
 

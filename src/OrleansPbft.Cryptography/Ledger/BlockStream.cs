@@ -3,9 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>
-/// Bytes that grow at their end and are dropped from their start, kept as blocks in a tree. Not thread-safe.
-/// </summary>
+/// <summary>An append-only byte stream in blocks of a tree. Old blocks can be dropped. Not thread-safe.</summary>
 /// <remarks>
 /// The key of a block is the stream's id (u8) ‖ the block's number (i64, big-endian). One entry of the tree for
 /// hundreds of operations is what makes the ledger cheap.
@@ -37,9 +35,7 @@ internal sealed class BlockStream
     /// <summary>Where that first block ends, once it is full.</summary>
     public long FirstBlockEnd => Start + _tail.Length;
 
-    /// <summary>
-    /// How many bytes were looked at since <see cref="BeginRequest"/>. It is the same at every replica.
-    /// </summary>
+    /// <summary>The bytes visited since <see cref="BeginRequest"/>. It is the same at every replica.</summary>
     /// <remarks>Loading a block costs all of it, and reading one again and again is not free either.</remarks>
     public long BytesVisited => Math.Max(_bytesLoaded, _bytesRead);
 
@@ -67,9 +63,7 @@ internal sealed class BlockStream
         Append(bytes);
     }
 
-    /// <summary>
-    /// Fills <paramref name="destination"/> from an offset between <see cref="Start"/> and <see cref="Length"/>.
-    /// </summary>
+    /// <summary>Reads bytes between <see cref="Start"/> and <see cref="Length"/>.</summary>
     public Span<byte> Read(long offset, Span<byte> destination)
     {
         Invariant.Require(offset >= Start && destination.Length <= Length - offset, "only retained bytes are read");

@@ -161,9 +161,7 @@ internal sealed record LedgerCheckpoint(string Origin, long Size, Digest Root)
 /// <remarks>All readers throw an <see cref="InvalidDataException"/> that names the field.</remarks>
 internal static class NoteEncoding
 {
-    /// <summary>
-    /// Splits a text into lines. Shells, mail and Git may have changed their ends, above all the last one.
-    /// </summary>
+    /// <summary>Splits a text into lines. Shells, mail and Git may have changed the line endings.</summary>
     public static string[] SplitLines(string text) =>
         text.Replace("\r\n", "\n", StringComparison.Ordinal).TrimEnd('\n').Split('\n');
 

@@ -40,9 +40,7 @@ internal sealed record ReadTiles(int? Level, long Offset, int Length) : LedgerCo
 /// <summary>Asks for an <see cref="EntryPart"/>, with as much of the body from an offset on as fits.</summary>
 internal sealed record ReadEntry(long Index, int Offset) : LedgerCommand;
 
-/// <summary>
-/// Asks for a <see cref="HistoryPage"/>: up to a limit of entries before an index that changed a key or grain.
-/// </summary>
+/// <summary>Asks for a <see cref="HistoryPage"/> of the entries that changed a key or grain.</summary>
 internal sealed record ReadHistory(string Service, string Name, long Before, int Limit) : LedgerCommand
 {
     public const int MaxLimit = 100;

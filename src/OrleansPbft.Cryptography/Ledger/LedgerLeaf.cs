@@ -56,9 +56,7 @@ internal readonly record struct LedgerBody(string Service, ReadOnlyMemory<byte> 
 
     private const byte Abridged = 0x80; // in the status
 
-    /// <summary>
-    /// True if <see cref="Operation"/> is only the operation's SHA-256, and the reason of a refusal may be cut.
-    /// </summary>
+    /// <summary>True if <see cref="Operation"/> is only a SHA-256, and the reason of a refusal may be cut.</summary>
     public bool IsAbridged { get; init; }
 
     /// <exception cref="InvalidDataException">The bytes are no body.</exception>

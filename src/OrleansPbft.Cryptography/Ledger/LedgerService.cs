@@ -23,9 +23,7 @@ internal sealed class LedgerService(
     ImmutableArray<ClientId> authority
 ) : IStateMachine, ILedger, ICountedService
 {
-    /// <summary>
-    /// The <see cref="Work"/> after which a request or read gets no more answers. A byte of a block is one unit.
-    /// </summary>
+    /// <summary>The <see cref="Work"/> limit of one request or read. A byte of a block is one unit.</summary>
     private const int MaxSteps = 1 << 20;
 
     /// <summary>More than a signature and the MACs for the largest cluster, which follow it.</summary>
@@ -48,9 +46,7 @@ internal sealed class LedgerService(
 
     public StateTree State => _store.State;
 
-    /// <summary>
-    /// The cluster whose checkpoints this replica signs, and its key. Null for one that only executes.
-    /// </summary>
+    /// <summary>The cluster and the key for signing checkpoints. Null for a replica that only executes.</summary>
     public (ClusterId Cluster, KeyPair Key)? Signer { get; set; }
 
     /// <summary>How many bytes it retains. Only the simulator lowers it, so that its short runs reach it.</summary>
@@ -160,7 +156,7 @@ internal sealed class LedgerService(
             Read(command, client, result);
     }
 
-    /// <summary>Answers this replica's operator, whom no access rule holds. Call it between requests.</summary>
+    /// <summary>Answers this replica's operator, to whom no access rule applies. Call it between requests.</summary>
     /// <exception cref="OperationRejectedException">There is no answer.</exception>
     public byte[] Inspect(ReadOnlySpan<byte> operation)
     {
@@ -198,7 +194,7 @@ internal sealed class LedgerService(
     private IHistorySource? SourceAt(int? place) =>
         place is >= 0 and var at && at < application.Length ? application[at] as IHistorySource : null;
 
-    private int PlaceOf(string service) => names.Take(application.Length).ToList().IndexOf(service);
+    private int IndexOfService(string service) => names.Take(application.Length).ToList().IndexOf(service);
 
     private LedgerCommand Decode(ReadOnlySpan<byte> operation) =>
         Steps < MaxSteps ? LedgerCommand.Decode(operation) : throw new ResultTooLargeException();
@@ -272,13 +268,13 @@ internal sealed class LedgerService(
         if (LedgerLeaf.Read(ref reader).Client == client)
             return true;
         var call = LedgerBody.Read(body);
-        return IsErasure(call) || SourceAt(PlaceOf(call.Service))?.MayRead(client, call.Operation.Span) == true;
+        return IsErasure(call) || SourceAt(IndexOfService(call.Service))?.MayRead(client, call.Operation.Span) == true;
     }
 
     private HistoryPage Find(ReadHistory history, ClientId? reader)
     {
         Require(history.Limit is >= 1 and <= ReadHistory.MaxLimit, $"A page has 1 to {ReadHistory.MaxLimit} entries.");
-        var place = PlaceOf(history.Service);
+        var place = IndexOfService(history.Service);
         var source = SourceAt(place)
             ?? throw new OperationRejectedException(
                 $"Only grains and key-value stores have a history, and this cluster has none with the name {history.Service}."
@@ -287,9 +283,7 @@ internal sealed class LedgerService(
         return _store.FindChanges(place, name, history, MaxSteps);
     }
 
-    /// <remarks>
-    /// What is executed has committed, so every correct replica has this root for this size, for ever.
-    /// </remarks>
+    /// <remarks>What is executed has committed, so every correct replica has this root for this size.</remarks>
     private void Sign(long index, IBufferWriter<byte> result)
     {
         var (cluster, key) = Signer ?? throw new OperationRejectedException("This replica has no key.");

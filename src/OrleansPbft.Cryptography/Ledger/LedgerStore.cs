@@ -4,9 +4,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>
-/// The ledger as a part of the replicated state: tiles, bodies, and what each entry changed. Not thread-safe.
-/// </summary>
+/// <summary>The ledger's replicated state: tiles, bodies, and what each entry changed. Not thread-safe.</summary>
 /// <remarks>
 /// The blocks of the first streams are the tiles and entry bundles of c2sp.org/tlog-tiles.
 /// docs/reference/ledger-format.md has the layout of all.
@@ -86,14 +84,10 @@ internal sealed class LedgerStore : MerkleLog
     /// <summary>Where each entry's record begins in <see cref="Records"/> (i64).</summary>
     private BlockStream Offsets => _streams[Levels + 1];
 
-    /// <summary>
-    /// For each entry: length of the body (i64) ‖ body ‖ any number of (length (u16) ‖ name). Zeroes if erased.
-    /// </summary>
+    /// <summary>For each entry: length (i64) ‖ body ‖ any number of (length (u16) ‖ name). Zeroes if erased.</summary>
     private BlockStream Records => _streams[Levels + 2];
 
-    /// <summary>
-    /// For each of those names: the entry's index (i64) ‖ CRC-32C of its service's place and the name (u32).
-    /// </summary>
+    /// <summary>For each name: the entry's index (i64) ‖ CRC-32C of the service's index and the name (u32).</summary>
     private BlockStream Changes => _streams[Levels + 3];
 
     /// <summary>Opens a tree, which then belongs to the store. Null if it is not that of a ledger.</summary>

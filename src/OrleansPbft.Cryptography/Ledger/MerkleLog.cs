@@ -7,9 +7,7 @@ namespace OrleansPbft.Cryptography;
 /// The Merkle tree of a log (RFC 6962, section 2.1), over hashes that are kept in tiles (c2sp.org/tlog-tiles). Not
 /// thread-safe.
 /// </summary>
-/// <remarks>
-/// Level 0 has the hash of each leaf. Each level above has the root of each full tile of the one below.
-/// </remarks>
+/// <remarks>Level 0 has the leaf hashes. Each level above has the roots of the full tiles below it.</remarks>
 internal abstract class MerkleLog
 {
     public const int TileHeight = 8;
@@ -62,9 +60,7 @@ internal abstract class MerkleLog
     /// <summary>The root of the first <paramref name="size"/> leaves, which are 1 or more.</summary>
     public Digest GetRoot(long size) => GetRoot(0, size);
 
-    /// <summary>
-    /// The inclusion proof of a leaf among the first <paramref name="size"/> (RFC 6962, section 2.1.1).
-    /// </summary>
+    /// <summary>The inclusion proof of a leaf in a log of this size (RFC 6962, section 2.1.1).</summary>
     /// <returns>The hashes from the leaf's sibling up to the root's child.</returns>
     public Digest[] GetInclusionProof(long index, long size)
     {

@@ -217,7 +217,7 @@ internal sealed class ReplicaTimelines
             {
                 case ProtocolEventKind.Suspected:
                     // The last suspicion counts, because earlier ones may have expired.
-                    change.Suspicion = (what.View.Number, (SuspicionCause)what.Amount, at);
+                    change.Suspicion = (what.View.Number, what.SuspicionCause, at);
                     break;
                 case ProtocolEventKind.ViewChangeStarted:
                     // If others are further, the replica may skip views. Its suspicion of the view that it left is

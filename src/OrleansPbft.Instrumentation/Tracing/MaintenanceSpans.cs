@@ -51,9 +51,9 @@ internal sealed class MaintenanceSpans(
                 break;
             case ProtocolEventKind.Suspected:
                 timelines.OnViewChanging(what, now);
-                metrics.OnSuspected(_replica.Index, (SuspicionCause)what.Amount);
+                metrics.OnSuspected(_replica.Index, what.SuspicionCause);
                 break;
-            case ProtocolEventKind.ViewGivenUp when what.Amount == (long)SuspicionCause.TermEnded:
+            case ProtocolEventKind.ViewGivenUp when what.SuspicionCause == SuspicionCause.TermEnded:
                 // The others may have been first to say so.
                 timelines.OnViewChanging(what with { Kind = ProtocolEventKind.Suspected }, now);
                 break;
@@ -124,7 +124,7 @@ internal sealed class MaintenanceSpans(
             error: null,
             ("pbft.primary", what.About.Index),
             ("pbft.checkpoint", what.Sequence.Value),
-            ("pbft.carried_over", what.Amount)
+            ("pbft.carried_over", what.Reproposals)
         );
     }
 
@@ -180,13 +180,13 @@ internal sealed class MaintenanceSpans(
         if (_transfer is not { } transfer)
             return;
         _transfer = null;
-        metrics.OnTransfer(_replica.Index, now.Since(transfer.Began), what.Amount);
+        metrics.OnTransfer(_replica.Index, now.Since(transfer.Began), what.FetchedBytes);
         transfer.Write(
             TraceSampling.Always(),
             now,
             (PbftTelemetry.View, what.View.Number),
             (PbftTelemetry.Sequence, what.Sequence.Value),
-            ("pbft.bytes", what.Amount)
+            ("pbft.bytes", what.FetchedBytes)
         );
     }
 

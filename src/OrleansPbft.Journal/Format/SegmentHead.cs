@@ -59,9 +59,7 @@ internal readonly record struct SegmentHead(
         FileHead.WriteChecksum(block);
     }
 
-    /// <summary>
-    /// Makes the seal of this segment. It has the form of a record, but no place among their numbers.
-    /// </summary>
+    /// <summary>Makes the seal of this segment: a record without a number.</summary>
     public byte[] MakeSeal()
     {
         var seal = new byte[RecordHead.Bytes];

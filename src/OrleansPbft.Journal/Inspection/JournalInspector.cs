@@ -15,11 +15,9 @@ internal sealed class JournalInspector
     private const int MaxReads = 3;
 
     private readonly IJournalStorage _storage;
-    private readonly IJournalStorage _ofState;
+    private readonly IJournalStorage _stateStorage;
 
-    /// <summary>
-    /// Inspects a directory of the file system. The state of a member's journal is in the directory above.
-    /// </summary>
+    /// <summary>Inspects a directory. The state of a member's journal is in its parent directory.</summary>
     public JournalInspector(string path)
         : this(
             new DirectoryStorage(path),
@@ -29,9 +27,9 @@ internal sealed class JournalInspector
         ) { }
 
     /// <summary>Inspects any storage, whose state may be in another.</summary>
-    public JournalInspector(IJournalStorage storage, IJournalStorage? ofState = null)
+    public JournalInspector(IJournalStorage storage, IJournalStorage? stateStorage = null)
     {
-        (_storage, _ofState) = (storage, ofState ?? storage);
+        (_storage, _stateStorage) = (storage, stateStorage ?? storage);
     }
 
     /// <summary>Reads everything, including messages and pages of the state, and says whether it is sound.</summary>
@@ -237,7 +235,7 @@ internal sealed class JournalInspector
     /// <summary>Finds problems that show only when every message and every page is read that a start needs.</summary>
     private string? FindProblem(JournalLayout layout)
     {
-        using var pages = new BufferedPageStorage(_ofState.CreateEngine(isReadOnly: true));
+        using var pages = new BufferedPageStorage(_stateStorage.CreateEngine(isReadOnly: true));
         var state = layout.Snapshot?.In(pages);
         try
         {

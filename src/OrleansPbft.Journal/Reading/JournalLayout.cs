@@ -11,40 +11,27 @@ namespace OrleansPbft.Journal.Reading;
 /// A bad record is a torn tail, unless something proves that it was once durable: then it is damage. The head of a
 /// later segment proves this with the number that the segment begins with. Every later record proves it with the number
 /// below which everything was durable when it was written. So if a crash interrupts a flush, any of its records may be
-/// lost, but none that was confirmed before. A segment is sealed before a record goes into the next one, so the last
-/// segment is missed like any other.
+/// lost, but none that was confirmed before. A segment is sealed before a record goes into the next one, so the loss of
+/// the last segment is detected too.
 /// </remarks>
 internal sealed class JournalLayout
 {
-    private JournalLayout(
-        IReadOnlyList<SegmentHead> segments,
-        long next,
-        SnapshotReference? snapshot,
-        TornTail? torn,
-        IReadOnlyList<string> leftovers
-    )
-    {
-        Segments = segments;
-        Next = next;
-        Snapshot = snapshot;
-        Torn = torn;
-        Leftovers = leftovers;
-    }
+    private JournalLayout() { }
 
     /// <summary>The segments that are needed, in order. Empty if there is no journal yet.</summary>
-    public IReadOnlyList<SegmentHead> Segments { get; }
+    public IReadOnlyList<SegmentHead> Segments { get; private init; } = [];
 
     /// <summary>The number after the last record.</summary>
-    public long Next { get; }
+    public long Next { get; private init; }
 
     /// <summary>The newest durable snapshot, which names the segments that are needed. Null if there is none.</summary>
-    public SnapshotReference? Snapshot { get; }
+    public SnapshotReference? Snapshot { get; private init; }
 
     /// <summary>What a crash left unfinished; null if there is nothing.</summary>
-    public TornTail? Torn { get; }
+    public TornTail? Torn { get; private init; }
 
     /// <summary>Files that no longer belong to the journal, or were never complete.</summary>
-    public IReadOnlyList<string> Leftovers { get; }
+    public IReadOnlyList<string> Leftovers { get; private init; } = [];
 
     /// <summary>The newest fencing token; 0 if there is no journal yet.</summary>
     public long FencingToken => Segments is [.., var last] ? last.FencingToken : 0;
@@ -57,11 +44,11 @@ internal sealed class JournalLayout
     public static JournalLayout Read(IJournalStorage storage)
     {
         var names = storage.List();
-        var found = new List<Found>();
+        var found = new List<ScannedSegment>();
         foreach (var name in names)
         {
             if (FileNames.IsSegment(name, out var number))
-                found.Add(Found.Look(storage, number));
+                found.Add(ScannedSegment.Scan(storage, number));
         }
 
         SnapshotReference? snapshot = null;
@@ -71,16 +58,23 @@ internal sealed class JournalLayout
         var leftovers = names.Where(name => IsLeftover(name, oldest)).ToList();
         found.RemoveAll(one => one.Number < oldest);
         if (found.Count == 0 && snapshot is null)
-            return new([], 0, null, null, leftovers);
+            return new() { Leftovers = leftovers };
 
         var torn = Check(storage, found, oldest);
-        return new([.. found.Select(static one => one.Head!.Value)], found[^1].Stop, snapshot, torn, leftovers);
+        return new()
+        {
+            Segments = [.. found.Select(static one => one.Head!.Value)],
+            Next = found[^1].FirstMissing,
+            Snapshot = snapshot,
+            Torn = torn,
+            Leftovers = leftovers,
+        };
     }
 
     /// <summary>A file's path, for messages.</summary>
     public static string PathOf(IJournalStorage storage, string name) => Path.Combine(storage.Name, name);
 
-    private static long NextFirst(List<Found> found, int index) =>
+    private static long NextFirst(List<ScannedSegment> found, int index) =>
         index + 1 < found.Count && found[index + 1] is { Head: { } next } && next.Segment == found[index].Number + 1
             ? next.First
             : long.MaxValue;
@@ -92,7 +86,7 @@ internal sealed class JournalLayout
     /// Checks the files. Damage is reported before missing files, because a damaged file may be the one that says which
     /// files are needed.
     /// </summary>
-    private static TornTail? Check(IJournalStorage storage, List<Found> found, long oldest)
+    private static TornTail? Check(IJournalStorage storage, List<ScannedSegment> found, long oldest)
     {
         if (found is [])
             throw Missing(oldest);
@@ -105,7 +99,7 @@ internal sealed class JournalLayout
         for (var i = 0; i + 1 < found.Count; i++)
         {
             if (found[i + 1].Number == found[i].Number + 1)
-                CheckJoint(storage, found[i], found[i + 1].Head!.Value);
+                CheckContinuity(storage, found[i], found[i + 1].Head!.Value);
         }
 
         var torn = CheckEnd(storage, found[^1]);
@@ -127,7 +121,7 @@ internal sealed class JournalLayout
     /// Checks that a segment has everything before the first record of the next one: it was durable when that one
     /// began.
     /// </summary>
-    private static void CheckJoint(IJournalStorage storage, Found one, SegmentHead next)
+    private static void CheckContinuity(IJournalStorage storage, ScannedSegment one, SegmentHead next)
     {
         var head = one.Head!.Value;
         if (next.FencingToken < head.FencingToken || (next.Cluster, next.Replica) != (head.Cluster, head.Replica))
@@ -139,37 +133,37 @@ internal sealed class JournalLayout
             );
         }
 
-        if (one.Stop < next.First)
+        if (one.FirstMissing < next.First)
         {
             throw new JournalDamagedException(
                 PathOf(storage, FileNames.OfSegment(one.Number)),
-                one.StopOffset,
-                $"record {one.Stop} is missing, but segment {next.Segment} proves that it was durable"
+                one.EndOffset,
+                $"record {one.FirstMissing} is missing, but segment {next.Segment} proves that it was durable"
             );
         }
 
-        one.Stop = next.First; // what follows is void: it was cut off when the next segment began
+        one.FirstMissing = next.First; // what follows is void: it was cut off when the next segment began
     }
 
-    private static TornTail? CheckEnd(IJournalStorage storage, Found last)
+    private static TornTail? CheckEnd(IJournalStorage storage, ScannedSegment last)
     {
         var path = PathOf(storage, FileNames.OfSegment(last.Number));
         var head = last.Head!.Value;
         var durable = Math.Max(last.Durable, head.First + head.Repeats);
-        if (last.Stop < durable)
+        if (last.FirstMissing < durable)
         {
             throw new JournalDamagedException(
                 path,
-                last.StopOffset,
-                $"record {last.Stop} is missing, but what follows proves that it was durable"
+                last.EndOffset,
+                $"record {last.FirstMissing} is missing, but what follows proves that it was durable"
             );
         }
 
-        return last.IsBlankBehind ? null : new TornTail(path, last.StopOffset, last.Stop);
+        return last.IsBlankAfterEnd ? null : new TornTail(path, last.EndOffset, last.FirstMissing);
     }
 
-    /// <summary>A segment by itself, as it was found.</summary>
-    private sealed class Found
+    /// <summary>What one segment shows, without regard to the others.</summary>
+    private sealed class ScannedSegment
     {
         private readonly List<(long Number, SnapshotReference Reference)> _snapshots = [];
 
@@ -180,18 +174,18 @@ internal sealed class JournalLayout
         public JournalDamagedException? Problem { get; private init; }
 
         /// <summary>The number of the first record that is missing.</summary>
-        public long Stop { get; set; }
+        public long FirstMissing { get; set; }
 
-        public long StopOffset { get; private set; }
+        public long EndOffset { get; private set; }
 
         /// <summary>All records below this number were durable, as far as this segment proves.</summary>
         public long Durable { get; private set; }
 
-        public bool IsBlankBehind { get; private set; }
+        public bool IsBlankAfterEnd { get; private set; }
 
         public bool IsSealed { get; private init; }
 
-        public static Found Look(IJournalStorage storage, long number)
+        public static ScannedSegment Scan(IJournalStorage storage, long number)
         {
             SegmentFile file;
             try
@@ -204,25 +198,25 @@ internal sealed class JournalLayout
                 return new() { Number = number, Problem = problem };
             }
 
-            var found = new Found
+            var found = new ScannedSegment
             {
                 Number = number,
                 Head = file.Head,
                 IsSealed = file.IsSealed,
-                Stop = file.Head.First,
-                StopOffset = SegmentHead.Bytes,
+                FirstMissing = file.Head.First,
+                EndOffset = SegmentHead.Bytes,
             };
             foreach (var (offset, head, body) in file.Records())
             {
                 if (SnapshotReference.Read(head.Kind, body.Span) is { } snapshot)
                     found._snapshots.Add((head.Number, snapshot));
                 found.Durable = Math.Max(found.Durable, head.Durable);
-                found.Stop = head.Number + 1;
-                found.StopOffset = offset + head.FrameBytes;
+                found.FirstMissing = head.Number + 1;
+                found.EndOffset = offset + head.FrameBytes;
             }
 
-            found.Durable = Math.Max(found.Durable, file.DurableBehind(found.StopOffset));
-            found.IsBlankBehind = file.IsBlankFrom(found.StopOffset);
+            found.Durable = Math.Max(found.Durable, file.DurableBehind(found.EndOffset));
+            found.IsBlankAfterEnd = file.IsBlankFrom(found.EndOffset);
             return found;
         }
 

@@ -17,7 +17,7 @@ internal sealed class JournalSummary
     public ViewRecords Views { get; } = new();
 
     /// <summary>How far the records lead from the newest snapshot on.</summary>
-    public ReplayCoverage Track { get; } = new();
+    public ReplayCoverage Coverage { get; } = new();
 
     /// <summary>
     /// How many bytes of segments were in use when the checkpoint of the newest snapshot became stable.
@@ -36,9 +36,9 @@ internal sealed class JournalSummary
     /// <summary>Reads all segments of a journal.</summary>
     public static JournalSummary Read(IJournalStorage storage, JournalLayout layout)
     {
-        var facts = new JournalSummary();
+        var summary = new JournalSummary();
         if (layout.Snapshot is { } snapshot)
-            facts.Track.OnSnapshot(snapshot.Sequence.Value);
+            summary.Coverage.OnSnapshot(snapshot.Sequence.Value);
         var used = 0L;
         for (var i = 0; i < layout.Segments.Count; i++)
         {
@@ -47,31 +47,31 @@ internal sealed class JournalSummary
             foreach (var (offset, head, body) in file.Records(layout.EndOf(i)))
             {
                 var kind = (byte)(head.Kind & ~RecordKinds.Repeated);
-                facts.EndsWithMark = kind == RecordKinds.Mark;
+                summary.EndsWithMark = kind == RecordKinds.Mark;
                 if (!RecordKinds.IsOfReplica(kind))
                     continue;
-                facts.Records++;
-                facts.Views.Note(kind, body.Span);
+                summary.Records++;
+                summary.Views.Note(kind, body.Span);
                 if (
                     !RecordKinds.IsOfSequence(kind)
                     || !RecordCodec.TryReadHead((JournalRecordKind)kind, body, out var record)
                 )
                     continue;
                 highest = Math.Max(highest, record.Sequence.Value);
-                facts.Track.Note(record.Kind, record.Sequence.Value, record.Digest, RecordCodec.HasBatch(body));
+                summary.Coverage.Note(record.Kind, record.Sequence.Value, record.Digest, RecordCodec.HasBatch(body));
                 if (
                     record.Kind is JournalRecordKind.Prepared or JournalRecordKind.Committed
-                    && record.Sequence > facts.HighestPrepared
+                    && record.Sequence > summary.HighestPrepared
                 )
-                    facts.HighestPrepared = record.Sequence;
+                    summary.HighestPrepared = record.Sequence;
                 if (record.Kind == JournalRecordKind.StableState && record.Sequence == layout.Snapshot?.Sequence)
-                    facts.SnapshotAt = used + offset;
+                    summary.SnapshotAt = used + offset;
             }
 
             used += layout.Segments[i].Length;
-            facts._segments.Add((layout.Segments[i].Segment, highest));
+            summary._segments.Add((layout.Segments[i].Segment, highest));
         }
 
-        return facts;
+        return summary;
     }
 }

@@ -2,13 +2,8 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Journal.Reading;
 
-/// <summary>
-/// What a record of kind Snapshot says: all pages of the state at n are durable, and the records up to n can be
-/// deleted.
-/// </summary>
-/// <remarks>
-/// Encoded: n (i64) ‖ digest (32 bytes) ‖ the oldest segment that is still needed (i64) ‖ the state's header.
-/// </remarks>
+/// <summary>A Snapshot record: the pages of the state at n are durable, so records up to n can go.</summary>
+/// <remarks>Encoded: n (i64) ‖ digest (32 bytes) ‖ oldest needed segment (i64) ‖ the state's header.</remarks>
 /// <param name="OldestSegment">All segments from this one on are needed. Those before it may be deleted.</param>
 internal readonly record struct SnapshotReference(
     SequenceNumber Sequence,

@@ -4,9 +4,7 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Journal.Recovery;
 
-/// <summary>
-/// What all sources of a recovery say about one epoch, and how much of that is proven. Up to f may lie.
-/// </summary>
+/// <summary>What the sources of a recovery claim about one epoch, and what is proven. Up to f may lie.</summary>
 /// <remarks>
 /// Journals are counted by the replica that they claim to be of. So copies count once, and a liar that claims another
 /// member's id still has only one vote.
@@ -86,16 +84,12 @@ internal sealed class EpochLog(ClusterConfiguration configuration)
         }
     }
 
-    /// <summary>
-    /// True if a saved state is the one that the cluster certified. Its header then proves each page.
-    /// </summary>
+    /// <summary>True if a saved state is the certified one. Its header then proves each page.</summary>
     public bool Proves(StateSnapshot state) =>
         _certified.Contains(IdOf(state)) && state.Header.ComputeDigest(Digest.Zero, state.Sequence) == state.Digest;
 
     /// <summary>Chooses the batch of a sequence number. Null if no journal has prepared one.</summary>
-    /// <exception cref="InvalidDataException">
-    /// Journals have committed different ones, and nothing shows which lies.
-    /// </exception>
+    /// <exception cref="InvalidDataException">Journals with equal support have committed different ones.</exception>
     public ChosenBatch? Find(SequenceNumber sequence)
     {
         var claims = _claims.GetValueOrDefault(sequence, []).FindAll(one => _batches.ContainsKey(one.Digest));

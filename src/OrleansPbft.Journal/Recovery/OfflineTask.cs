@@ -37,10 +37,13 @@ internal sealed record OfflineTask(RecoverySources Sources, bool IsRecovery)
 internal sealed record OfflineResult(Dictionary<string, string> Program, string[] Report, string[] Problems)
 {
     /// <summary>Reads the answer; null if there is none.</summary>
-    public static OfflineResult? Load(string directory) =>
-        Path.Combine(directory, "result.json") is var path && File.Exists(path)
+    public static OfflineResult? Load(string directory)
+    {
+        var path = Path.Combine(directory, "result.json");
+        return File.Exists(path)
             ? JsonSerializer.Deserialize(File.ReadAllBytes(path), OfflineJson.Default.OfflineResult)
             : null;
+    }
 
     public void Save(string directory) =>
         File.WriteAllBytes(

@@ -4,12 +4,8 @@ using OrleansPbft.Journal.Storage;
 
 namespace OrleansPbft.Journal.Recovery;
 
-/// <summary>
-/// The pages of an offline task: those of all its sources, which it only reads, and its own in a temporary directory.
-/// </summary>
-/// <remarks>
-/// A page is taken from whichever source has it sound. So journals that are damaged in different places are enough.
-/// </remarks>
+/// <summary>The pages of an offline task: its sources', read-only, and its own in a temporary directory.</summary>
+/// <remarks>A page comes from any source that has it intact, so damage in different places does no harm.</remarks>
 internal sealed class RecoveryPages : IPageStorage, IDisposable
 {
     private readonly DirectoryInfo _temporary = Directory.CreateTempSubdirectory("orleanspbft-state-");

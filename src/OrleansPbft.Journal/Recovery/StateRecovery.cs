@@ -29,9 +29,7 @@ internal sealed class StateRecovery
     private bool _mayHaveLostCalls;
 
     /// <summary>Reads all sources.</summary>
-    /// <exception cref="InvalidDataException">
-    /// A source is damaged, empty, or of another cluster. The message names it.
-    /// </exception>
+    /// <exception cref="InvalidDataException">A source is damaged, empty, or of another cluster.</exception>
     /// <exception cref="IOException">A source cannot be read.</exception>
     public StateRecovery(RecoverySources sources, RecoveryPages pages)
     {
@@ -56,9 +54,7 @@ internal sealed class StateRecovery
     /// <summary>What was used and what may be lost, in sentences. <see cref="Run"/> writes it.</summary>
     public IReadOnlyList<string> Report => _report;
 
-    /// <summary>
-    /// Finds the configuration that applies after a state. Null if the cluster file does not have it.
-    /// </summary>
+    /// <summary>Finds the configuration that applies after a state; null if the cluster file lacks it.</summary>
     public static ClusterConfiguration? ConfigurationAfter(StateHeader state, ClusterFile cluster) =>
         state.Trees[^1].Header is { Length: Digest.Bytes } named
             ? cluster.Configurations.LastOrDefault(one => one.Digest == new Digest(named.AsSpan()))
@@ -145,11 +141,9 @@ internal sealed class StateRecovery
         foreach (var configuration in cluster.Configurations)
         {
             var epoch = configuration.Epoch;
-            if (
-                JournalDirectory.ReadOnly(MemberDirectory.JournalOf(storage, epoch), _pages)
-                is not var (id, replica, records)
-            )
+            if (JournalDirectory.ReadOnly(MemberDirectory.JournalOf(storage, epoch), _pages) is not { } journal)
                 continue;
+            var (id, replica, records) = journal;
             if (id != configuration.Membership.Id || !configuration.Membership.Cluster.Contains(replica))
                 throw new InvalidDataException($"Its journal of epoch {epoch} is of another cluster. Leave it out.");
             LogOf(configuration).Add(path, replica, records);
@@ -187,13 +181,12 @@ internal sealed class StateRecovery
         }
 
         var usable = proven.FindAll(one => IsWhollyKept(one.State.Sequence));
-        foreach (
-            var same in usable
-                .GroupBy(static one => one.State.Sequence)
-                .Where(static same => same.DistinctBy(static one => one.State.Digest).Count() > 1)
-        )
+        var conflict = usable
+            .GroupBy(static one => one.State.Sequence)
+            .FirstOrDefault(static same => same.DistinctBy(static one => one.State.Digest).Count() > 1);
+        if (conflict is not null)
             throw new InvalidDataException(
-                $"The sources have different certified states at {same.Key}. Give only those that you trust."
+                $"The sources have different certified states at {conflict.Key}. Give only those that you trust."
             );
         if (usable.Count > 0)
             return usable.MaxBy(static one => (one.State.Sequence, one.Epoch));
@@ -244,9 +237,7 @@ internal sealed class StateRecovery
         return state;
     }
 
-    /// <summary>
-    /// Executes up to the last certificate that the journals reach. Its digest proves all batches before it.
-    /// </summary>
+    /// <summary>Executes up to the last certificate in reach, whose digest proves all batches before it.</summary>
     /// <returns>The state there, or <paramref name="start"/> if they reach none.</returns>
     private StateSnapshot? ExecuteCertified(
         EpochLog log,

@@ -49,9 +49,7 @@ internal interface IJournalStorage
     /// <summary>Gets a directory inside this one. It is made with its first file.</summary>
     IJournalStorage Subdirectory(string name);
 
-    /// <summary>
-    /// Gets the engine that keeps pages in this directory. Nothing is opened or made before it is used.
-    /// </summary>
+    /// <summary>Gets the engine for the pages in this directory. It opens its files at the first use.</summary>
     IStorageEngine CreateEngine(bool isReadOnly = false);
 
     /// <summary>Deletes all files, and the directory if nothing else is in it. A crash may leave a part.</summary>

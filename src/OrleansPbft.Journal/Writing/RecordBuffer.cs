@@ -21,7 +21,7 @@ internal sealed class RecordBuffer
     public int Written { get; set; }
 
     /// <summary>True if the journal must be copied before any of these records is written.</summary>
-    public bool SetsJournalAside { get; set; }
+    public bool NeedsDivergedCopy { get; set; }
 
     /// <summary>True if the pages must be durable before any of these records is written.</summary>
     public bool HasFetchedPages { get; set; }

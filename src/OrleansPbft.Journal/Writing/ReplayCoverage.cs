@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Journal.Writing;
 
 /// <summary>
-/// Finds out how far the journal leads from its newest snapshot on: up to where it has both the batch and the commit of
-/// every sequence number.
+/// Tracks how far the journal can be replayed after its newest snapshot: up to the first sequence number that lacks its
+/// batch or its commit.
 /// </summary>
 /// <remarks>
 /// A replica that fetched its state skipped some. It then needs a snapshot at once, because the records lead only to
@@ -24,9 +24,7 @@ internal sealed class ReplayCoverage
     /// <summary>How many batches and commits it remembers.</summary>
     public int Remembered => _batches.Count + _committed.Count;
 
-    /// <summary>
-    /// True if an appended record has this batch. That record stays until a snapshot covers the batch.
-    /// </summary>
+    /// <summary>True if an appended record has this batch. It stays until a snapshot covers it.</summary>
     public bool HasBatch(long sequence, in Digest digest) => _batches.Contains((sequence, digest));
 
     /// <summary>Notes a record that was appended.</summary>

@@ -19,25 +19,25 @@ namespace OrleansPbft.Journal.Writing;
     "CA1001:Types that own disposable fields should be disposable",
     Justification = "Stopping ends the writer, and the source has neither a timer nor a wait handle."
 )]
-internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions options, JournalSummary facts)
+internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions options, JournalSummary summary)
 {
     private const int PageBytesPerLogByte = 8;
 
-    // How often a fetched state that found no room is tried again.
-    private static readonly TimeSpan RoomAfter = TimeSpan.FromSeconds(1);
+    // After a full disk.
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
     private readonly Lock _gate = new(); // guards what is marked "gate"
-    private readonly ReplayCoverage _track = facts.Track; // gate
+    private readonly ReplayCoverage _coverage = summary.Coverage; // gate
     private readonly CancellationTokenSource _stopping = new();
     private ReplicaJournal? _journal;
 
     // Gate: how many bytes of segments were used when its checkpoint became stable.
-    private long _newestAt = facts.SnapshotAt;
+    private long _newestAt = summary.SnapshotAt;
     private long _newestPagesAt = pages.BytesAdded; // gate: the same for pages
-    private Due? _underWay; // gate: the one being written, until a durable record names it
-    private bool _isWritten; // gate: the one under way is written, but not named yet
-    private Due? _next; // gate: to be written after the one under way
-    private SnapshotReference? _named; // gate: durable and named, but what it makes unnecessary is not deleted yet
+    private PendingSnapshot? _current; // gate: the one being written, until a durable record names it
+    private bool _isWritten; // gate: the pages of the current one are durable, but its record is not
+    private PendingSnapshot? _next; // gate: to be written after the current one
+    private SnapshotReference? _durable; // gate: durable, but the segments that it covers are not deleted yet
     private Task _task = Task.CompletedTask; // gate
 
     /// <summary>How many snapshots became durable.</summary>
@@ -51,13 +51,14 @@ internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions 
     {
         lock (_gate)
         {
-            _track.Note(record.Kind, record.Sequence.Value, record.Digest, record.Subject is PrePrepare);
+            _coverage.Note(record.Kind, record.Sequence.Value, record.Digest, record.Subject is PrePrepare);
             if (record.Subject is not StateSnapshot snapshot)
                 return;
-            var due = new Due(snapshot, record.Kind == JournalRecordKind.StateFetched, usedBytes, pages.BytesAdded);
-            if (snapshot.Sequence.Value > _track.Snapshot)
+            var isFetched = record.Kind == JournalRecordKind.StateFetched;
+            var due = new PendingSnapshot(snapshot, isFetched, usedBytes, pages.BytesAdded);
+            if (snapshot.Sequence.Value > _coverage.Snapshot)
             {
-                if (!due.IsFetched && !IsWorthwhile(due))
+                if (!due.IsFetched && !IsDue(due))
                     return;
                 _next = due;
                 BeginNext();
@@ -75,18 +76,18 @@ internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions 
     public bool HasBatch(in JournalRecord record)
     {
         lock (_gate)
-            return _track.HasBatch(record.Sequence.Value, record.Digest);
+            return _coverage.HasBatch(record.Sequence.Value, record.Digest);
     }
 
     /// <summary>True if the state at <paramref name="sequence"/>, or a later one, is durable.</summary>
     public bool Has(SequenceNumber sequence)
     {
         lock (_gate)
-            return _track.Snapshot >= sequence.Value;
+            return _coverage.Snapshot >= sequence.Value;
     }
 
     /// <summary>
-    /// Writes a state, worthwhile or not. Nothing may be appended meanwhile. Only for journals with threads.
+    /// Writes a state, due or not. Nothing may be appended meanwhile. Only for journals with threads.
     /// </summary>
     /// <returns>Completes when the state is durable, or could not be written.</returns>
     public async Task SaveAsync(StateSnapshot snapshot, long usedBytes)
@@ -94,7 +95,7 @@ internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions 
         await IdleAsync().ConfigureAwait(false);
         lock (_gate)
         {
-            if (_track.Snapshot >= snapshot.Sequence.Value)
+            if (_coverage.Snapshot >= snapshot.Sequence.Value)
                 return;
             _next = new(snapshot, IsFetched: false, usedBytes, pages.BytesAdded);
             BeginNext();
@@ -108,14 +109,14 @@ internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions 
     public bool WriteInline() => Unwritten is { } due && !Write() && (due.IsFetched || _next is not null);
 
     /// <summary>Notes that the record that names a snapshot is durable.</summary>
-    public void OnNamed(in SnapshotReference snapshot)
+    public void OnRecordDurable(in SnapshotReference snapshot)
     {
         lock (_gate)
         {
-            _named = snapshot;
-            (_newestAt, _newestPagesAt) = (_underWay!.UsedBytes, _underWay.PageBytes);
-            _track.OnSnapshot(snapshot.Sequence.Value);
-            _underWay = null;
+            _durable = snapshot;
+            (_newestAt, _newestPagesAt) = (_current!.UsedBytes, _current.PageBytes);
+            _coverage.OnSnapshot(snapshot.Sequence.Value);
+            _current = null;
             Written++;
             if (_next?.Snapshot.Sequence <= snapshot.Sequence)
                 _next = null;
@@ -125,14 +126,16 @@ internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions 
         _journal!.OnStateSaved(snapshot.Sequence);
     }
 
-    /// <summary>Returns the last snapshot that <see cref="OnNamed"/> reported, but only once; otherwise null.</summary>
-    public SnapshotReference? TakeNamed()
+    /// <summary>
+    /// Returns the last snapshot that <see cref="OnRecordDurable"/> reported, but only once; otherwise null.
+    /// </summary>
+    public SnapshotReference? TakeDurable()
     {
         lock (_gate)
         {
-            var named = _named;
-            _named = null;
-            return named;
+            var durable = _durable;
+            _durable = null;
+            return durable;
         }
     }
 
@@ -147,12 +150,12 @@ internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions 
     }
 
     /// <summary>The state that is being written, or is about to be.</summary>
-    private Due? Unwritten
+    private PendingSnapshot? Unwritten
     {
         get
         {
             lock (_gate)
-                return _isWritten ? null : _underWay;
+                return _isWritten ? null : _current;
         }
     }
 
@@ -170,19 +173,19 @@ internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions 
         }
     }
 
-    private bool IsWorthwhile(Due due) =>
-        _underWay is null
+    private bool IsDue(PendingSnapshot due) =>
+        _current is null
         && (
-            due.Snapshot.Sequence.Value > _track.ReplayableTo
+            due.Snapshot.Sequence.Value > _coverage.ReplayableTo
             || due.UsedBytes - _newestAt >= options.MinSnapshotLogBytes
             || (due.PageBytes - _newestPagesAt) / PageBytesPerLogByte >= options.MinSnapshotLogBytes
         );
 
     private void BeginNext()
     {
-        if (_underWay is not null || _next is null || _stopping.IsCancellationRequested)
+        if (_current is not null || _next is null || _stopping.IsCancellationRequested)
             return;
-        (_underWay, _next, _isWritten) = (_next, null, false);
+        (_current, _next, _isWritten) = (_next, null, false);
         if (!options.Inline)
             _task = Task.Run(WriteAllAsync);
     }
@@ -190,7 +193,7 @@ internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions 
     private async Task WriteAllAsync()
     {
         while (!_stopping.IsCancellationRequested && Write())
-            await Task.Delay(RoomAfter, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(RetryDelay, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
         // The record that names the snapshot needs a flush. A replica that waits for this very state may flush nothing
         // else, so try until there is room.
@@ -203,7 +206,7 @@ internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions 
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (_journal.State != JournalState.OutOfSpace)
                 return;
-            await Task.Delay(RoomAfter, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(RetryDelay, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
@@ -215,12 +218,12 @@ internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions 
         {
             var state = Unwritten!.Snapshot.CopyTo(pages);
             pages.Flush();
-            Name(new(state.Sequence, state.Digest, state.Header));
+            AppendRecord(new(state.Sequence, state.Digest, state.Header));
             return false;
         }
         catch (StorageFullException)
         {
-            return TriesAgain();
+            return ShouldRetry();
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or DamagedPageException)
         {
@@ -229,7 +232,7 @@ internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions 
         }
     }
 
-    private void Name(SnapshotReference reference)
+    private void AppendRecord(SnapshotReference reference)
     {
         lock (_gate)
             _isWritten = true;
@@ -241,17 +244,17 @@ internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions 
     /// others, a later checkpoint will do.
     /// </summary>
     /// <remarks>What must be durable are the records. These still find room, or report that there is none.</remarks>
-    private bool TriesAgain()
+    private bool ShouldRetry()
     {
         lock (_gate)
         {
-            if (_underWay!.IsFetched)
+            if (_current!.IsFetched)
             {
-                (_underWay, _next) = (_next ?? _underWay, null);
+                (_current, _next) = (_next ?? _current, null);
                 return true;
             }
 
-            _underWay = null;
+            _current = null;
             BeginNext();
             return false;
         }
@@ -261,5 +264,5 @@ internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions 
     /// <param name="IsFetched">True if it was fetched, so that the replica waits for it.</param>
     /// <param name="UsedBytes">How many bytes of segments were used when it was appended.</param>
     /// <param name="PageBytes">How many bytes of pages were written by then.</param>
-    private sealed record Due(StateSnapshot Snapshot, bool IsFetched, long UsedBytes, long PageBytes);
+    private sealed record PendingSnapshot(StateSnapshot Snapshot, bool IsFetched, long UsedBytes, long PageBytes);
 }

@@ -353,7 +353,7 @@ internal sealed class ReplicaHost : MachineHost
     private void OnReported(in ProtocolEvent what)
     {
         if (what.Kind == ProtocolEventKind.Ignored)
-            _ignored[(int)what.Amount]++;
+            _ignored[(int)what.IgnoreReason]++;
         else if (what.Kind == ProtocolEventKind.RefusedBusy)
             _refusedBusy++;
         else if (what.Kind == ProtocolEventKind.StateRepaired)

@@ -49,7 +49,7 @@ internal sealed class DoubleVoteChecker(SimulationReport report)
                     break;
                 Again(
                     replica,
-                    _viewChanges[(replica, message.ViewChange.View)].SaysTheSame(message.ViewChange),
+                    _viewChanges[(replica, message.ViewChange.View)].HasSameContent(message.ViewChange),
                     $"VIEW-CHANGE {message.ViewChange.View}"
                 );
                 break;

@@ -79,7 +79,7 @@ internal sealed class ViewChangeVotesChecker(SimulationReport report)
     {
         var account = Of(replica);
         // A repetition, or from its journal; it cannot have what was sent since.
-        if (account.Made.Exists(one => one.SaysTheSame(viewChange)))
+        if (account.Made.Exists(one => one.HasSameContent(viewChange)))
             return;
         account.Made.Add(viewChange);
         Hold(replica, account, viewChange, account.Proposed);
@@ -92,7 +92,7 @@ internal sealed class ViewChangeVotesChecker(SimulationReport report)
     public void WouldMake(ReplicaId replica, ViewChange viewChange)
     {
         var account = Of(replica);
-        if (account.Made.Exists(one => one.SaysTheSame(viewChange)))
+        if (account.Made.Exists(one => one.HasSameContent(viewChange)))
             return;
         Hold(
             replica,

@@ -126,7 +126,7 @@ internal sealed class EpochClient
         _read = (message, new(_route.Cluster.Cluster, _key.ClientId, _reads, Now, Timeout), _run.Checker.Seen);
         if (_run.Checker.History.Current.Epoch >= Configuration.Epoch + 2)
             _run.Report.Count(EpochWitness.ReadsTwoEpochsBehind);
-        Advance(ReadStep.AskAgain);
+        Advance(ReadStep.Resend);
     }
 
     private static long ValueOf(OperationResult result) =>
@@ -240,7 +240,7 @@ internal sealed class EpochClient
             return;
         }
 
-        if (step == ReadStep.AskAgain)
+        if (step == ReadStep.Resend)
         {
             _route.Transport.Send(_route.Cluster.Cluster.All, message.Envelope, traceParent: null);
             _run.Thief?.Answer(Configuration, message);

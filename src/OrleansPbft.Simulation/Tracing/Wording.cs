@@ -46,19 +46,19 @@ internal sealed class Wording
         {
             ProtocolEventKind.Prepared => $"prepared {what.View} {what.Sequence} d:{what.Digest}",
             ProtocolEventKind.Committed => $"committed {what.View} {what.Sequence} d:{what.Digest}",
-            ProtocolEventKind.Executed => $"executed {what.Sequence} ({what.Amount} requests)",
+            ProtocolEventKind.Executed => $"executed {what.Sequence} ({what.Requests} requests)",
             ProtocolEventKind.CheckpointStable => $"checkpoint {what.Sequence} d:{what.Digest} is stable",
-            ProtocolEventKind.RefusedBusy => $"refuses: {what.Amount} requests wait",
-            ProtocolEventKind.Deferred => $"defers {what.Amount} requests",
+            ProtocolEventKind.RefusedBusy => $"refuses: {what.Requests} requests wait",
+            ProtocolEventKind.Deferred => $"defers {what.Requests} requests",
             ProtocolEventKind.TransferStarted => $"fetches the state at {what.Sequence}",
             ProtocolEventKind.TransferCompleted => $"has the state at {what.Sequence}",
             ProtocolEventKind.StatesDiffer => $"ALARM: more than f replicas have different states at {what.Sequence}",
             ProtocolEventKind.StateDiverged =>
                 $"ALARM: own state d:{what.Digest} at {what.Sequence} is not what a quorum certified",
-            ProtocolEventKind.Suspected => $"suspects {what.View}: {(SuspicionCause)what.Amount}",
+            ProtocolEventKind.Suspected => $"suspects {what.View}: {what.SuspicionCause}",
             ProtocolEventKind.ViewChangeStarted => $"leaves all views before {what.View}",
-            ProtocolEventKind.ViewEntered => $"enters {what.View} from {what.Sequence} with {what.Amount} re-proposals",
-            ProtocolEventKind.Ignored => $"ignores {(IgnoreReason)what.Amount}",
+            ProtocolEventKind.ViewEntered => $"enters {what.View} from {what.Sequence} with {what.Reproposals} re-proposals",
+            ProtocolEventKind.Ignored => $"ignores {what.IgnoreReason}",
             _ => null,
         };
 

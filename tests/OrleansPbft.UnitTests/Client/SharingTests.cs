@@ -376,7 +376,7 @@ public sealed class SharingTests : IAsyncDisposable
             }
             catch (ResultTooLargeException tooLarge)
             {
-                results.EndMisfit(tooLarge.Sizes);
+                results.EndTooLarge(tooLarge.Sizes);
             }
         }
 

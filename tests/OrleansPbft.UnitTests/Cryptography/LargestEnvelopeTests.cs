@@ -38,7 +38,7 @@ public sealed class LargestEnvelopeTests : IDisposable
             );
 
         var viewChange = Open(options, viewChanges[3].Envelope.ToArray());
-        Assert.True(viewChange.ViewChange.SaysTheSame(viewChanges[3]));
+        Assert.True(viewChange.ViewChange.HasSameContent(viewChanges[3]));
         Assert.Equal(limits.MaxViewChangeBodyBytes, viewChange.ViewChange.BodyBytes);
         var opened = Open(options, newView);
         Assert.Equal(limits.MaxNewViewBodyBytes, opened.NewView.BodyBytes);
@@ -48,7 +48,7 @@ public sealed class LargestEnvelopeTests : IDisposable
     [Fact]
     public void The_largest_chunks_are_accepted()
     {
-        var (most, last) = (Chunks.BytesAim - 1, Limits.MaxChunkBytes);
+        var (most, last) = (Chunks.TargetBytes - 1, Limits.MaxChunkBytes);
         var count = FetchChunks.MaxIds - 1;
         var chunks = Enumerable
             .Range(0, count)

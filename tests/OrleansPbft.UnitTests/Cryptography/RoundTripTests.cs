@@ -56,7 +56,7 @@ public sealed class RoundTripTests : IDisposable
         Assert.Equal(RejectReason.None, _cluster.Verifier().TryVerify(viewChange, out var second));
 
         Assert.Equal((new View(2), R1), (first.Suspect.View, first.Suspect.Sender));
-        Assert.True(second.ViewChange.SaysTheSame(PeerMessages.ViewChange(_cluster, R1)));
+        Assert.True(second.ViewChange.HasSameContent(PeerMessages.ViewChange(_cluster, R1)));
         Assert.Equal(viewChange, second.ViewChange.Envelope.ToArray());
     }
 
@@ -76,7 +76,7 @@ public sealed class RoundTripTests : IDisposable
             opened.ViewChanges.Select(static one => one.Envelope.ToArray())
         );
         for (var i = 0; i < opened.ViewChanges.Length; i++)
-            Assert.True(opened.ViewChanges[i].SaysTheSame(newView.ViewChanges[i]));
+            Assert.True(opened.ViewChanges[i].HasSameContent(newView.ViewChanges[i]));
     }
 
     [Fact]
@@ -99,7 +99,7 @@ public sealed class RoundTripTests : IDisposable
             RejectReason.None,
             _cluster.Verifier().TryVerify(input.NewView.ViewChanges[1].Envelope, out var own)
         );
-        Assert.True(own.ViewChange.SaysTheSame(PeerMessages.ViewChange(_cluster, R1)));
+        Assert.True(own.ViewChange.HasSameContent(PeerMessages.ViewChange(_cluster, R1)));
         Assert.Throws<ArgumentException>(() =>
             _cluster.Signer(new(2)).Sign(new NewView(newView.View, newView.ViewChanges, newView.Decision, new(2)))
         );

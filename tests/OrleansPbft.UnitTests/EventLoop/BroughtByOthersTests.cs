@@ -27,7 +27,7 @@ public sealed class BroughtByOthersTests : IDisposable
     [InlineData(MessageKind.Checkpoint, IncomingEnvelope.FromClients, 0)]
     internal void A_request_to_fetch_chunks_or_a_checkpoint_is_accepted_only_from_its_sender(
         MessageKind kind,
-        int bringer,
+        int relayedBy,
         int taken
     )
     {
@@ -49,7 +49,7 @@ public sealed class BroughtByOthersTests : IDisposable
                 : new FetchChunks(new(128), [PageId.Header], new(2));
         var envelope = new ReplicaSigner(membership.Id, new(2), _keys[2]).Sign(message);
 
-        Assert.True(pipeline.TryEnqueue(3, new(envelope, bringer)));
+        Assert.True(pipeline.TryEnqueue(3, new(envelope, relayedBy)));
 
         Assert.Equal(taken, pipeline.Backlog);
         Assert.Equal(1 - taken, watch.Rejected.GetValueOrDefault(RejectReason.Repeated));
@@ -77,15 +77,15 @@ public sealed class BroughtByOthersTests : IDisposable
         {
             Assert.Equal(
                 (kind, !forwarded.Contains(kind)),
-                (kind, EnvelopeEncoding.IsRepeated(HeaderOf(kind, sender: 2), bringer: 1, receiver: new(0)))
+                (kind, EnvelopeEncoding.IsRepeated(HeaderOf(kind, sender: 2), relayedBy: 1, receiver: new(0)))
             );
-            Assert.False(EnvelopeEncoding.IsRepeated(HeaderOf(kind, sender: 2), bringer: 2, receiver: new(0)));
+            Assert.False(EnvelopeEncoding.IsRepeated(HeaderOf(kind, sender: 2), relayedBy: 2, receiver: new(0)));
         }
 
         Assert.False(
-            EnvelopeEncoding.IsRepeated(HeaderOf(MessageKind.Request, sender: 2), bringer: 1, receiver: new(0))
+            EnvelopeEncoding.IsRepeated(HeaderOf(MessageKind.Request, sender: 2), relayedBy: 1, receiver: new(0))
         );
-        Assert.True(EnvelopeEncoding.IsRepeated(HeaderOf(MessageKind.Read, sender: 2), bringer: 1, receiver: new(0)));
+        Assert.True(EnvelopeEncoding.IsRepeated(HeaderOf(MessageKind.Read, sender: 2), relayedBy: 1, receiver: new(0)));
         Assert.False(
             EnvelopeEncoding.IsRepeated(
                 HeaderOf(MessageKind.Read, sender: 2),
@@ -103,9 +103,9 @@ public sealed class BroughtByOthersTests : IDisposable
     public void A_replica_may_be_shown_its_own_session_key()
     {
         Assert.False(
-            EnvelopeEncoding.IsRepeated(HeaderOf(MessageKind.SessionKey, sender: 0), bringer: 1, receiver: new(0))
+            EnvelopeEncoding.IsRepeated(HeaderOf(MessageKind.SessionKey, sender: 0), relayedBy: 1, receiver: new(0))
         );
-        Assert.True(EnvelopeEncoding.IsRepeated(HeaderOf(MessageKind.Status, sender: 0), bringer: 1, receiver: new(0)));
+        Assert.True(EnvelopeEncoding.IsRepeated(HeaderOf(MessageKind.Status, sender: 0), relayedBy: 1, receiver: new(0)));
     }
 
     public void Dispose()

@@ -287,7 +287,7 @@ internal sealed class ModelReplay
             Entries(model.Q),
             new(model.Sender)
         );
-        Assert.True(IsSigned(member, message, message.SaysTheSame), $"The core has not sent {message}.");
+        Assert.True(IsSigned(member, message, message.HasSameContent), $"The core has not sent {message}.");
         return message;
 
         ImmutableArray<LogEntry> Entries(ModelTrace.Entry[] entries) =>

@@ -75,7 +75,7 @@ public sealed class QuorumReadTests
         Answer(_read, 0, "v5", executed: 5, prepared: 6);
         Answer(_read, 1, "v5", executed: 5, prepared: 6);
         Assert.Equal(ReadStep.Wait, Answer(_read, 2, "v6", executed: 6, prepared: 7));
-        Assert.Equal(ReadStep.AskAgain, Answer(_read, 3, "v5", executed: 5, prepared: 6));
+        Assert.Equal(ReadStep.Resend, Answer(_read, 3, "v5", executed: 5, prepared: 6));
 
         Assert.Equal(ReadStep.Wait, Answer(_read, 0, "v7", executed: 7, prepared: 9));
         Assert.Equal(ReadStep.Accept, Answer(_read, 3, "v7", executed: 7, prepared: 9));
@@ -89,7 +89,7 @@ public sealed class QuorumReadTests
         Assert.Equal(ReadStep.Wait, Answer(_read, 0, "a"));
         Assert.Equal(ReadStep.Wait, Answer(_read, 1, "b"));
         Assert.Equal(ReadStep.Wait, Answer(_read, 2, "c"));
-        Assert.Equal(ReadStep.AskAgain, Answer(_read, 3, "d"));
+        Assert.Equal(ReadStep.Resend, Answer(_read, 3, "d"));
 
         Answer(_read, 0, "a");
         Answer(_read, 1, "b");
@@ -107,7 +107,7 @@ public sealed class QuorumReadTests
         Assert.Equal(Make.Noon.Plus(Pause), _read.Due);
 
         Assert.Equal(ReadStep.Wait, _read.Tick(Make.Noon.Plus(Pause / 2)));
-        Assert.Equal(ReadStep.AskAgain, _read.Tick(Make.Noon.Plus(Pause)));
+        Assert.Equal(ReadStep.Resend, _read.Tick(Make.Noon.Plus(Pause)));
         Assert.Equal(Make.Noon.Plus(Patience), _read.Due);
     }
 
@@ -131,7 +131,7 @@ public sealed class QuorumReadTests
         Assert.Equal(ReadStep.Wait, Busy(_read, 1, TimeSpan.FromMilliseconds(50)));
         Assert.Equal(Make.Noon.Plus(TimeSpan.FromMilliseconds(50)), _read.Due);
 
-        Assert.Equal(ReadStep.AskAgain, _read.Tick(_read.Due));
+        Assert.Equal(ReadStep.Resend, _read.Tick(_read.Due));
         Busy(_read, 0, TimeSpan.FromMilliseconds(70));
         Assert.Equal(ReadStep.Order, Busy(_read, 1, TimeSpan.FromMilliseconds(50)));
     }

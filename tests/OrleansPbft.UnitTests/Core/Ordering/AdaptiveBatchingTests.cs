@@ -25,7 +25,7 @@ public sealed class AdaptiveBatchingTests
             for (var taken = 0; taken < 2 && stream.TryDequeue(out var request); taken++)
                 cluster.Submit(request, to: 0);
             cluster.Pass(Step, step: Step);
-            batches.AddRange(cluster.Events(0, ProtocolEventKind.Proposed).Select(static one => one.Amount));
+            batches.AddRange(cluster.Events(0, ProtocolEventKind.Proposed).Select(static one => one.Requests));
             foreach (var reply in cluster.RepliesOf(1))
                 stream.Enqueue(Next(reply));
         }

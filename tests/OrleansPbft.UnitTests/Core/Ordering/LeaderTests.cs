@@ -385,7 +385,7 @@ public sealed class LeaderTests : LeaderTestBase
         var report = Outbox.Effects.ToArray().Single(static e => e.Kind == EffectKind.Report).Event;
         Assert.Equal(
             (ProtocolEventKind.Proposed, new SequenceNumber(1), 1L),
-            (report.Kind, report.Sequence, report.Amount)
+            (report.Kind, report.Sequence, report.Requests)
         );
 
         Order(Make.Request(2));

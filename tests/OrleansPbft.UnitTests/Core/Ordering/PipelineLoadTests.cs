@@ -6,7 +6,7 @@ public sealed class PipelineLoadTests
     private readonly PipelineLoad _load = new(TimeSpan.FromMilliseconds(100));
     private Instant _now = Make.Noon;
 
-    public PipelineLoadTests() => _load.Count(_now);
+    public PipelineLoadTests() => _load.Advance(_now);
 
     /// <summary>The pipeline is busy if something was in flight for at least a quarter of the period.</summary>
     [Theory]
@@ -42,8 +42,8 @@ public sealed class PipelineLoadTests
 
     private void Pass(int milliseconds, bool isIdle)
     {
-        _load.Tell(isIdle);
+        _load.SetIdle(isIdle);
         _now = _now.Plus(TimeSpan.FromMilliseconds(milliseconds));
-        _load.Count(_now);
+        _load.Advance(_now);
     }
 }

@@ -27,7 +27,7 @@ public sealed class WorkTests
 
         Assert.Equal(Enumerable.Range(1, executed), backup.Replies.Select(static reply => (int)reply.Request.Number));
         var report = Assert.Single(backup.Events(ProtocolEventKind.Deferred));
-        Assert.Equal((50 - executed, Make.Client().ToString()), (report.Amount, report.Detail));
+        Assert.Equal((50 - executed, Make.Client().ToString()), (report.Requests, report.Detail));
     }
 
     [Fact]
@@ -171,7 +171,7 @@ public sealed class WorkTests
         );
         var batches = cluster
             .Events(1, ProtocolEventKind.Executed)
-            .Select(static executed => executed.Amount)
+            .Select(static executed => executed.Requests)
             .ToArray();
         Assert.InRange(batches.Sum(), 541, 3 * 540);
         Assert.InRange(batches.Length, 40, 100); // the cheap ones share batches again

@@ -75,8 +75,8 @@ public sealed class AbsenceTests
         backup.Step(Input.Gone(new(1)));
 
         Assert.Equal(
-            (long)SuspicionCause.PrimaryGone,
-            Assert.Single(backup.Events(ProtocolEventKind.Suspected)).Amount
+            SuspicionCause.PrimaryGone,
+            Assert.Single(backup.Events(ProtocolEventKind.Suspected)).SuspicionCause
         );
         Assert.All([backup, primary], static one =>
             Assert.Equal((new View(1), false), (one.Replica.View, one.HasGivenUp))
@@ -145,8 +145,8 @@ public sealed class AbsenceTests
 
         backup.Tick(TimeSpan.FromMilliseconds(750));
         Assert.Equal(
-            (long)SuspicionCause.PrimarySilent,
-            Assert.Single(backup.Events(ProtocolEventKind.Suspected)).Amount
+            SuspicionCause.PrimarySilent,
+            Assert.Single(backup.Events(ProtocolEventKind.Suspected)).SuspicionCause
         );
     }
 
@@ -191,8 +191,8 @@ public sealed class AbsenceTests
         backup.Tick(TimeSpan.FromMilliseconds(1));
 
         Assert.Equal(
-            (long)SuspicionCause.PrimarySilent,
-            Assert.Single(backup.Events(ProtocolEventKind.Suspected)).Amount
+            SuspicionCause.PrimarySilent,
+            Assert.Single(backup.Events(ProtocolEventKind.Suspected)).SuspicionCause
         );
     }
 

@@ -30,8 +30,8 @@ public sealed class NewViewTimerTests
 
         Assert.Equal(new Suspect(new(1), new(3)) { At = backup.Now }, backup.Broadcast<Suspect>().First());
         Assert.Equal(
-            (long)SuspicionCause.NewViewOverdue,
-            Assert.Single(backup.Events(ProtocolEventKind.Suspected)).Amount
+            SuspicionCause.NewViewOverdue,
+            Assert.Single(backup.Events(ProtocolEventKind.Suspected)).SuspicionCause
         );
         Assert.Equal(new View(1), backup.Replica.View);
         backup.StepAll(GivesUp(0, view: 1), GivesUp(2, view: 1));
@@ -76,8 +76,8 @@ public sealed class NewViewTimerTests
 
         Assert.NotEmpty(backup.Broadcast<Suspect>());
         Assert.Equal(
-            (long)SuspicionCause.NewViewOverdue,
-            Assert.Single(backup.Events(ProtocolEventKind.Suspected)).Amount
+            SuspicionCause.NewViewOverdue,
+            Assert.Single(backup.Events(ProtocolEventKind.Suspected)).SuspicionCause
         );
     }
 
@@ -134,7 +134,7 @@ public sealed class NewViewTimerTests
         backup.Tick(Moment);
         Assert.Equal(
             isSuspected,
-            backup.Events(ProtocolEventKind.Suspected).Any(static e => e.Amount == (long)SuspicionCause.NewViewOverdue)
+            backup.Events(ProtocolEventKind.Suspected).Any(static e => e.SuspicionCause == SuspicionCause.NewViewOverdue)
         );
     }
 
@@ -167,8 +167,8 @@ public sealed class NewViewTimerTests
         backup.Tick(Moment);
         Assert.NotEmpty(backup.Broadcast<Suspect>());
         Assert.Equal(
-            (long)SuspicionCause.NewViewOverdue,
-            Assert.Single(backup.Events(ProtocolEventKind.Suspected)).Amount
+            SuspicionCause.NewViewOverdue,
+            Assert.Single(backup.Events(ProtocolEventKind.Suspected)).SuspicionCause
         );
     }
 
@@ -237,7 +237,7 @@ public sealed class NewViewTimerTests
         backup.Step(Make.Ping(client: 7));
         backup.Tick(backup.Options.ViewChangeTimeout);
         Assert.Contains(backup.Events(ProtocolEventKind.Suspected), static e =>
-            e.Amount == (long)SuspicionCause.NewViewOverdue
+            e.SuspicionCause == SuspicionCause.NewViewOverdue
         );
     }
 }

@@ -102,11 +102,11 @@ public sealed class RotationTests
 
         var entered = Assert.Single(cluster.Events(2, ProtocolEventKind.ViewEntered));
         // Nothing is proposed again.
-        Assert.Equal((new View(1), new SequenceNumber(12), 0L), (entered.View, entered.Sequence, entered.Amount));
+        Assert.Equal((new View(1), new SequenceNumber(12), 0L), (entered.View, entered.Sequence, entered.Reproposals));
         Assert.All(Enumerable.Range(0, 4), i =>
             Assert.Equal(
-                (long)SuspicionCause.TermEnded,
-                Assert.Single(cluster.Events(i, ProtocolEventKind.ViewGivenUp)).Amount
+                SuspicionCause.TermEnded,
+                Assert.Single(cluster.Events(i, ProtocolEventKind.ViewGivenUp)).SuspicionCause
             )
         );
     }
@@ -131,7 +131,7 @@ public sealed class RotationTests
     private static IEnumerable<SuspicionCause> Causes(ClosedLoopClients clients) =>
         clients
             .ViewEvents.Where(static one => one.Event.Kind == ProtocolEventKind.Suspected)
-            .Select(static one => (SuspicionCause)one.Event.Amount)
+            .Select(static one => one.Event.SuspicionCause)
             .Distinct();
 
     private static ClusterUnderTest Cluster(int replicas, int interval) =>

@@ -117,7 +117,7 @@ public sealed class PageCollectorTests
         var fetched = replicas.Events(3, ProtocolEventKind.TransferCompleted).ToArray();
         Assert.Null(((IReplicaState)replicas[1].Replica).FindSnapshot(fetched[0].Sequence));
         Assert.InRange(
-            fetched.Sum(static one => one.Amount),
+            fetched.Sum(static one => one.FetchedBytes),
             1,
             2 * cluster.StableAt(1).Pages().Sum(static page => page.Bytes.Length)
         );

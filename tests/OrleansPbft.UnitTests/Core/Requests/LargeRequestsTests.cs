@@ -176,7 +176,7 @@ public sealed class LargeRequestsTests
 
         Assert.Equal(
             [1, 1, 59],
-            cluster.Events(1, ProtocolEventKind.Executed).Select(static executed => executed.Amount)
+            cluster.Events(1, ProtocolEventKind.Executed).Select(static executed => executed.Requests)
         );
     }
 
@@ -390,7 +390,7 @@ public sealed class LargeRequestsTests
             cluster.Pass(Step, step: Step);
             Assert.False(IsAnybodySuspected(cluster));
             Assert.DoesNotContain(cluster.Events(0, ProtocolEventKind.Proposed), static proposed =>
-                proposed.Amount == 0
+                proposed.Requests == 0
             );
             executed += cluster
                 .RepliesOf(1)
@@ -422,7 +422,7 @@ public sealed class LargeRequestsTests
                 is {
                     Kind: EffectKind.Report,
                     Event.Kind: ProtocolEventKind.Suspected,
-                    Event.Amount: not (long)SuspicionCause.TermEnded
+                    Event.SuspicionCause: not SuspicionCause.TermEnded
                 }
             && !cluster.Cut.Contains(one.Of)
         );

@@ -80,8 +80,8 @@ public sealed class StateChunkTests
         Assert.Equal(PageId.Header, download.NextWanted());
         Assert.Null(download.NextWanted());
 
-        download.GiveBack(PageId.Header);
-        download.GiveBack(PageId.Header); // the second call changes nothing
+        download.Release(PageId.Header);
+        download.Release(PageId.Header); // the second call changes nothing
         Assert.Equal(PageId.Header, download.NextWanted());
         Assert.Null(download.NextWanted());
 
@@ -92,7 +92,7 @@ public sealed class StateChunkTests
         Assert.Equal(ChunkOutcome.NotWanted, download.Offer(leaf.Id, leaf.Bytes));
         Assert.Equal((1, header.Length), (download.ChunksTaken, download.BytesTaken));
 
-        download.GiveBack(PageId.Header);
+        download.Release(PageId.Header);
         Assert.Contains(download.NextWanted()!.Value, _donor.Roots.Select(static root => root.Id));
     }
 

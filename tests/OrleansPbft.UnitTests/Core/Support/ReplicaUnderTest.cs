@@ -74,7 +74,7 @@ internal sealed class ReplicaUnderTest
     public IEnumerable<IgnoreReason> Ignored =>
         Effects
             .Where(e => e is { Kind: EffectKind.Report, Event.Kind: ProtocolEventKind.Ignored })
-            .Select(e => (IgnoreReason)e.Event.Amount);
+            .Select(e => e.Event.IgnoreReason);
 
     /// <summary>True if it has given up its current view.</summary>
     public bool HasGivenUp =>

@@ -99,7 +99,7 @@ internal sealed class StoreCluster
             ),
             Replicas.ToString()
         );
-        return Replicas.Events(replica, ProtocolEventKind.StateRepaired).Sum(static repair => repair.Amount);
+        return Replicas.Events(replica, ProtocolEventKind.StateRepaired).Sum(static repair => repair.FetchedPages);
     }
 
     public void AssertAllEqual() => Replicas.AssertAllAt(Replicas[0].Replica.LastExecuted.Value, 0, 1, 2, 3);

@@ -56,7 +56,7 @@ public sealed class TransferTests
         Assert.Equal(donors[0].State.ComputeDigest(), behind.State.ComputeDigest());
         Assert.Equal(donors[0].Service.Applied, behind.Service.Applied);
         var completed = Assert.Single(behind.Events(ProtocolEventKind.TransferCompleted));
-        Assert.True(completed.Amount > 1_000_000);
+        Assert.True(completed.FetchedBytes > 1_000_000);
         var records = behind.Journal.Where(static r => r.Sequence.Value == Far);
         // The window moved before the state came.
         Assert.Equal(

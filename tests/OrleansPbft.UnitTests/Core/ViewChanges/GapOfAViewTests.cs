@@ -31,14 +31,14 @@ public sealed class GapOfAViewTests
             Assert.Equal((true, 1L), (one.Replica.IsActive, one.Replica.View.Number))
         );
         // One re-proposal.
-        Assert.All(others, i => Assert.Equal(1, cluster.Events(i, ProtocolEventKind.ViewEntered).Last().Amount));
+        Assert.All(others, i => Assert.Equal(1, cluster.Events(i, ProtocolEventKind.ViewEntered).Last().Reproposals));
         cluster.Cut.Add(3);
         Leave(view: 1);
         Assert.All(others, i =>
             Assert.Equal((true, 2L), (cluster[i].Replica.IsActive, cluster[i].Replica.View.Number))
         );
         // None.
-        Assert.All(others, i => Assert.Equal(0, cluster.Events(i, ProtocolEventKind.ViewEntered).Last().Amount));
+        Assert.All(others, i => Assert.Equal(0, cluster.Events(i, ProtocolEventKind.ViewEntered).Last().Reproposals));
 
         cluster.Loses = static (_, _, _) => false;
         var works = cluster.Pass(TimeSpan.FromMinutes(5), () =>

@@ -126,7 +126,7 @@ public sealed class NewViewTests
         var told = Assert.Single(backup.Events(ProtocolEventKind.ViewEntered));
         Assert.Equal(
             (new View(1), SequenceNumber.Zero, new ReplicaId(1), 1L),
-            (told.View, told.Sequence, told.About, told.Amount)
+            (told.View, told.Sequence, told.About, told.Reproposals)
         );
     }
 

@@ -10,7 +10,7 @@ public sealed class ViewChangeMessageTests
     {
         var one = Of();
 
-        Assert.True(one.SaysTheSame(Of()));
+        Assert.True(one.HasSameContent(Of()));
         Assert.All(
             [
                 Of(view: 4),
@@ -22,7 +22,7 @@ public sealed class ViewChangeMessageTests
                 Of(prePrepared: [Entry with { View = new(2) }]),
                 Of(prePrepared: []),
             ],
-            other => Assert.False(one.SaysTheSame(other) || other.SaysTheSame(one))
+            other => Assert.False(one.HasSameContent(other) || other.HasSameContent(one))
         );
     }
 

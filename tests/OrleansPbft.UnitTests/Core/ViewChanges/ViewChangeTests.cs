@@ -20,7 +20,7 @@ public sealed class ViewChangeTests
         backup.Tick(Moment);
 
         Assert.Equal(new Suspect(View.Initial, new(1)) { At = backup.Now }, Assert.Single(backup.Broadcast<Suspect>()));
-        Assert.Equal((long)SuspicionCause.NoProgress, Assert.Single(backup.Events(ProtocolEventKind.Suspected)).Amount);
+        Assert.Equal(SuspicionCause.NoProgress, Assert.Single(backup.Events(ProtocolEventKind.Suspected)).SuspicionCause);
         Assert.Equal((View.Initial, true), (backup.Replica.View, backup.Replica.IsActive));
         backup.Execute(Make.PrePrepare(2, Make.Request(1))); // it still works
         Assert.Single(backup.Replies);
@@ -271,7 +271,7 @@ public sealed class ViewChangeTests
 
         primary.Step(Of(3, view: 1));
         Assert.True(primary.Replica.IsActive);
-        Assert.True(Assert.Single(primary.Broadcast<NewView>()).ViewChanges[1].SaysTheSame(first)); // senders 1, 2, 3
+        Assert.True(Assert.Single(primary.Broadcast<NewView>()).ViewChanges[1].HasSameContent(first)); // senders 1, 2, 3
     }
 
     /// <summary>
@@ -354,8 +354,8 @@ public sealed class ViewChangeTests
 
         Assert.Equal(new Suspect(View.Initial, new(1)) { At = backup.Now }, Assert.Single(backup.Broadcast<Suspect>()));
         Assert.Equal(
-            (long)SuspicionCause.Equivocation,
-            Assert.Single(backup.Events(ProtocolEventKind.Suspected)).Amount
+            SuspicionCause.Equivocation,
+            Assert.Single(backup.Events(ProtocolEventKind.Suspected)).SuspicionCause
         );
         Assert.Equal(EvidenceKind.EquivocatingProposal, Assert.Single(backup.Accusations).Kind);
         Assert.True(backup.Replica.IsActive);
@@ -375,7 +375,7 @@ public sealed class ViewChangeTests
 
         Assert.DoesNotContain(backup.Tick((backup.Options.PrimaryTerm / 5) - Moment), IsSuspect);
         Assert.Single(backup.Tick(Moment), IsSuspect);
-        Assert.Equal((long)SuspicionCause.TermEnded, Assert.Single(backup.Events(ProtocolEventKind.Suspected)).Amount);
+        Assert.Equal(SuspicionCause.TermEnded, Assert.Single(backup.Events(ProtocolEventKind.Suspected)).SuspicionCause);
     }
 
     /// <summary>If the primary ignores one request, the progress of all others does not prolong its term.</summary>

@@ -5,7 +5,7 @@ namespace OrleansPbft.Cryptography;
 /// <remarks>
 /// It works without locks. When all copies are in use, one more is imported, and disposed afterwards.
 /// </remarks>
-internal sealed class KeySlots<TKey>(Func<TKey> import, int kept) : IDisposable
+internal sealed class KeyPool<TKey>(Func<TKey> import, int kept) : IDisposable
     where TKey : class, IDisposable
 {
     private readonly TKey?[] _idle = new TKey?[kept];

@@ -3,7 +3,7 @@ using OrleansPbft.Journal.Writing;
 
 namespace OrleansPbft.Journal.Tests;
 
-public sealed class ReplayTrackTests
+public sealed class ReplayCoverageTests
 {
     /// <summary>
     /// When a view ends, some of its proposals never commit. A replica that runs for years must not remember all of
