@@ -44,9 +44,9 @@ internal sealed record Evidence(
     EvidenceKind Kind,
     ReplicaId Accused,
     View View,
-    SequenceNumber Sequence,
-    Digest First,
-    Digest Second,
+    SequenceNumber Sequence = default,
+    Digest First = default,
+    Digest Second = default,
     ReadOnlyMemory<byte> FirstEnvelope = default,
     ReadOnlyMemory<byte> SecondEnvelope = default
 )

@@ -98,7 +98,6 @@ internal readonly struct Input
 
     public static Input Tick => new(InputKind.Tick, null);
 
-    /// <summary>The host is about to stop in good order.</summary>
     public static Input Resign => new(InputKind.Resign, null);
 
     /// <summary>Who is gone; only of kind <see cref="InputKind.Gone"/>.</summary>
@@ -153,7 +152,6 @@ internal readonly struct Input
     /// <summary>The wall clock shows <paramref name="time"/> now.</summary>
     public static Input WallClock(Instant time) => new(InputKind.WallClock, null, time.Microseconds);
 
-    /// <summary>The process of <paramref name="peer"/> is gone.</summary>
     public static Input Gone(ReplicaId peer) => new(InputKind.Gone, null, peer.Index);
 
     /// <param name="forwardedBy">The replica that passed it on; null if its client sent it.</param>

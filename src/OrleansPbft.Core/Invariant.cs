@@ -1,16 +1,57 @@
 using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
 
 namespace OrleansPbft.Core;
 
-/// <summary>Checks what must be true in every schedule (docs/internals/protocol.md, "Four promises").</summary>
+/// <summary>
+/// Asserts what this code itself guarantees. A violation is a bug: it throws an <see cref="UnreachableException"/>,
+/// and the host halts the replica.
+/// </summary>
+/// <remarks>
+/// An invariant follows from checks that this replica has made itself, never from the honesty of others or the health
+/// of a disk. Otherwise one message could halt every replica. Checks run in every build, so on the path of a request
+/// they take constant time and allocate nothing.
+/// </remarks>
 internal static class Invariant
 {
-    /// <summary>
-    /// Throws unless <paramref name="holds"/>. The replica is no longer correct then, and its host stops it.
-    /// </summary>
-    public static void Require(bool holds, string invariant)
+    public static void Require([DoesNotReturnIf(false)] bool holds, string invariant)
     {
         if (!holds)
-            throw new UnreachableException($"A promise would be broken: {invariant}");
+            Fail(invariant);
     }
+
+    public static void RequireEqual<T>(T actual, T expected, string invariant)
+        where T : IEquatable<T>
+    {
+        if (!actual.Equals(expected))
+            Fail(invariant, "", expected, actual);
+    }
+
+    public static void RequireAbove<T>(T actual, T bound, string invariant)
+        where T : IComparable<T>
+    {
+        if (actual.CompareTo(bound) <= 0)
+            Fail(invariant, "more than ", bound, actual);
+    }
+
+    public static void RequireAtLeast<T>(T actual, T min, string invariant)
+        where T : IComparable<T>
+    {
+        if (actual.CompareTo(min) < 0)
+            Fail(invariant, "at least ", min, actual);
+    }
+
+    public static void RequireAtMost<T>(T actual, T max, string invariant)
+        where T : IComparable<T>
+    {
+        if (actual.CompareTo(max) > 0)
+            Fail(invariant, "at most ", max, actual);
+    }
+
+    [DoesNotReturn]
+    private static void Fail<T>(string invariant, string relation, T expected, T actual) =>
+        Fail($"{invariant} (expected {relation}{expected}, found {actual})");
+
+    [DoesNotReturn]
+    private static void Fail(string invariant) => throw new UnreachableException($"Invariant violated: {invariant}.");
 }

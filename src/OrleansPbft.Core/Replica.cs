@@ -437,6 +437,12 @@ internal sealed class Replica : IReplicaState
                 _components[i].Poll();
         } while (events.Count > 0);
 
+        Invariant.RequireEqual(_agreement.Log.LowWatermark, StableCheckpoint, "the log begins at h");
+        Invariant.Require(
+            !IsActive || (_agreement.LastNewView?.View ?? View.Initial) == View,
+            "an active view has its NEW-VIEW"
+        );
+
         var due = Instant.Never;
         foreach (var component in _components)
             due = Instant.Min(due, component.NextDue);

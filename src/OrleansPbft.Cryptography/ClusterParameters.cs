@@ -35,6 +35,7 @@ internal static class ClusterParameters
     /// <summary>The values of the options in <see cref="Names"/>, in the same order.</summary>
     public static ImmutableArray<int> ValuesOf(ProtocolOptions options)
     {
+        ArgumentNullException.ThrowIfNull(options);
         return
         [
             options.CheckpointInterval,
@@ -67,18 +68,13 @@ internal static class ClusterParameters
         return With(new() { Cluster = cluster }, cluster, values, authentication);
     }
 
-    /// <summary>
-    /// Takes the agreed options from <paramref name="agreed"/>, and all others from <paramref name="own"/>.
-    /// </summary>
+    /// <summary>Takes the agreed options from <paramref name="agreed"/>, and all others from <paramref name="own"/>.</summary>
     public static ProtocolOptions Merge(ProtocolOptions own, ProtocolOptions agreed) =>
         With(own, agreed.Cluster, ValuesOf(agreed).AsSpan(), agreed.Authentication);
 
-    /// <summary>
-    /// The digest that the <see cref="Membership"/> of a local cluster takes, which has no configuration.
-    /// </summary>
-    /// <param name="options">
-    /// The cluster's options. Those in <see cref="Names"/> count, and the mode of authentication.
-    /// </param>
+    /// <summary>The digest that the <see cref="Membership"/> of a local cluster takes, which has no configuration.</summary>
+    /// <param name="service">The names of the services.</param>
+    /// <param name="options">The cluster's options. Those in <see cref="Names"/> count, and the mode of authentication.</param>
     /// <param name="roleAuthority">The clients that may give names and roles, in any order.</param>
     public static Digest DigestOf(
         string service,

@@ -10,7 +10,9 @@ namespace OrleansPbft.Cryptography;
 /// Cheap checks come first: lengths, cluster and sender, then the signature or the MAC, then the contents. The results
 /// refer to the received bytes, which must not change afterwards.
 /// </remarks>
+/// <param name="membership">The cluster whose replicas are trusted.</param>
 /// <param name="options">Has the limits and the mode of authentication.</param>
+/// <param name="signatures">Shared by all verifiers of a process.</param>
 /// <param name="access">The clients that are allowed; by default all.</param>
 /// <param name="sessions">
 /// The session keys of the replica or client that verifies, in mode Macs. Without them no MAC can be checked.

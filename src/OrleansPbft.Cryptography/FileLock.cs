@@ -15,7 +15,6 @@ internal static class FileLock
 
     /// <summary>Takes the lock; null if somebody has it.</summary>
     /// <param name="access">With <see cref="FileAccess.Read"/> the file must exist, and nothing is written.</param>
-    /// <exception cref="IOException">The file cannot be opened.</exception>
     public static IDisposable? TryAcquire(string path, FileAccess access = FileAccess.ReadWrite) =>
         TryOpen(path, access, FileShare.None);
 

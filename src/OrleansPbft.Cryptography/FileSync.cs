@@ -13,7 +13,6 @@ internal static partial class FileSync
     private const int FullSync = 51; // F_FULLFSYNC: on macOS, fsync leaves the data in the drive's cache
 
     /// <summary>Writes a public file and makes it durable. A crash leaves either the old file or the new one.</summary>
-    /// <exception cref="IOException">It cannot be written.</exception>
     public static void Replace(string path, Action<Stream> write)
     {
         var unfinished = $"{path}.{Guid.NewGuid():N}.new";
@@ -52,7 +51,6 @@ internal static partial class FileSync
     /// Windows has no such call. There, NTFS writes changes of names to its own log in order, and a journal needs no
     /// more than that order.
     /// </remarks>
-    /// <exception cref="IOException">It failed.</exception>
     public static void FlushDirectory(string path)
     {
         if (OperatingSystem.IsWindows())

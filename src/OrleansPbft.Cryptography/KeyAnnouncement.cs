@@ -17,8 +17,7 @@ internal readonly record struct KeyAnnouncement(long Generation, PublicKey Key, 
         announcement = default;
         var reader = new WireReader(body);
         if (
-            !reader.TryReadInt64(out var generation)
-            || generation is < 1 or > WireLimits.MaxNumber
+            !reader.TryReadNumber(min: 1, out var generation)
             || !reader.TryReadBytes(PublicKey.Bytes, out var key)
             || !reader.TryReadIdentifier(out var to)
             || !reader.TryReadByte(out var asks)

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
@@ -12,7 +13,10 @@ namespace OrleansPbft.Cryptography;
 /// envelope, under one MAC. Each receiver gets all messages in the order in which they were sent. A receiver without a
 /// session gets signatures.
 /// </remarks>
+/// <param name="signer">Signs the envelopes.</param>
+/// <param name="cluster">How many replicas there are.</param>
 /// <param name="sessions">The replica's session keys in mode Macs; null in mode Signatures.</param>
+/// <param name="sink">Sends the envelopes.</param>
 internal sealed class OutgoingEnvelopes(
     ReplicaSigner signer,
     ClusterSize cluster,
@@ -120,13 +124,8 @@ internal sealed class OutgoingEnvelopes(
 
             var writer = new WireWriter(Scratch(reply.BodyBytes));
             MessageEncoding.WriteReply(ref writer, reply);
-            Add(
-                pack,
-                SessionParty.Of(reply.Request.Client),
-                reply.KeyGeneration,
-                MessageKind.Reply,
-                _scratch.AsSpan(0, writer.Position)
-            );
+            var body = _scratch.AsSpan(0, writer.Position);
+            Add(pack, SessionParty.Of(reply.Request.Client), reply.KeyGeneration, MessageKind.Reply, body);
         }
 
         foreach (var read in reads)
@@ -138,22 +137,14 @@ internal sealed class OutgoingEnvelopes(
                 continue;
             }
 
-            var writer = new WireWriter(Scratch(MessageEncoding.MinReadReplyBodyBytes + read.Results.Length));
+            var writer = new WireWriter(Scratch(read.BodyBytes));
             MessageEncoding.WriteReadReply(ref writer, read);
-            Add(
-                pack,
-                SessionParty.Of(read.Client),
-                read.KeyGeneration,
-                MessageKind.ReadReply,
-                _scratch.AsSpan(0, writer.Position)
-            );
+            var body = _scratch.AsSpan(0, writer.Position);
+            Add(pack, SessionParty.Of(read.Client), read.KeyGeneration, MessageKind.ReadReply, body);
         }
 
         FlushClients();
-        SendSigned(
-            System.Runtime.InteropServices.CollectionsMarshal.AsSpan(_signedReplies),
-            System.Runtime.InteropServices.CollectionsMarshal.AsSpan(_signedReads)
-        );
+        SendSigned(CollectionsMarshal.AsSpan(_signedReplies), CollectionsMarshal.AsSpan(_signedReads));
         _signedReplies.Clear();
         _signedReads.Clear();
     }

@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>Authenticates the messages of one replica. Thread-safe.</summary>
+/// <summary>Signs the messages of one replica, and throws for those of another. Thread-safe.</summary>
 /// <param name="keyPair">The replica's keys. The signer does not dispose them.</param>
 /// <param name="signatures">The process's cache of signatures, so that it need not verify its own.</param>
 internal sealed class ReplicaSigner(
@@ -18,25 +18,19 @@ internal sealed class ReplicaSigner(
 
     public ReplicaId Replica => replica;
 
-    /// <summary>Authenticates a PREPARE or a COMMIT.</summary>
-    /// <exception cref="ArgumentException">It is from another replica.</exception>
     public byte[] Sign(in Vote vote)
     {
         RequireOwn(vote.Sender);
-        var envelope = new byte[
-            EnvelopeEncoding.SignedBytes((MessageKind)vote.Phase) + MessageEncoding.ProposalBodyBytes
-        ];
-        var writer = Start(envelope, (MessageKind)vote.Phase, MessageEncoding.ProposalBodyBytes);
+        Span<byte> body = stackalloc byte[MessageEncoding.ProposalBodyBytes];
+        var writer = new WireWriter(body);
         MessageEncoding.WriteProposal(ref writer, vote.View, vote.Sequence, vote.Digest);
-        _signer.Sign(envelope, ref writer);
-        return envelope;
+        return Sign((MessageKind)vote.Phase, body);
     }
 
     /// <summary>
     /// Authenticates a message to peers. Its payload follows the tag. The replica's own messages within it are
     /// authenticated first.
     /// </summary>
-    /// <exception cref="ArgumentException">It is from another replica.</exception>
     public byte[] Sign(IPeerMessage message)
     {
         ArgumentNullException.ThrowIfNull(message);
@@ -59,10 +53,7 @@ internal sealed class ReplicaSigner(
         return envelope;
     }
 
-    /// <summary>
-    /// Signs a message whose body is already written. It was meant to get a MAC, but there is no session with the
-    /// receiver.
-    /// </summary>
+    /// <summary>Signs a message whose body is already written.</summary>
     internal byte[] Sign(MessageKind kind, ReadOnlySpan<byte> body)
     {
         var envelope = new byte[EnvelopeEncoding.SignedBytes(kind) + body.Length];
@@ -80,15 +71,8 @@ internal sealed class ReplicaSigner(
         return writer;
     }
 
-    /// <summary>Authenticates the vote or message of an effect.</summary>
-    /// <exception cref="ArgumentException">It is from another replica.</exception>
     public byte[] Sign(in Effect effect) => effect.IsVote ? Sign(effect.Vote) : Sign(effect.Message);
 
-    /// <summary>
-    /// Authenticates replies, all under one signature. The envelopes are in the order of the replies.
-    /// </summary>
-    /// <remarks>A single reply gets a plain signature. More than 65,535 replies get several signatures.</remarks>
-    /// <exception cref="ArgumentException">A reply is from another replica.</exception>
     public byte[][] SignReplies(ReadOnlySpan<Reply> replies) => SignReplies(replies, []);
 
     /// <summary>
@@ -96,7 +80,6 @@ internal sealed class ReplicaSigner(
     /// those for reads last.
     /// </summary>
     /// <remarks>A single reply gets a plain signature. More than 65,535 replies get several signatures.</remarks>
-    /// <exception cref="ArgumentException">A reply is from another replica.</exception>
     public byte[][] SignReplies(ReadOnlySpan<Reply> replies, ReadOnlySpan<ReadReply> reads)
     {
         var envelopes = new byte[replies.Length + reads.Length][];
@@ -139,7 +122,7 @@ internal sealed class ReplicaSigner(
     private byte[] Write(ReadReply reply, int tagBytes, out int signedBytes)
     {
         RequireOwn(reply.Sender);
-        var bodyBytes = MessageEncoding.MinReadReplyBodyBytes + reply.Results.Length;
+        var bodyBytes = reply.BodyBytes;
         var envelope = new byte[EnvelopeEncoding.SignedBytes(MessageKind.ReadReply) + bodyBytes + tagBytes];
         var writer = Start(envelope, MessageKind.ReadReply, bodyBytes);
         MessageEncoding.WriteReadReply(ref writer, reply);

@@ -18,7 +18,6 @@ internal static partial class SecretFile
     private const uint UserField = 0x8; // STATX_UID
 
     /// <exception cref="CryptographicException">The file is not private, or too long.</exception>
-    /// <exception cref="IOException">The file cannot be read.</exception>
     /// <exception cref="UnauthorizedAccessException">This user may not read the file.</exception>
     public static string ReadText(string path)
     {

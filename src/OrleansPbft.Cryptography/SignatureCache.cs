@@ -28,16 +28,7 @@ internal sealed class SignatureCache
     }
 
     /// <summary>How many signatures are remembered now.</summary>
-    public int Count
-    {
-        get
-        {
-            var count = 0;
-            foreach (var stripe in _stripes)
-                count += stripe.Count;
-            return count;
-        }
-    }
+    public int Count => _stripes.Sum(static stripe => stripe.Count);
 
     /// <summary>True if this signature of this hash by this key is known to be valid.</summary>
     /// <exception cref="ArgumentException">The signature is shorter than 64 bytes.</exception>

@@ -101,4 +101,5 @@ internal sealed class JournalOutOfSpaceException : JournalException
 /// A replica that has a journal was started without it. A later start from that journal would contradict what the
 /// replica says meanwhile.
 /// </summary>
+/// <param name="message">Which replica, and what to do.</param>
 internal sealed class JournalPassedOverException(string message) : JournalException(message);

@@ -7,7 +7,6 @@ namespace OrleansPbft.Journal;
 /// </summary>
 internal sealed record JournalOptions
 {
-    /// <summary>The smallest <see cref="SegmentBytes"/>.</summary>
     public const int MinSegmentBytes = 8 << 10;
 
     /// <summary>

@@ -57,13 +57,9 @@ internal sealed class JournaledOutbox(IReplicaJournal journal)
     /// <summary>Performs the effects in order, and empties the outbox.</summary>
     /// <param name="perform">Called with each effect that is neither a record nor a wake-up.</param>
     /// <returns>When the machine last asked to be woken; null if it did not.</returns>
-    /// <exception cref="InvalidOperationException">Appended records are not durable.</exception>
     public Instant? Perform(Instant now, Performer perform)
     {
-        if (_needsFlush)
-            throw new InvalidOperationException(
-                "What was appended is not durable, so nothing that relies on it may be sent."
-            );
+        Invariant.Require(!_needsFlush, "nothing is sent before the records that it relies on are durable");
         Instant? wakeAt = null;
         foreach (ref readonly var effect in Outbox.Effects)
         {

@@ -115,7 +115,7 @@ internal sealed class MemberDirectory : IDisposable
         storage.WriteText(ConfigFolder.VotingKey, votingKey.ToPem());
     }
 
-    /// <summary>Checks that a directory can replace a lost one: it is empty, or its key has never signed.</summary>
+    /// <summary>Checks that a directory can take the place of a lost one: it is empty, or its key has never signed.</summary>
     /// <exception cref="JournalException">It is in use, or has what is left of a journal.</exception>
     public static void RequireUnused(DirectoryStorage storage)
     {
@@ -136,7 +136,6 @@ internal sealed class MemberDirectory : IDisposable
     /// <param name="createKey">Makes a voting key; a random one by default.</param>
     /// <exception cref="JournalLostException">The voting key or its journal is missing.</exception>
     /// <exception cref="JournalException">It is in use, damaged, or of another cluster.</exception>
-    /// <exception cref="IOException">The storage cannot be used.</exception>
     public static MemberDirectory Open(
         IJournalStorage storage,
         string name,
@@ -206,10 +205,10 @@ internal sealed class MemberDirectory : IDisposable
     /// The state with which the current epoch has ended; null if the replica did not get there.
     /// </param>
     /// <exception cref="JournalException">There is no room, or the disk has failed.</exception>
-    /// <exception cref="IOException">The storage cannot be used.</exception>
     public void Advance(ClusterFile cluster, StateSnapshot? state)
     {
-        Invariant.Require(cluster.Current.Epoch > Cluster.Current.Epoch, "a member enters each epoch at most once");
+        Invariant.RequireEqual(cluster.Id, Cluster.Id, "a member stays in its cluster");
+        Invariant.RequireAbove(cluster.Current.Epoch, Cluster.Current.Epoch, "a member enters each epoch once");
         Enter(cluster, state);
     }
 

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using OrleansPbft.Core;
 using OrleansPbft.Journal.Format;
@@ -69,7 +70,6 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     /// <summary>Which opening of the journal this is: 1, 2, 3 ...</summary>
     public long FencingToken => _log.FencingToken;
 
-    /// <summary>Whether the journal can make anything durable.</summary>
     public JournalState State
     {
         get
@@ -79,7 +79,6 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         }
     }
 
-    /// <summary>What the journal has done since it was opened.</summary>
     public JournalStatistics Statistics
     {
         get
@@ -229,7 +228,14 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
                     return;
             }
 
-            FlushOnce();
+            try
+            {
+                FlushOnce();
+            }
+            catch (UnreachableException violation)
+            {
+                CompleteFlush(JournalState.Failed, violation); // halts this replica, and not the whole process
+            }
         }
     }
 

@@ -86,7 +86,7 @@ internal sealed class JournalTarget : ITarget
         if (Repair.IsWanted(segment.AsSpan(LengthOffset)))
             BinaryPrimitives.WriteInt64LittleEndian(segment.AsSpan(LengthOffset), segment.Length);
         if (Repair.IsWanted(part.AsSpan(FieldBytes)))
-            FileHead.WriteChecksum(segment);
+            SegmentHead.WriteChecksum(segment);
         if (SegmentHead.Read(segment, out _) is { } head)
             RepairRecords(segment.AsMemory(SegmentHead.Bytes..^RecordHead.Bytes), head);
         return segment;

@@ -236,8 +236,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             Send(request, request.WasSent ? replicas : new(replicas.Bits & request.To.Bits));
     }
 
-    public void OnLost() =>
-        StepSessions((machine, now) => machine.OnUnreachable(now, _context.Mailbox.Lost, _effects));
+    public void OnLost() => StepSessions((machine, now) => machine.OnLost(now, _context.Mailbox.Lost, _effects));
 
     public void OnFailed(Exception failure)
     {
@@ -288,7 +287,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             return last;
         var id = _sessionIds.Next(wallTime, RandomNumberGenerator.GetInt32(int.MaxValue));
         var session = new SessionInUse(new(_context.Signer.Client, _sessionOptions, id, last?.Machine));
-        session.Machine.OnUnreachable(now, _context.Mailbox.Lost, _effects);
+        session.Machine.OnLost(now, _context.Mailbox.Lost, _effects);
         _context.Mailbox.Open(id, this);
         _sessions.Add(session);
         if (last is not null)

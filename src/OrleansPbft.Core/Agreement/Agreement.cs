@@ -94,7 +94,7 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         if (vote.Phase == VotePhase.Prepare && vote.Sender == Primary)
         {
             Ignore(IgnoreReason.WrongSender, vote.Sender); // its PRE-PREPARE was its vote
-            Accuse(new(EvidenceKind.PrepareByPrimary, vote.Sender, vote.View, vote.Sequence, vote.Digest, default));
+            Accuse(new(EvidenceKind.PrepareByPrimary, vote.Sender, vote.View, vote.Sequence, vote.Digest));
             return;
         }
 
@@ -172,10 +172,7 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
     /// </summary>
     public void EnterView(NewView newView)
     {
-        Invariant.Require(
-            Log.LowWatermark >= newView.Decision.Start.Sequence,
-            "the window of a view begins at its starting checkpoint, or later"
-        );
+        Invariant.RequireAtLeast(Log.LowWatermark, newView.Decision.Start.Sequence, "h has reached a view's start");
         if (newView.View != View)
             LeaveView(newView.View);
         (LastNewView, IsActive) = (newView, true);
@@ -191,6 +188,7 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
     /// <summary>Handles the proposals and votes of this view that came before its NEW-VIEW.</summary>
     public void HandleEarlyMessages()
     {
+        Invariant.Require(IsActive, "early messages wait for the NEW-VIEW");
         foreach (var slot in Log.SlotsUpTo(Log.HighestOpen))
         {
             if (slot is { Proposal: null, Buffered: { } early })
@@ -288,7 +286,10 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
     /// </summary>
     private void Accept(Slot slot, PrePrepare proposal)
     {
-        Invariant.Require(proposal.View == View, "only what was proposed in this view is accepted");
+        Invariant.Require(IsActive && slot.Proposal is null, "a slot accepts one proposal in an active view");
+        Invariant.RequireEqual(proposal.View, View, "only a proposal of this view is accepted");
+        Invariant.Require(proposal.Sender == Primary, "only the primary's proposal is accepted");
+        Invariant.RequireAtMost(slot.Sequence, Log.HighWatermark, "a proposal is accepted within the window");
         slot.Accept(proposal, LastNewView);
         Report(
             ProtocolEventKind.PrePrepared,
@@ -316,10 +317,8 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         // votes for it now, because f Byzantine replicas may send their COMMITs to only some of the others.
         if (MayAccept(slot) && !IsPrimary && slot.FindCommitted(Cluster.WeakQuorum) is { } valid)
         {
-            Accept(
-                slot,
-                slot.Buffered?.Digest == valid.Digest ? slot.Buffered : new(View, slot.Sequence, valid, Primary)
-            );
+            var signed = slot.Buffered?.Digest == valid.Digest ? slot.Buffered : null;
+            Accept(slot, signed ?? new(View, slot.Sequence, valid, Primary));
             return;
         }
 
@@ -337,6 +336,7 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
                 )
             )
             {
+                Invariant.Require(!(slot.LastPrepared?.View >= View), "P moves only to later views");
                 slot.MarkPrepared();
                 NotePrepared(slot.Sequence);
                 Report(ProtocolEventKind.Prepared, slot.Sequence, digest);
@@ -362,10 +362,14 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
     {
         if (slot.Votes(phase).Voters.Contains(Self) || Replica.IsDiverged)
             return;
-        Invariant.Require(
-            slot.Sequence <= Log.HighWatermark && slot.HasAccepted(digest),
-            "what is voted for is in the next VIEW-CHANGE"
-        );
+        Invariant.Require(IsActive && slot.Proposal?.Digest == digest, "a vote is for the accepted proposal");
+        Invariant.RequireAtMost(slot.Sequence, Log.HighWatermark, "a vote is within the window");
+        Invariant.Require(slot.HasAccepted(digest), "Q and the journal have what is voted for");
+        if (phase == VotePhase.Prepare)
+            Invariant.Require(!IsPrimary, "the primary sends no PREPARE");
+        else
+            Invariant.Require(slot.IsPrepared || slot.Committed?.Digest == digest, "COMMIT follows its record");
+
         var vote = new Vote(phase, View, slot.Sequence, digest, Self);
         Emit(Effect.Broadcast(vote));
         Count(slot, vote);
@@ -382,16 +386,8 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
                 return false;
             case VoteOutcome.Equivocation:
                 Ignore(IgnoreReason.Contradiction, vote.Sender);
-                Accuse(
-                    new(
-                        EvidenceKind.EquivocatingVote,
-                        vote.Sender,
-                        vote.View,
-                        vote.Sequence,
-                        tally.VoteOf(vote.Sender),
-                        vote.Digest
-                    )
-                );
+                var first = tally.VoteOf(vote.Sender);
+                Accuse(new(EvidenceKind.EquivocatingVote, vote.Sender, vote.View, vote.Sequence, first, vote.Digest));
                 return false;
         }
 

@@ -1,27 +1,18 @@
 namespace OrleansPbft.Core;
 
 /// <summary>The slots of (h, h + 2L]: the window, and one more window for the messages of faster peers.</summary>
-internal sealed class MessageLog
+internal sealed class MessageLog(ClusterSize cluster, int window)
 {
-    private readonly Slot?[] _ring;
-    private readonly ClusterSize _cluster;
-    private readonly int _window;
-
-    public MessageLog(ClusterSize cluster, int window)
-    {
-        _cluster = cluster;
-        _window = window;
-        _ring = new Slot[2 * window];
-    }
+    private readonly Slot?[] _ring = new Slot[2 * window];
 
     /// <summary>h: the last stable checkpoint, and the low watermark.</summary>
     public SequenceNumber LowWatermark { get; private set; }
 
     /// <summary>h + L: the last sequence number this replica votes for.</summary>
-    public SequenceNumber HighWatermark => LowWatermark.Plus(_window);
+    public SequenceNumber HighWatermark => LowWatermark.Plus(window);
 
     /// <summary>h + 2L: the last sequence number anything is kept for.</summary>
-    public SequenceNumber LastKept => LowWatermark.Plus(2L * _window);
+    public SequenceNumber LastKept => LowWatermark.Plus(2L * window);
 
     /// <summary>
     /// The highest sequence number at which a primary proposed or f + 1 replicas voted, and at least h. A single backup
@@ -41,16 +32,20 @@ internal sealed class MessageLog
     /// <summary>The slot of <paramref name="sequence"/>, which must be in (h, h + 2L].</summary>
     public Slot At(SequenceNumber sequence)
     {
+        Invariant.Require(Admits(sequence) == IgnoreReason.None, "the log has slots only in (h, h + 2L]");
         ref var slot = ref _ring[sequence.Value % _ring.Length];
-        slot ??= new(_cluster);
-        if (slot.Sequence != sequence)
-            slot.Reset(sequence);
+        slot ??= new(cluster);
+        if (slot.Sequence == sequence)
+            return slot;
+        Invariant.RequireEqual(slot.Sequence, SequenceNumber.Zero, "a slot is reused only after it was dropped");
+        slot.Reset(sequence);
         return slot;
     }
 
     /// <summary>Notes that something was proposed or voted for at <paramref name="sequence"/>.</summary>
     public void MarkOpen(SequenceNumber sequence)
     {
+        Invariant.RequireAtMost(sequence, LastKept, "only a slot of the log is open");
         HighestOpen = SequenceNumber.Max(HighestOpen, sequence);
     }
 
@@ -84,6 +79,8 @@ internal sealed class MessageLog
     /// <summary>Drops everything up to <paramref name="checkpoint"/> and moves the window there.</summary>
     public void Truncate(SequenceNumber checkpoint)
     {
+        Invariant.RequireAtLeast(checkpoint, LowWatermark, "the low watermark never goes back");
+
         // Clear dropped slots at once, not when they are reused: a batch keeps the whole buffer alive in which it was
         // received.
         for (var n = LowWatermark.Next; n <= checkpoint; n = n.Next)

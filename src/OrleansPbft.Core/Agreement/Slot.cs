@@ -88,6 +88,7 @@ internal sealed class Slot(ClusterSize cluster)
     /// </summary>
     public void AddToQ(PrePrepare proposal, NewView? newView)
     {
+        Invariant.RequireEqual(proposal.Sequence, Sequence, "a proposal is kept in its own slot");
         if (newView is not null && !(AcceptedAfter?.View > newView.View))
             AcceptedAfter = newView;
         if (_prePrepared.Exists(entry => entry.Digest == proposal.Digest && entry.View >= proposal.View))
@@ -126,8 +127,9 @@ internal sealed class Slot(ClusterSize cluster)
     /// <summary>Marks the accepted proposal as prepared, and makes it the entry of P.</summary>
     public void MarkPrepared()
     {
+        Invariant.Require(Proposal is not null, "only an accepted proposal is prepared");
         IsPrepared = true;
-        LastPrepared = new(Sequence, Proposal!.Digest, Proposal.View);
+        LastPrepared = new(Sequence, Proposal.Digest, Proposal.View);
     }
 
     /// <summary>The batch that at least <paramref name="commits"/> COMMITs name, if it is here.</summary>

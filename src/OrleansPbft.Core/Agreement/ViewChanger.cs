@@ -39,6 +39,7 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
     /// </summary>
     public void StartViewChange(View next)
     {
+        Invariant.RequireAbove(next, View, "the view only increases");
         agreement.LeaveView(next);
         _missing.Clear();
         Report(ProtocolEventKind.ViewChangeStarted, Replica.LastExecuted);
@@ -89,18 +90,8 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
         else
         {
             Ignore(IgnoreReason.Contradiction, viewChange.Sender);
-            Accuse(
-                new(
-                    EvidenceKind.EquivocatingViewChange,
-                    viewChange.Sender,
-                    viewChange.View,
-                    default,
-                    default,
-                    default,
-                    known.Envelope,
-                    viewChange.Envelope
-                )
-            );
+            var evidence = new Evidence(EvidenceKind.EquivocatingViewChange, viewChange.Sender, viewChange.View);
+            Accuse(evidence with { FirstEnvelope = known.Envelope, SecondEnvelope = viewChange.Envelope });
         }
     }
 
@@ -120,17 +111,8 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
         else if (!newView.Decision.Equals(ViewChangeDecision.Decide(Cluster, newView.ViewChanges)))
         {
             Ignore(IgnoreReason.WrongNewView, newView.Sender);
-            Accuse(
-                new(
-                    EvidenceKind.WrongNewView,
-                    newView.Sender,
-                    newView.View,
-                    newView.Decision.Start.Sequence,
-                    default,
-                    default,
-                    newView.Envelope
-                )
-            );
+            var (view, start) = (newView.View, newView.Decision.Start.Sequence);
+            Accuse(new(EvidenceKind.WrongNewView, newView.Sender, view, start, FirstEnvelope: newView.Envelope));
             if (newView.View == View)
                 Raise(new ReplicaEvent.PrimaryEquivocated());
         }
@@ -220,6 +202,9 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
 
     private void SendViewChange()
     {
+        Invariant.Require(!IsActive, "no vote follows a VIEW-CHANGE in the view that it ends");
+        Invariant.Require(!(_viewChanges[Self.Index]?.View >= View), "a replica has one VIEW-CHANGE for a view");
+        Invariant.RequireEqual(_log.LowWatermark, LowWatermark, "P and Q begin at the certificate beside them");
         var slots = _log.SlotsUpTo(_log.HighWatermark);
         var prepared = slots.Select(static slot => slot.LastPrepared).OfType<LogEntry>();
         var prePrepared = slots.SelectMany(static slot => slot.PrePrepared.OrderBy(static entry => entry.Digest));
@@ -234,6 +219,7 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
     /// </summary>
     private void TryBeginView()
     {
+        Invariant.Require(IsPrimary && !IsActive, "only its primary begins a view, and only once");
         ImmutableArray<ViewChange> set = [.. _viewChanges.OfType<ViewChange>().Where(one => one.View == View)];
         if (ViewChangeDecision.Decide(Cluster, set) is not { } decision || !HasWindowFor(set))
             return;
@@ -273,6 +259,9 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
     /// </summary>
     private void Enter(NewView newView)
     {
+        Invariant.Require(!IsPast(newView), "a view is entered once, and never after it was left");
+        Invariant.Require(newView.Sender == Cluster.PrimaryOf(newView.View), "a NEW-VIEW is from its primary");
+        Invariant.RequireAtLeast(newView.ViewChanges.Length, Cluster.Quorum, "a NEW-VIEW has q VIEW-CHANGEs");
         var (start, reproposals) = newView.Decision;
         _missing.Clear();
         ForgetDisproved(newView);
@@ -304,6 +293,7 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
             return batch;
         var holders = set.Where(one => one.Names(slot.Sequence, digest))
             .Aggregate(ReplicaSet.Empty, static (all, one) => all.With(one.Sender));
+        Invariant.RequireAtLeast(holders.Count, Cluster.WeakQuorum, "f + 1 VIEW-CHANGEs name each re-proposal");
         _missing[slot.Sequence] = new(slot.Sequence, digest, holders);
         return null;
     }

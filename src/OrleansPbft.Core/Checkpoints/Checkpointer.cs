@@ -60,6 +60,8 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
     /// <summary>Keeps the state after a multiple of K for peers that fall behind, and signs its digest.</summary>
     public void OnCheckpointReached(StateSnapshot snapshot)
     {
+        var newest = _snapshots is [.., var last] ? last.Sequence : SequenceNumber.Zero;
+        Invariant.RequireAbove(snapshot.Sequence, newest, "checkpoints are reached in order");
         _snapshots.Add(snapshot);
         if (IsStateDurable)
             Sign(snapshot);
@@ -117,6 +119,8 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
         var (sequence, digest) = certificate.Id;
         if (sequence <= Stable.Sequence)
             return;
+        Invariant.Require(sequence.Value % Options.CheckpointInterval == 0, "h is a multiple of K");
+        Invariant.RequireAtLeast(certificate.Checkpoints.Length, Cluster.Quorum, "a certificate has q signers");
         var own = IsDiverged ? null : FindSnapshot(sequence);
         if (own is not null && own.Digest != digest)
         {
@@ -152,6 +156,7 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
     /// </summary>
     public void OnStateRestored(StateSnapshot snapshot)
     {
+        Invariant.RequireEqual(snapshot.Sequence, Stable.Sequence, "a fetched state is the one at h");
         if (_wrongState is { } wrong)
         {
             var differences = wrong.NameDifferences(snapshot);
@@ -230,6 +235,7 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
 
     private void Sign(StateSnapshot snapshot)
     {
+        Invariant.Require(IsStateDurable, "a CHECKPOINT is signed only for a state that survives a crash");
         if (IsDiverged || snapshot.Sequence <= Stable.Sequence)
             return;
         var own = new Checkpoint(snapshot.Sequence, snapshot.Digest, Self);

@@ -183,7 +183,7 @@ internal sealed class ClientSession
     /// Notes which replicas the host cannot reach. While the primary is one of them, requests go to all replicas at
     /// once.
     /// </summary>
-    public void OnUnreachable(Instant now, ReplicaSet unreachable, ICollection<ClientEffect> effects)
+    public void OnLost(Instant now, ReplicaSet unreachable, ICollection<ClientEffect> effects)
     {
         _unreachable = unreachable;
         foreach (var (number, request) in _inFlight.OrderBy(static entry => entry.Key))
@@ -230,6 +230,7 @@ internal sealed class ClientSession
             WasBroadcast = _unreachable.Contains(Primary),
         };
         _inFlight.Add(number, request);
+        Invariant.RequireAtMost(_inFlight.Count, _options.Window, "the requests in flight fit in the window");
         var to = request.WasBroadcast ? _options.Cluster.All : ReplicaSet.Empty.With(Primary);
         effects.Add(ClientEffect.Send(number, to));
         WakeBy(request.Due, effects);
@@ -311,6 +312,8 @@ internal sealed class ClientSession
 
     private void Complete(Instant now, long number, AcceptedReply accepted, ICollection<ClientEffect> effects)
     {
+        Invariant.RequireAtLeast(accepted.Agreed.Count, _options.Cluster.WeakQuorum, "f + 1 replies agree");
+        Invariant.Require(number >= _oldestInFlight && number <= _last, "only a request in flight completes");
         _inFlight.Remove(number);
         if (Reply.IsExecution(accepted.Reply.Status))
         {
@@ -348,6 +351,7 @@ internal sealed class ClientSession
     {
         while (_oldestInFlight <= _last && !_inFlight.ContainsKey(_oldestInFlight))
             _oldestInFlight++;
+        Invariant.RequireAtMost(_inFlight.Count, _last + 1 - _oldestInFlight, "the window passes no open request");
     }
 
     private void UpdateView()

@@ -35,8 +35,7 @@ internal sealed record AcceptedRead(
 /// they are not.
 /// </summary>
 /// <remarks>
-/// <para>This is the fourth state machine of the core. Like the others, it neither sends nor signs, and is told the
-/// time. One object is one read.</para>
+/// <para>It neither sends nor signs: its host begins by sending the read to all replicas.</para>
 /// <para><b>The rule.</b> Each answer says two things: the results come from the state after e, and p was the highest
 /// sequence number that the replica had ever prepared when the read arrived. Once q replicas have answered, let P be
 /// the q-th smallest p: q replicas named P or less. A result is accepted when f + 1 replicas give it, each with e at or
@@ -60,15 +59,15 @@ internal sealed record AcceptedRead(
 /// second, because they came after the read began. So the replicas must only catch up with what they named then, not
 /// with everything prepared since.</para>
 /// </remarks>
-internal sealed class QuorumRead
+/// <param name="number">The read's number, never used before by this client.</param>
+/// <param name="timeout">After this time without an acceptable answer, the operations are to be ordered.</param>
+internal sealed class QuorumRead(ClusterSize cluster, ClientId client, long number, Instant now, TimeSpan timeout)
 {
-    private readonly ClusterSize _cluster;
-    private readonly ClientId _client;
-    private readonly long _number;
-    private readonly TimeSpan _pause;
-    private readonly Instant _giveUpAt;
-    private readonly ReadReply?[] _newest;
-    private readonly long[] _prepared;
+    private readonly ClusterSize _cluster = cluster;
+    private readonly TimeSpan _pause = timeout / 64;
+    private readonly Instant _giveUpAt = now.Plus(timeout);
+    private readonly ReadReply?[] _newest = new ReadReply?[cluster.Replicas];
+    private readonly long[] _prepared = new long[cluster.Replicas];
     private ReplicaSet _answered; // since the read began
     private ReplicaSet _answeredThisRound; // since the read was last sent
     private ReplicaSet _refusedThisRound;
@@ -77,22 +76,8 @@ internal sealed class QuorumRead
     private bool _wasResent;
     private bool _isOver;
 
-    /// <summary>Begins a read, which its host sends to all replicas.</summary>
-    /// <param name="number">The read's number, never used before by this client.</param>
-    /// <param name="timeout">After this time without an acceptable answer, the operations are to be ordered.</param>
-    public QuorumRead(ClusterSize cluster, ClientId client, long number, Instant now, TimeSpan timeout)
-    {
-        _cluster = cluster;
-        _client = client;
-        _number = number;
-        _giveUpAt = now.Plus(timeout);
-        _pause = timeout / 64;
-        _newest = new ReadReply?[cluster.Replicas];
-        _prepared = new long[cluster.Replicas];
-    }
-
     /// <summary>When to call <see cref="Tick"/>.</summary>
-    public Instant Due => _resendAt < _giveUpAt ? _resendAt : _giveUpAt;
+    public Instant Due => Instant.Min(_resendAt, _giveUpAt);
 
     /// <summary>The answer, once there is one.</summary>
     public AcceptedRead? Accepted { get; private set; }
@@ -104,7 +89,7 @@ internal sealed class QuorumRead
     /// <summary>Takes an authenticated answer.</summary>
     public ReadStep OnReply(Instant now, ReadReply reply)
     {
-        if (_isOver || reply.Client != _client || reply.Number != _number || !_cluster.Contains(reply.Sender))
+        if (_isOver || reply.Client != client || reply.Number != number || !_cluster.Contains(reply.Sender))
             return ReadStep.Wait;
 
         if (reply.Status == ReadStatus.Busy)
@@ -112,8 +97,7 @@ internal sealed class QuorumRead
             _refusedThisRound = _refusedThisRound.With(reply.Sender);
             var after = RetryHint.Decode(reply.Results.Span, otherwise: _pause);
             // A Byzantine replica may say "never" or "at once"; that only costs this read its second chance.
-            if (after < _retryAfter)
-                _retryAfter = after;
+            _retryAfter = TimeSpans.Min(_retryAfter, after);
         }
         else
         {
@@ -132,9 +116,7 @@ internal sealed class QuorumRead
             return ReadStep.Wait;
         if (now >= _giveUpAt)
             return End(ReadStep.Order);
-        if (now < _resendAt)
-            return ReadStep.Wait;
-        return Resend();
+        return now < _resendAt ? ReadStep.Wait : Resend();
     }
 
     private void Record(ReadReply reply)
@@ -182,6 +164,7 @@ internal sealed class QuorumRead
     /// <summary>P: the q-th smallest p.</summary>
     private long QuorumPrepared()
     {
+        Invariant.RequireAtLeast(_answered.Count, _cluster.Quorum, "P is taken from q answers");
         Span<long> named = stackalloc long[ClusterSize.MaxReplicas];
         var count = 0;
         foreach (var replica in _answered)
@@ -224,9 +207,7 @@ internal sealed class QuorumRead
             IsRefused ? _retryAfter
             : haveAllReplied ? TimeSpan.Zero
             : _pause;
-        var at = now.Plus(pause);
-        if (at < _resendAt)
-            _resendAt = at;
+        _resendAt = Instant.Min(_resendAt, now.Plus(pause));
         return now >= _resendAt ? Resend() : ReadStep.Wait;
     }
 
@@ -234,6 +215,7 @@ internal sealed class QuorumRead
 
     private ReadStep Resend()
     {
+        Invariant.Require(!_wasResent, "a read is resent at most once");
         _wasResent = true;
         _resendAt = Instant.Never;
         _answeredThisRound = ReplicaSet.Empty;
@@ -244,6 +226,7 @@ internal sealed class QuorumRead
 
     private ReadStep End(ReadStep step)
     {
+        Invariant.Require(!_isOver, "a read has one outcome");
         _isOver = true;
         _resendAt = Instant.Never;
         return step;

@@ -1,6 +1,6 @@
-using System.Buffers.Binary;
 using System.Collections.Immutable;
 using System.Runtime.InteropServices;
+using System.Security.Cryptography;
 
 namespace OrleansPbft.Core;
 
@@ -29,15 +29,13 @@ internal static class BatchEncoding
             length += RequestHeaderBytes + request.Envelope.Length;
 
         var encoding = new byte[length];
-        var rest = encoding.AsSpan();
-        BinaryPrimitives.WriteInt64LittleEndian(rest, timestamp.Microseconds);
-        BinaryPrimitives.WriteUInt32LittleEndian(rest[sizeof(long)..], (uint)requests.Length);
-        rest = rest[HeaderBytes..];
+        var writer = new WireWriter(encoding);
+        writer.WriteInt64(timestamp.Microseconds);
+        writer.WriteLength(requests.Length);
         foreach (var request in requests)
         {
-            BinaryPrimitives.WriteUInt32LittleEndian(rest, (uint)request.Envelope.Length);
-            request.Envelope.Span.CopyTo(rest[RequestHeaderBytes..]);
-            rest = rest[(RequestHeaderBytes + request.Envelope.Length)..];
+            writer.WriteLength(request.Envelope.Length);
+            writer.WriteBytes(request.Envelope.Span);
         }
 
         return new(timestamp, requests, encoding, DigestOf(encoding));
@@ -88,9 +86,7 @@ internal static class BatchEncoding
     /// <summary>Computes d from the canonical bytes of a batch.</summary>
     public static Digest DigestOf(ReadOnlySpan<byte> encoding)
     {
-        using var hash = System.Security.Cryptography.IncrementalHash.CreateHash(
-            System.Security.Cryptography.HashAlgorithmName.SHA256
-        );
+        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         hash.AppendData(Domain);
         hash.AppendData(encoding);
         Span<byte> bytes = stackalloc byte[Digest.Bytes];

@@ -97,12 +97,15 @@ internal static class CertificateEncoding
         input = default;
         var reader = new WireReader(frame.Body);
         IPeerMessage? message = null;
-        var reason = frame.Kind switch
-        {
-            MessageKind.ViewChange => TryReadViewChange(ref reader, frame, limits, verify, out message),
-            MessageKind.NewView => TryReadNewView(ref reader, frame, limits, verify, out message),
-            _ => TryReadStableCheckpoint(ref reader, frame, limits, verify, out message),
-        };
+        var reason = RejectReason.None;
+        if (frame.Kind == MessageKind.ViewChange)
+            reason = TryReadViewChange(ref reader, frame, limits, verify, out message);
+        else if (frame.Kind == MessageKind.NewView)
+            reason = TryReadNewView(ref reader, frame, limits, verify, out message);
+        else if (ReadCertificate(ref reader, limits, verify) is { } certificate)
+            message = new StableCheckpoint(certificate, frame.Replica);
+        else
+            reason = RejectReason.BadCertificate;
         if (reason != RejectReason.None)
             return reason;
         if (reader.Remaining > 0)
@@ -113,19 +116,6 @@ internal static class CertificateEncoding
 
     private static bool IsNamedStart(CheckpointCertificate certificate) =>
         certificate is { Checkpoints.IsEmpty: true, Sequence.Value: > 0 };
-
-    private static RejectReason TryReadStableCheckpoint(
-        ref WireReader reader,
-        in EnvelopeFrame frame,
-        WireLimits limits,
-        FrameVerifier verify,
-        out IPeerMessage? message
-    )
-    {
-        var certificate = ReadCertificate(ref reader, limits, verify);
-        message = certificate is null ? null : new StableCheckpoint(certificate, frame.Replica);
-        return message is null ? RejectReason.BadCertificate : RejectReason.None;
-    }
 
     private static RejectReason TryReadViewChange(
         ref WireReader reader,
@@ -140,16 +130,10 @@ internal static class CertificateEncoding
             return RejectReason.Malformed;
         if (ReadCertificate(ref reader, limits, verify) is not { Sequence.Value: var stable } certificate)
             return RejectReason.BadCertificate;
+        var window = limits.LogWindow;
         if (
-            !TryReadEntries(ref reader, stable, view, limits.LogWindow, perSequence: 1, out var prepared)
-            || !TryReadEntries(
-                ref reader,
-                stable,
-                view,
-                limits.LogWindow,
-                ViewChange.MaxPrePrepared,
-                out var prePrepared
-            )
+            !TryReadEntries(ref reader, stable, view, window, perSequence: 1, out var prepared)
+            || !TryReadEntries(ref reader, stable, view, window, ViewChange.MaxPrePrepared, out var prePrepared)
         )
             return RejectReason.Malformed;
         message = new ViewChange(new(view), certificate, prepared, prePrepared, frame.Replica, frame.Envelope);

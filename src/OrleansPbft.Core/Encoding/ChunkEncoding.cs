@@ -107,9 +107,7 @@ internal static class ChunkEncoding
         sequence = default;
         count = 0;
         if (
-            !reader.TryReadInt64(out var number)
-            || number < 0
-            || number > WireLimits.MaxNumber
+            !reader.TryReadNumber(min: 0, out var number)
             || number % limits.CheckpointInterval != 0
             || !reader.TryReadLength(out count)
         )

@@ -206,11 +206,9 @@ internal static class MessageEncoding
             return RejectReason.Malformed;
 
         var reason = TryReadOperations(ref reader, count, limits, out var operations);
+        var id = new RequestId(client, new(session), number);
         if (reason == RejectReason.None)
-            request = new(new(client, new(session), number), operations, frame.Envelope)
-            {
-                KeyGeneration = keyGeneration,
-            };
+            request = new(id, operations, frame.Envelope) { KeyGeneration = keyGeneration };
         return reason;
     }
 
@@ -265,7 +263,7 @@ internal static class MessageEncoding
         return reason;
     }
 
-    private static void WriteOperations(ref WireWriter writer, scoped ReadOnlySpan<ReadOnlyMemory<byte>> operations)
+    public static void WriteOperations(ref WireWriter writer, scoped ReadOnlySpan<ReadOnlyMemory<byte>> operations)
     {
         writer.WriteLength(operations.Length);
         foreach (var operation in operations)

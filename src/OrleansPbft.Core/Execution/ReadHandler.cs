@@ -85,6 +85,7 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
 
     private void Answer(Read read, SequenceNumber prepared)
     {
+        Invariant.Require(CanAnswer, "a read is answered only from a right and durable state");
         var results = state.Query(read, out var work);
         _admission.Charge(read.Client, work);
         if (results is not null)

@@ -46,6 +46,8 @@ internal sealed class ReadReply(
     /// </summary>
     public long KeyGeneration { get; init; }
 
+    public int BodyBytes => MessageEncoding.MinReadReplyBodyBytes + Results.Length;
+
     public override string ToString() =>
         $"READ-REPLY {Client.ToString()[..8]}/{Number} e:{Executed} p:{Prepared} {Status} from {Sender}";
 }

@@ -32,13 +32,7 @@ internal sealed class Request(
             length += sizeof(uint) + operation.Length;
         var rented = ArrayPool<byte>.Shared.Rent(length);
         var writer = new WireWriter(rented);
-        writer.WriteLength(Operations.Length);
-        foreach (var operation in Operations)
-        {
-            writer.WriteLength(operation.Length);
-            writer.WriteBytes(operation.Span);
-        }
-
+        MessageEncoding.WriteOperations(ref writer, Operations.AsSpan());
         var digest = Digest.Of(rented.AsSpan(0, length));
         ArrayPool<byte>.Shared.Return(rented);
         return digest;

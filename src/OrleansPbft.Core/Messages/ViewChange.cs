@@ -29,7 +29,6 @@ internal sealed record ViewChange(
     /// <summary>The most digests that Q names for one n. Those of the latest views stay.</summary>
     public const int MaxPrePrepared = 4;
 
-    /// <summary>h.</summary>
     public SequenceNumber StableCheckpoint => Certificate.Sequence;
 
     public MessageKind Kind => MessageKind.ViewChange;

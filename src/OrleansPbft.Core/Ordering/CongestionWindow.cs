@@ -51,9 +51,10 @@ internal sealed class CongestionWindow(ProtocolOptions options)
     /// <summary>Notes that a batch was executed, and adjusts the limit.</summary>
     public void Finish(Mark mark, Instant now)
     {
+        Invariant.RequireAtMost(mark.Bytes, _bytesInFlight, "only a batch in flight is finished");
         (_bytesInFlight, _last) = (_bytesInFlight - mark.Bytes, (mark.ProposedAt, now));
         // Late votes can make either one short.
-        var took = TimeSpans.Max(mark.ProposingTime, now.Since(mark.Since)); 
+        var took = TimeSpans.Max(mark.ProposingTime, now.Since(mark.Since));
         var unexplained = took - (_period * ((double)mark.BytesInFlight / MinBytesPerPeriod));
         // At most three message delays, of a tenth of the period each.
         _baseLatency = TimeSpans.Min(TimeSpans.Min(took, _period * 0.3), TimeSpans.Max(unexplained, _baseLatency));

@@ -11,19 +11,19 @@ namespace OrleansPbft.Core;
 /// <see cref="RequestPool"/>, which keeps each until it is executed, and repeats what the leader may have lost.
 /// Deterministic, synchronous and not thread-safe, like the replica.
 /// </remarks>
-internal sealed class Leader
+internal sealed class Leader(ReplicaId self, ProtocolOptions options)
 {
-    private readonly ReplicaId _self;
-    private readonly ProtocolOptions _options;
+    private readonly ProtocolOptions _options = options;
     private readonly RequestQueue _queue = new();
     private readonly HashSet<RequestId> _known = []; // in the queue, or proposed and not executed
     private readonly Queue<(PrePrepare Proposal, CongestionWindow.Mark Mark)> _outstanding = [];
-    private readonly PipelineLoad _load;
-    private readonly SessionCounter _sessions;
-    private CongestionWindow _window;
+    private readonly PipelineLoad _load = new(period: options.RequestTimeout / 20);
+    private readonly SessionCounter _sessions = new(period: options.RequestTimeout / 20, options.MaxBatchSize);
+    private CongestionWindow _window = new(options);
     private View _view;
     private bool _leads;
     private SequenceNumber _next;
+    private SequenceNumber _lastProposed; // in this view
     private SequenceNumber _lastExecuted;
     private SequenceNumber _stableCheckpoint;
     private SequenceNumber _requestedCheckpoint;
@@ -37,16 +37,6 @@ internal sealed class Leader
     private Instant _executedAt; // when a batch was last executed
     private TimeSpan _lastTook; // how long the last batch took, from its proposal to its execution
     private Instant _wakeAt = Instant.Never;
-
-    /// <summary>Starts a leader that does not lead until its replica says so.</summary>
-    public Leader(ReplicaId self, ProtocolOptions options)
-    {
-        _self = self;
-        _options = options;
-        _load = new(period: options.RequestTimeout / 20);
-        _sessions = new(period: options.RequestTimeout / 20, options.MaxBatchSize);
-        _window = new(options);
-    }
 
     /// <summary>How many requests wait to be proposed.</summary>
     public int Queued => _queue.Count;
@@ -86,7 +76,9 @@ internal sealed class Leader
 
         while (IsTimeToPropose(outbox))
             Propose(outbox);
-        _load.SetIdle( _outstanding.Count == 0 && (_burst is null || _queue.Count == 0));
+        Invariant.RequireAtMost(_outstanding.Count, _options.Pipeline, "the pipeline is within its limit");
+        Invariant.RequireAtMost(_queue.Count, _known.Count, "a request is queued at most once");
+        _load.SetIdle(_outstanding.Count == 0 && (_burst is null || _queue.Count == 0));
     }
 
     private void OnOrder(Request request)
@@ -113,6 +105,8 @@ internal sealed class Leader
             // Updates can overtake each other, and nothing may be proposed twice in a view.
             if (update.View != _view || update.NextSequence > _next)
                 _next = update.NextSequence;
+            if (update.View != _view)
+                _lastProposed = SequenceNumber.Zero;
             _view = update.View;
             _leads = update.IsPrimary;
             _queue.Clear();
@@ -251,22 +245,23 @@ internal sealed class Leader
     /// </summary>
     private void Propose(Outbox outbox)
     {
+        Invariant.Require(_leads, "only the primary of an active view proposes");
+        Invariant.RequireAbove(_next, _lastProposed, "no sequence number is proposed twice in a view");
+        Invariant.RequireAtMost(_next, _stableCheckpoint.Plus(_options.LogWindow), "a proposal is in the window");
+
         // Our own clock, and no earlier batch's time: the log may hold any time that a faulty primary invented.
         var timestamp = new Instant(Math.Clamp(_now.Microseconds + _wallOffset, 0, WireLimits.MaxTimestamp));
         var batch = BatchEncoding.Encode(timestamp, TakeBatch());
-        var proposal = new PrePrepare(_view, _next, batch, _self);
-        Invariant.Require(
-            !_outstanding.Any(one => one.Proposal.Sequence >= _next),
-            "nothing is proposed twice in a view"
-        );
+        var proposal = new PrePrepare(_view, _next, batch, self);
+        Invariant.RequireAtMost(batch.Requests.Length, _options.MaxBatchSize, "a batch is within its limit");
         if (_next == _requestedCheckpoint)
             _mayPadAt = _now.Plus(_options.CheckpointRequestPause);
-        _next = _next.Next;
+        (_lastProposed, _next) = (_next, _next.Next);
         _burst = null;
         _outstanding.Enqueue((proposal, _window.Add(batch.Encoding.Length, _now)));
 
         var (sequence, requests) = (proposal.Sequence, batch.Requests.Length);
-        outbox.Add(Effect.Report(ProtocolEventKind.Proposed, _view, sequence, batch.Digest, _self, requests, batch));
+        outbox.Add(Effect.Report(ProtocolEventKind.Proposed, _view, sequence, batch.Digest, self, requests, batch));
         outbox.Add(Effect.Persist(JournalRecordKind.PrePrepared, _view, sequence, batch.Digest, proposal));
         outbox.Add(Effect.Broadcast(proposal));
     }

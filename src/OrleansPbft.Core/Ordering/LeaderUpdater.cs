@@ -64,6 +64,8 @@ internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState stat
             && (!leads || (sent.LastExecuted == Replica.LastExecuted && sent.StableCheckpoint == LowWatermark));
         if (isKnown && _evicted is null)
             return;
+        Invariant.Require(!(_sent?.View > Replica.View), "the leader is told of views in order");
+        Invariant.Require(!leads || _firstFree > SequenceNumber.Zero, "the leader knows where to begin");
         _sent = new(Replica.View, leads, leads ? _firstFree : SequenceNumber.Zero, Replica.LastExecuted, LowWatermark)
         {
             Evicted = _evicted,

@@ -29,7 +29,6 @@ internal sealed class RequestQueue
     private readonly Queue<Lane> _turns = [];
     private readonly List<Lane> _idle = [];
 
-    /// <summary>How many requests wait.</summary>
     public int Count { get; private set; }
 
     /// <summary>
@@ -134,11 +133,9 @@ internal sealed class RequestQueue
     }
 
     /// <summary>Takes the request whose turn it is. It is in flight until <see cref="Finish"/>.</summary>
-    /// <exception cref="InvalidOperationException">None waits within its client's share.</exception>
     public Request Take()
     {
-        if (Peek() is null)
-            throw new InvalidOperationException("No request waits within its client's share.");
+        Invariant.Require(Peek() is not null, "a request is taken only within its client's share");
         var lane = _turns.Peek();
         var request = lane.Take().Request;
         Count--;
@@ -157,6 +154,7 @@ internal sealed class RequestQueue
     public void Finish(RequestId id, Instant until)
     {
         var lane = _byClient[id.Client]; // it stays while anything of it is in flight
+        Invariant.RequireAbove(lane.InFlight, 0, "only a request in flight is finished");
         lane.InFlight--;
         lane.Answered++;
         if (lane.MaxInFlight < int.MaxValue)

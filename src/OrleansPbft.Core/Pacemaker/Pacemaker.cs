@@ -142,24 +142,20 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
 
         var isSuspicionDue = UpdateSuspicion();
         var isSuspected = CountSuspecting() >= Cluster.WeakQuorum;
-        if (isSuspected && TryGiveUp())
+        var wanted = isSuspected && IsViewOver ? ViewWantedBy(Cluster.WeakQuorum) : Replica.View.Next;
+        if (isSuspected && wanted > WantedView)
+        {
+            GiveUpBefore(wanted);
             isSuspicionDue = true;
+        }
+
         if (isSuspicionDue)
             BroadcastSuspicion();
         var next = isSuspected ? ViewWantedBy(Cluster.Quorum) : Replica.View;
         if (next <= Replica.View)
             return;
+        Invariant.RequireAtLeast(WantedView, next, "a replica leaves only views that it has given up");
         Raise(new ReplicaEvent.ViewEnded(next));
-    }
-
-    /// <summary>Gives up the view, or as many views as f + 1 others. Returns false if it already has.</summary>
-    private bool TryGiveUp()
-    {
-        var wanted = IsViewOver ? ViewWantedBy(Cluster.WeakQuorum) : Replica.View.Next;
-        if (wanted <= WantedView)
-            return false;
-        GiveUpBefore(wanted);
-        return true;
     }
 
     /// <summary>Why this replica suspects the current view now.</summary>
@@ -201,6 +197,7 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
 
     private void BroadcastSuspicion()
     {
+        Invariant.Require(HasGivenUp || _cause != SuspicionCause.None, "a SUSPECT has a cause");
         _repeatAt = _cause == SuspicionCause.None ? Instant.Never : Now.Plus(Lease / SendsPerLease);
         var view = HasGivenUp ? new(WantedView.Number - 1) : Replica.View;
         Emit(Effect.Broadcast(new Suspect(view, Self) { At = Context.Clock.WallTime, IsFinal = HasGivenUp }));
@@ -214,6 +211,7 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
         var cause =
             _cause == SuspicionCause.None && _timers.IsRotationExpected(Now) ? SuspicionCause.TermEnded : _cause;
         NoteWanted(Self, wanted);
+        Invariant.Require(HasGivenUp, "a view is given up before that is recorded");
         Emit(Effect.Persist(JournalRecordKind.ViewsGivenUp, wanted, SequenceNumber.Zero, Digest.Zero));
         var givenUp = new View(wanted.Number - 1);
         Emit(Effect.Report(ProtocolEventKind.ViewGivenUp, givenUp, Replica.LastExecuted, amount: (long)cause));
@@ -224,6 +222,7 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
     /// </summary>
     private void BeginView()
     {
+        Invariant.RequireAtLeast(Replica.View, _timedView, "the timers never return to an earlier view");
         EndSuspicion();
         if (_timedView == Replica.View)
             return;

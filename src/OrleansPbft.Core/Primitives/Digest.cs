@@ -61,15 +61,7 @@ public readonly struct Digest : IEquatable<Digest>, IComparable<Digest>
     public override int GetHashCode() => _a.GetHashCode();
 
     /// <summary>Orders digests as their bytes do.</summary>
-    public int CompareTo(Digest other)
-    {
-        var order = _a.CompareTo(other._a);
-        if (order == 0)
-            order = _b.CompareTo(other._b);
-        if (order == 0)
-            order = _c.CompareTo(other._c);
-        return order != 0 ? order : _d.CompareTo(other._d);
-    }
+    public int CompareTo(Digest other) => (_a, _b, _c, _d).CompareTo((other._a, other._b, other._c, other._d));
 
     /// <summary>One of its four parts of 64 bits.</summary>
     internal ulong Word(int index) =>

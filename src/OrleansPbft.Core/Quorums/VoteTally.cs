@@ -37,7 +37,11 @@ internal sealed class VoteTally(int replicas)
     }
 
     /// <summary>What <paramref name="voter"/> voted for. Ask only for members of <see cref="Voters"/>.</summary>
-    public Digest VoteOf(ReplicaId voter) => _digests[voter.Index];
+    public Digest VoteOf(ReplicaId voter)
+    {
+        Invariant.Require(Voters.Contains(voter), "a cleared vote is never read");
+        return _digests[voter.Index];
+    }
 
     /// <summary>What <paramref name="voter"/> voted for; null if it has not voted.</summary>
     public Digest? Find(ReplicaId voter) => Voters.Contains(voter) ? _digests[voter.Index] : null;

@@ -58,6 +58,8 @@ internal sealed class PendingRequests(ProtocolOptions options)
         client.Requests.AddLast(pending.ClientNode);
         _bytes += request.Envelope.Length;
         client.Bytes += request.Envelope.Length;
+        Invariant.RequireAtMost(Count, options.MaxPendingRequests, "the pool has at most MaxPendingRequests");
+        Invariant.RequireAtMost(_bytes, options.MaxPendingBytes, "the pool has at most MaxPendingBytes");
         return pending;
     }
 
@@ -74,6 +76,7 @@ internal sealed class PendingRequests(ProtocolOptions options)
             client.Sessions.Remove(id.Session);
         if (client.Requests.Count == 0)
             _byClient.Remove(id.Client);
+        Invariant.Require(Count > 0 || (_bytes == 0 && _byClient.Count == 0), "an empty pool has nothing in use");
         return pending;
     }
 

@@ -113,6 +113,7 @@ internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(con
     {
         while (NextDue <= Now && _queue.Next(Now) is { Request: var request } pending)
         {
+            Invariant.Require(Replica.IsActive && _pending.Contains(request.Id), "only a pending request is forwarded");
             if (Replica.IsStateDurable && RemoveIfSettled(request))
                 continue;
             _queue.MarkForwarded(pending, Now);
@@ -152,6 +153,7 @@ internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(con
         {
             if (_pending.FindEvictionCandidate(request.Id, request.Envelope.Length) is not { } victim)
                 return false;
+            Invariant.Require(victim.Id.Client != request.Id.Client, "a client never evicts its own request");
             RefuseBusy(victim);
             Evict(victim.Id);
         }

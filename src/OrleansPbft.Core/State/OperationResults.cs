@@ -23,38 +23,29 @@ internal static class OperationResults
     public static bool TryRead(ReadOnlyMemory<byte> encoding, out ImmutableArray<OperationResult> results)
     {
         results = [];
-        var span = encoding.Span;
-        if (span.Length < HeaderBytes)
-            return false;
-
-        var count = BinaryPrimitives.ReadUInt32LittleEndian(span);
-        if (count > (uint)(span.Length - HeaderBytes) / ResultHeaderBytes)
+        var reader = new WireReader(encoding);
+        if (!reader.TryReadLength(out var count) || count > (uint)reader.Remaining / ResultHeaderBytes)
             return false;
 
         var read = ImmutableArray.CreateBuilder<OperationResult>((int)count);
-        var at = HeaderBytes;
         for (var i = 0; i < count; i++)
         {
-            if (span.Length - at < ResultHeaderBytes)
+            if (
+                !reader.TryReadByte(out var status)
+                || (OperationStatus)status > OperationStatus.ResultTooLarge
+                || !reader.TryReadLength(out var length)
+                || !reader.TryReadBytes(length, out var data)
+            )
                 return false;
-            var status = (OperationStatus)span[at];
-            var length = BinaryPrimitives.ReadUInt32LittleEndian(span[(at + 1)..]);
-            at += ResultHeaderBytes;
-            if (status > OperationStatus.ResultTooLarge || length > (uint)(span.Length - at))
-                return false;
-            read.Add(new(status, encoding.Slice(at, (int)length)));
-            at += (int)length;
+            read.Add(new((OperationStatus)status, data));
         }
 
-        var rest = new WireReader(encoding[at..]);
-        if (rest.Remaining == LedgerIndexBytes && rest.TryReadNumber(0, out var first))
+        if (reader.Remaining > 0)
         {
+            if (reader.Remaining != LedgerIndexBytes || !reader.TryReadNumber(min: 0, out var first))
+                return false;
             for (var i = 0; i < count; i++)
                 read[i] = read[i] with { LedgerIndex = first + i };
-        }
-        else if (at != span.Length)
-        {
-            return false;
         }
 
         results = read.MoveToImmutable();

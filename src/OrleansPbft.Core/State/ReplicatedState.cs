@@ -202,10 +202,7 @@ internal sealed class ReplicatedState
     internal bool Execute(SequenceNumber sequence, Batch batch, View view, ReplicaId self, Outbox outbox)
     {
         Invariant.Require(!HasEnded && !IsLost, "nothing is executed after the end of an epoch, or without a state");
-        if (sequence != LastExecuted.Next)
-        {
-            throw new InvalidOperationException($"Batch {sequence} cannot follow {LastExecuted}.");
-        }
+        Invariant.RequireEqual(sequence, LastExecuted.Next, "batches are executed in order, without gaps");
 
         var before = (LastExecuted, LastTimestamp);
         LastExecuted = sequence;

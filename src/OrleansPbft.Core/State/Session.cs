@@ -69,6 +69,7 @@ internal sealed class Session(StateTree tree, SessionId id, ClientId client, int
     public void Record(CachedReply reply, int maxBytes)
     {
         var number = reply.Number;
+        Invariant.Require(StateOf(number) == RequestState.New, "a request is executed at most once");
         if (number > Highest)
         {
             // Forget the numbers that leave the window at once: what is kept must depend only on what was executed.

@@ -131,12 +131,14 @@ internal sealed class SessionTable(ProtocolOptions options)
         _heldByClient[session.Client] = _heldByClient.GetValueOrDefault(session.Client) + 1;
         _heldByAllowedBy[session.AllowedBy] = _heldByAllowedBy.GetValueOrDefault(session.AllowedBy) + 1;
         _resultBytes += session.ResultBytes;
+        Invariant.RequireAtMost(Count, options.MaxSessions, "the table has at most MaxSessions");
         return session;
     }
 
     private void Remove(Session expired)
     {
-        _removable.Remove(expired);
+        var wasRemovable = _removable.Remove(expired);
+        Invariant.Require(wasRemovable, "a session is removed only after its expiry and retention");
         _sessions.Remove((expired.Client, expired.Id));
         _resultBytes -= expired.ResultBytes;
         expired.Clear();

@@ -98,18 +98,8 @@ internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<St
     }
 
     /// <summary>Returns true when <paramref name="other"/> has trees of the same names, whatever is in them.</summary>
-    public bool HasTreesOf(in StateHeader other)
-    {
-        if (Trees.Length != other.Trees.Length)
-            return false;
-        for (var i = 0; i < Trees.Length; i++)
-        {
-            if (Trees[i].Name != other.Trees[i].Name)
-                return false;
-        }
-
-        return true;
-    }
+    public bool HasTreesOf(in StateHeader other) =>
+        Trees.Select(static tree => tree.Name).SequenceEqual(other.Trees.Select(static tree => tree.Name));
 
     public int EncodedBytes =>
         sizeof(long)

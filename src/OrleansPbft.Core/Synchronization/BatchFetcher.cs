@@ -65,6 +65,10 @@ internal sealed class BatchFetcher(ReplicaContext context) : ReplicaComponent(co
         }
         else
         {
+            Invariant.Require(
+                fetch.Digest == FetchBatch.AnyProposal || batch.Digest == fetch.Digest,
+                "the batch that is served is the one that was named"
+            );
             var proposal =
                 slot is { Reproposed: null, Proposal: { } own }
                 && own.Digest == batch.Digest

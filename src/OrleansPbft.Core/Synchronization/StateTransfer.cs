@@ -128,7 +128,8 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
 
     public void OnChunks(Chunks chunks)
     {
-        var donor = Array.Find(_donors, one => one.Id == chunks.Sender)!;
+        var donor = Array.Find(_donors, one => one.Id == chunks.Sender);
+        Invariant.Require(donor is not null, "CHUNKS come only from peers");
         if (donor.Unanswered > 0)
             donor.Unanswered--;
         if (_download is not { } download || chunks.Sequence != download.Sequence || donor.IsFaulty)
@@ -148,7 +149,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
             if (outcome != ChunkOutcome.Bad)
                 continue;
             donor.IsFaulty = true;
-            Accuse(new(EvidenceKind.WrongChunk, donor.Id, Replica.View, download.Sequence, download.Digest, default));
+            Accuse(new(EvidenceKind.WrongChunk, donor.Id, Replica.View, download.Sequence, download.Digest));
             break;
         }
 
@@ -190,6 +191,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     /// <summary>Begins a download of the state at the stable checkpoint.</summary>
     private void Begin(SequenceNumber? completeUpTo)
     {
+        Invariant.Require(!(completeUpTo > LowWatermark), "a download builds only on an earlier checkpoint");
         foreach (var donor in _donors)
             (donor.Part, donor.LacksState) = (null, false);
         // No certificate names the digest of the cluster's first state.
@@ -246,6 +248,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
             donor.Due = Now.Plus(
                 Options.StatusInterval * (TimeoutIntervals << Math.Min(donor.Unanswered, MaxTimeoutDoublings))
             );
+            Invariant.RequireAtMost(part.Ids.Length, FetchChunks.MaxIds, "a FETCH-CHUNKS is within its limit");
             donor.Requests++;
             donor.Unanswered++;
             _nextDonor = index + 1;
@@ -287,6 +290,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
 
     private void Finish(StateSnapshot target)
     {
+        Invariant.Require(_download is { IsComplete: true }, "a transfer ends only when it has every page");
         var (taken, isRepair) = (Taken, _damage != _repairedDamage);
         (_download, _repairedDamage) = (null, _damage);
         if (Replica.NeedsState && !TryRestore(target))
@@ -301,6 +305,9 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
 
     private bool TryRestore(StateSnapshot target)
     {
+        // No certificate names the digest of the cluster's first state.
+        var certified = LowWatermark == SequenceNumber.Zero ? state.Initial.Digest : Replica.Stable.Digest;
+        Invariant.RequireEqual(target.Digest, certified, "only the certified state replaces our own");
         try
         {
             _hasFailed = !state.Restore(target);

@@ -57,7 +57,6 @@ internal sealed class BackupFile : IDisposable
     /// <summary>Opens a file, and verifies everything but its entries.</summary>
     /// <param name="isCertified">False for a state that a recovery makes, which nobody has signed yet.</param>
     /// <exception cref="InvalidDataException">It is damaged or forged.</exception>
-    /// <exception cref="IOException">It cannot be read.</exception>
     public static BackupFile Open(string path, bool isCertified = true)
     {
         var stream = File.OpenRead(path);
@@ -95,7 +94,6 @@ internal sealed class BackupFile : IDisposable
     }
 
     /// <summary>Writes a state that nobody has signed to a new file.</summary>
-    /// <exception cref="IOException">It cannot be written.</exception>
     public static void Save(string path, ClusterFile cluster, StateSnapshot state) => FileSync.Replace(path, file =>
         {
             foreach (

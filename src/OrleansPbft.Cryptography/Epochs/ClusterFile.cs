@@ -121,13 +121,11 @@ internal sealed class ClusterFile
     public string ToJson() => _json ??= EpochJson.Indent(ToContent(), EpochJson.Default.ClusterFileContent);
 
     /// <summary>Writes the file, and replaces what is there.</summary>
-    /// <exception cref="IOException">It cannot be written.</exception>
     public void Save(string path) => FileSync.Replace(path, file => file.Write(Encoding.UTF8.GetBytes(ToJson())));
 
     /// <summary>Brings this and a copy that need not be trusted up to date with each other.</summary>
     /// <returns>The newer of the two.</returns>
     /// <exception cref="InvalidDataException">The copy is not valid, or of another history.</exception>
-    /// <exception cref="IOException">It cannot be read or written.</exception>
     public ClusterFile Exchange(string path)
     {
         var copy = File.Exists(path) ? Read(path, Decode) : UpTo(0).ToContent();
@@ -157,7 +155,6 @@ internal sealed class ClusterFile
     /// <summary>Reads and verifies a file.</summary>
     /// <param name="allowsUnsigned">True to accept a founding document that not all founders have signed.</param>
     /// <exception cref="InvalidDataException">The file is not valid. The message names it and says why.</exception>
-    /// <exception cref="IOException">The file cannot be read.</exception>
     public static ClusterFile Load(string path, bool allowsUnsigned = false) =>
         Read(path, json => Parse(json, allowsUnsigned));
 

@@ -42,7 +42,6 @@ internal sealed record MemberFile(
 
     /// <summary>Reads and verifies a file.</summary>
     /// <exception cref="InvalidDataException">The file is not valid. The message names it and says why.</exception>
-    /// <exception cref="IOException">The file cannot be read.</exception>
     public static MemberFile Load(string path)
     {
         try

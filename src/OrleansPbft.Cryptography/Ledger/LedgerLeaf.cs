@@ -13,7 +13,6 @@ internal readonly record struct LedgerLeaf(SequenceNumber Sequence, Instant Time
     public const int BundledBytes = sizeof(ushort) + Bytes;
 
     private const byte Version = 1;
-    private const long MaxMicroseconds = 253_402_300_799_999_999; // the end of the year 9999
 
     public Digest Hash => MerkleLog.HashLeaf(Encode());
 
@@ -26,7 +25,7 @@ internal readonly record struct LedgerLeaf(SequenceNumber Sequence, Instant Time
         && version == Version
         && reader.TryReadNumber(1, out var sequence)
         && reader.TryReadInt64(out var time)
-        && time is >= 0 and <= MaxMicroseconds
+        && time is >= 0 and <= WireLimits.MaxTimestamp
         && reader.TryReadIdentifier(out var client)
         && reader.TryReadDigest(out var body)
             ? new(new(sequence), new(time), new(client), body)

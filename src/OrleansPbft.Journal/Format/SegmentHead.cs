@@ -41,6 +41,8 @@ internal readonly record struct SegmentHead(
     /// <summary>The room behind the last record: for a mark, and for the seal at the end of the file.</summary>
     public const int ReservedBytes = 2 * RecordHead.Bytes;
 
+    private const int ChecksumOffset = Bytes - sizeof(uint);
+
     /// <summary>Where the seal is, which says that the next segment exists.</summary>
     public long SealOffset => Length - RecordHead.Bytes;
 
@@ -49,15 +51,21 @@ internal readonly record struct SegmentHead(
     public void Write(Span<byte> block)
     {
         block[..Bytes].Clear();
-        FileHead.Write(block, Magic, Version, Cluster, Replica);
+        Magic.CopyTo(block);
+        BinaryPrimitives.WriteInt32LittleEndian(block[8..], Version);
+        BinaryPrimitives.WriteInt32LittleEndian(block[12..], Replica.Index);
+        BinaryPrimitives.WriteUInt128BigEndian(block[16..], Cluster.Value);
         BinaryPrimitives.WriteInt64LittleEndian(block[32..], FencingToken);
         BinaryPrimitives.WriteInt64LittleEndian(block[40..], Segment);
         BinaryPrimitives.WriteInt64LittleEndian(block[48..], First);
         BinaryPrimitives.WriteInt64LittleEndian(block[56..], Length);
         BinaryPrimitives.WriteUInt64LittleEndian(block[64..], Nonce);
         BinaryPrimitives.WriteInt32LittleEndian(block[72..], Repeats);
-        FileHead.WriteChecksum(block);
+        WriteChecksum(block);
     }
+
+    public static void WriteChecksum(Span<byte> block) =>
+        BinaryPrimitives.WriteUInt32LittleEndian(block[ChecksumOffset..], Crc32C.Of(block[..ChecksumOffset]));
 
     /// <summary>Makes the seal of this segment: a record without a number.</summary>
     public byte[] MakeSeal()
@@ -68,31 +76,18 @@ internal readonly record struct SegmentHead(
     }
 
     /// <summary>Returns true for the head of a segment of an older version.</summary>
-    public static bool IsOfOlderFormat(ReadOnlySpan<byte> block)
-    {
-        for (var version = 1; version < Version; version++)
-        {
-            if (FileHead.FindProblem(block, Magic, version) is null)
-                return true;
-        }
-
-        return false;
-    }
+    public static bool IsOfOlderFormat(ReadOnlySpan<byte> block) =>
+        FindDamage(block) is null && VersionOf(block) is >= 1 and < Version;
 
     /// <summary>Reads a head. If it is invalid, returns null and says why.</summary>
     public static SegmentHead? Read(ReadOnlySpan<byte> block, out string problem)
     {
-        if (FileHead.FindProblem(block, Magic, Version) is { } found)
-        {
-            problem = found;
+        problem = FindDamage(block) ?? FindWrongVersion(block) ?? "";
+        if (problem.Length > 0)
             return null;
-        }
-
-        problem = "";
-        FileHead.Read(block, out var cluster, out var replica);
         return new(
-            cluster,
-            replica,
+            new(BinaryPrimitives.ReadUInt128BigEndian(block[16..])),
+            new(BinaryPrimitives.ReadInt32LittleEndian(block[12..])),
             BinaryPrimitives.ReadInt64LittleEndian(block[32..]),
             BinaryPrimitives.ReadInt64LittleEndian(block[40..]),
             BinaryPrimitives.ReadInt64LittleEndian(block[48..]),
@@ -101,4 +96,20 @@ internal readonly record struct SegmentHead(
             BinaryPrimitives.ReadInt32LittleEndian(block[72..])
         );
     }
+
+    private static int VersionOf(ReadOnlySpan<byte> block) => BinaryPrimitives.ReadInt32LittleEndian(block[8..]);
+
+    private static string? FindDamage(ReadOnlySpan<byte> block)
+    {
+        if (block.Length < Bytes)
+            return $"the file ends after {block.Length} bytes, within its head";
+        if (Crc32C.Of(block[..ChecksumOffset]) != BinaryPrimitives.ReadUInt32LittleEndian(block[ChecksumOffset..]))
+            return "the checksum of the file's head is wrong";
+        return block.StartsWith(Magic) ? null : "the file is not of the kind that its name says";
+    }
+
+    private static string? FindWrongVersion(ReadOnlySpan<byte> block) =>
+        VersionOf(block) == Version
+            ? null
+            : $"the file has version {VersionOf(block)} of the format, but this program reads version {Version}: use the program that wrote it";
 }

@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Text;
 using OrleansPbft.Core;
 using OrleansPbft.Journal.Format;
 using OrleansPbft.Journal.Pages;
@@ -11,7 +10,6 @@ namespace OrleansPbft.Journal.Inspection;
 /// <summary>Reads a journal without owning it or changing anything, even while its replica runs.</summary>
 internal sealed class JournalInspector
 {
-    private const int MaxOwnerBytes = 1024;
     private const int MaxReads = 3;
 
     private readonly IJournalStorage _storage;
@@ -135,7 +133,7 @@ internal sealed class JournalInspector
     private JournalReport InspectOnce()
     {
         var names = _storage.List();
-        var owner = ReadOwner(names);
+        var owner = names.Contains(FileNames.Owner, StringComparer.Ordinal) ? _storage.ReadOwner() : null;
         JournalLayout layout;
         try
         {
@@ -251,14 +249,5 @@ internal sealed class JournalInspector
         {
             return $"{damage.Message} The replica can start, and fetches such pages from the others when it finds them.";
         }
-    }
-
-    private string? ReadOwner(IReadOnlyList<string> names)
-    {
-        if (!names.Contains(FileNames.Owner, StringComparer.Ordinal))
-            return null;
-        using var file = _storage.Open(FileNames.Owner);
-        var bytes = new byte[Math.Min(file.Length, MaxOwnerBytes)];
-        return Encoding.UTF8.GetString(bytes, 0, file.Read(0, bytes)).Trim();
     }
 }

@@ -1,3 +1,4 @@
+using OrleansPbft.Core;
 using OrleansPbft.Journal.Format;
 using OrleansPbft.Journal.Storage;
 
@@ -61,6 +62,8 @@ internal sealed class JournalLayout
             return new() { Leftovers = leftovers };
 
         var torn = Check(storage, found, oldest);
+        Invariant.RequireEqual(found[0].Number, oldest, "a journal opens only with its oldest needed segment");
+        Invariant.RequireEqual(found[^1].Number, oldest + found.Count - 1, "a journal opens without gaps");
         return new()
         {
             Segments = [.. found.Select(static one => one.Head!.Value)],

@@ -4,20 +4,13 @@ using OrleansPbft.Journal.Storage;
 namespace OrleansPbft.Journal.Reading;
 
 /// <summary>A segment, read into memory. Its records can only be read one after another, from the first on.</summary>
-internal sealed class SegmentFile
+internal sealed class SegmentFile(string name, SegmentHead head, byte[] bytes)
 {
-    private readonly byte[] _bytes;
+    private readonly byte[] _bytes = bytes;
 
-    private SegmentFile(string name, SegmentHead head, byte[] bytes)
-    {
-        Name = name;
-        Head = head;
-        _bytes = bytes;
-    }
+    public string Name { get; } = name;
 
-    public string Name { get; }
-
-    public SegmentHead Head { get; }
+    public SegmentHead Head { get; } = head;
 
     /// <summary>True if it says that the next segment exists.</summary>
     public bool IsSealed => _bytes.AsSpan().EndsWith(Head.MakeSeal());

@@ -12,7 +12,6 @@ namespace OrleansPbft.Journal.Recovery;
 /// </param>
 internal sealed record OfflineTask(RecoverySources Sources, bool IsRecovery)
 {
-    /// <summary>The environment variable.</summary>
     public const string Variable = "PBFT_OFFLINE_TASK";
 
     /// <summary>The recovered state, in the format of a backup.</summary>

@@ -30,7 +30,6 @@ internal sealed class StateRecovery
 
     /// <summary>Reads all sources.</summary>
     /// <exception cref="InvalidDataException">A source is damaged, empty, or of another cluster.</exception>
-    /// <exception cref="IOException">A source cannot be read.</exception>
     public StateRecovery(RecoverySources sources, RecoveryPages pages)
     {
         (_sources, _pages) = (sources, pages);

@@ -11,7 +11,6 @@ internal interface IJournalFile : IDisposable
     /// How many bytes were read. These are fewer than <paramref name="buffer"/> has room for only at the end of the
     /// file.
     /// </returns>
-    /// <exception cref="IOException">The storage cannot read them.</exception>
     int Read(long offset, Span<byte> buffer);
 
     /// <summary>
@@ -19,7 +18,6 @@ internal interface IJournalFile : IDisposable
     /// <see cref="Flush"/>.
     /// </summary>
     /// <exception cref="StorageFullException">There is no room.</exception>
-    /// <exception cref="IOException">The storage cannot write them.</exception>
     void Write(long offset, ReadOnlySpan<byte> bytes);
 
     /// <summary>Makes everything written to this file so far durable.</summary>

@@ -9,7 +9,7 @@ namespace OrleansPbft.Journal.Storage;
 /// <remarks>
 /// After a crash it promises what file systems promise, and no more. Bytes are durable after
 /// <see cref="IJournalFile.Flush"/>, and names after <see cref="FlushDirectory"/>. Anything that was not flushed may be
-/// there, lost, or there in part, in any order.
+/// there, lost, or there in part, in any order. Every method may throw an <see cref="IOException"/>.
 /// </remarks>
 internal interface IJournalStorage
 {
@@ -17,29 +17,24 @@ internal interface IJournalStorage
     string Name { get; }
 
     /// <summary>The names of all files, in ordinal order. Empty if the directory does not exist.</summary>
-    /// <exception cref="IOException">The directory cannot be read.</exception>
     IReadOnlyList<string> List();
 
     /// <summary>
     /// Makes a new, empty file for writing, and the directory if needed. A file of that name is replaced.
     /// </summary>
     /// <exception cref="StorageFullException">There is no room.</exception>
-    /// <exception cref="IOException">It cannot be made.</exception>
     IJournalFile Create(string name);
 
     /// <summary>Opens a file that exists, to read it.</summary>
-    /// <exception cref="IOException">It cannot be read.</exception>
     IJournalFile Open(string name);
 
     /// <summary>
     /// Renames a file, and replaces one that has the new name already. This is atomic, but not durable before
     /// <see cref="FlushDirectory"/>.
     /// </summary>
-    /// <exception cref="IOException">It cannot be renamed.</exception>
     void Rename(string from, string to);
 
     /// <summary>Deletes a file. Does nothing if there is none.</summary>
-    /// <exception cref="IOException">It cannot be deleted.</exception>
     void Delete(string name);
 
     /// <summary>Makes created, renamed and deleted names durable.</summary>
@@ -53,7 +48,6 @@ internal interface IJournalStorage
     IStorageEngine CreateEngine(bool isReadOnly = false);
 
     /// <summary>Deletes all files, and the directory if nothing else is in it. A crash may leave a part.</summary>
-    /// <exception cref="IOException">It cannot be deleted.</exception>
     void DeleteAll()
     {
         foreach (var name in List())

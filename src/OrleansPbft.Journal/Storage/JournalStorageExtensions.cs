@@ -16,6 +16,14 @@ internal static class JournalStorageExtensions
         return Encoding.UTF8.GetString(bytes, 0, file.Read(0, bytes));
     }
 
+    /// <summary>Reads who has the journal, or had it last: at most 1 KiB. The file must exist.</summary>
+    public static string ReadOwner(this IJournalStorage storage)
+    {
+        using var file = storage.Open(FileNames.Owner);
+        var bytes = new byte[Math.Min(file.Length, 1024)];
+        return Encoding.UTF8.GetString(bytes, 0, file.Read(0, bytes)).Trim();
+    }
+
     /// <summary>Writes a text in UTF-8, as <see cref="Replace"/> does.</summary>
     public static void WriteText(this IJournalStorage storage, string name, string text) =>
         storage.Replace(name, Encoding.UTF8.GetBytes(text)).Dispose();

@@ -1,3 +1,4 @@
+using OrleansPbft.Core;
 using OrleansPbft.Journal.Format;
 
 namespace OrleansPbft.Journal.Writing;
@@ -37,6 +38,7 @@ internal sealed class RecordBuffer
     /// <exception cref="ArgumentException">It is larger than a record can be.</exception>
     public Span<byte> Add(byte kind, int bodyBytes, long sequence)
     {
+        Invariant.RequireEqual(Written, 0, "no record is added to a buffer that is being written");
         var frameBytes = RecordHead.FrameBytesOf(bodyBytes);
         if (frameBytes + _length > Array.MaxLength)
             throw new ArgumentException($"A record of {bodyBytes} bytes is too large.", nameof(bodyBytes));
@@ -72,6 +74,8 @@ internal sealed class RecordBuffer
 
     public void WriteHead(int index, long number, long durable, ulong nonce)
     {
+        Invariant.RequireAtLeast(index, Written, "a written record is never changed");
+        Invariant.RequireAtMost(durable, number, "a record claims only earlier ones to be durable");
         var record = _records[index];
         new RecordHead(record.Kind, record.BodyBytes, record.BodyChecksum, number, durable).Write(
             _bytes.AsSpan(record.Offset),
@@ -90,6 +94,7 @@ internal sealed class RecordBuffer
 
     public void Clear()
     {
+        Invariant.Require(IsDone, "no record is dropped before it is written");
         _records.Clear();
         _length = 0;
         Written = 0;

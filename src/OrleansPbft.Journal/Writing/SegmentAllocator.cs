@@ -52,6 +52,7 @@ internal sealed class SegmentAllocator(
         var head = new SegmentHead(cluster, replica, fencingToken, number, first, length, options.DrawNonce(), repeats);
         Fill(start, head, views);
 
+        Invariant.RequireAtMost(needed, head.Length, "a segment has room for what it is made for");
         var name = FileNames.OfSegment(number);
         var unfinished = FileNames.Unfinished(name);
         IJournalFile? file = null;

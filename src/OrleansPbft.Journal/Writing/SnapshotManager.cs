@@ -113,8 +113,11 @@ internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions 
     {
         lock (_gate)
         {
+            Invariant.Require(_current is not null && _isWritten, "a Snapshot record follows its durable pages");
+            Invariant.RequireEqual(snapshot.Sequence, _current.Snapshot.Sequence, "one state is saved at a time");
+            Invariant.RequireAbove(snapshot.Sequence.Value, _coverage.Snapshot, "saved states only advance");
             _durable = snapshot;
-            (_newestAt, _newestPagesAt) = (_current!.UsedBytes, _current.PageBytes);
+            (_newestAt, _newestPagesAt) = (_current.UsedBytes, _current.PageBytes);
             _coverage.OnSnapshot(snapshot.Sequence.Value);
             _current = null;
             Written++;

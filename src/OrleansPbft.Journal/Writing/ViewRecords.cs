@@ -12,19 +12,11 @@ namespace OrleansPbft.Journal.Writing;
 /// </remarks>
 internal sealed class ViewRecords
 {
-    /// <summary>The body of the last ViewEntered record; null if there is none.</summary>
-    public byte[]? Entered { get; private set; }
-
-    /// <summary>
-    /// The body of the last ViewLeft record; null if there is none, or if a view was entered after it.
-    /// </summary>
-    public byte[]? Left { get; private set; }
-
-    /// <summary>The body of the last Certificate record; null if there is none.</summary>
-    public byte[]? Certificate { get; private set; }
-
-    /// <summary>The body of the last ViewsGivenUp record; null if there is none.</summary>
-    public byte[]? GivenUp { get; private set; }
+    // The body of the last record of each kind.
+    private byte[]? _certificate;
+    private byte[]? _entered;
+    private byte[]? _left; // null if a view was entered after it
+    private byte[]? _givenUp;
 
     /// <summary>Notes a record that was written or read.</summary>
     public void Note(byte kind, ReadOnlySpan<byte> body)
@@ -32,17 +24,17 @@ internal sealed class ViewRecords
         switch ((JournalRecordKind)kind)
         {
             case JournalRecordKind.ViewEntered:
-                Entered = body.ToArray();
-                Left = null;
+                _entered = body.ToArray();
+                _left = null;
                 break;
             case JournalRecordKind.ViewLeft:
-                Left = body.ToArray();
+                _left = body.ToArray();
                 break;
             case JournalRecordKind.ViewsGivenUp:
-                GivenUp = body.ToArray();
+                _givenUp = body.ToArray();
                 break;
             case JournalRecordKind.Certificate:
-                Certificate = body.ToArray();
+                _certificate = body.ToArray();
                 break;
         }
     }
@@ -50,13 +42,13 @@ internal sealed class ViewRecords
     /// <summary>The records to repeat, in order.</summary>
     public IEnumerable<(byte Kind, byte[] Body)> All()
     {
-        if (Certificate is not null)
-            yield return ((byte)JournalRecordKind.Certificate, Certificate);
-        if (Entered is not null)
-            yield return ((byte)JournalRecordKind.ViewEntered, Entered);
-        if (Left is not null)
-            yield return ((byte)JournalRecordKind.ViewLeft, Left);
-        if (GivenUp is not null)
-            yield return ((byte)JournalRecordKind.ViewsGivenUp, GivenUp);
+        if (_certificate is not null)
+            yield return ((byte)JournalRecordKind.Certificate, _certificate);
+        if (_entered is not null)
+            yield return ((byte)JournalRecordKind.ViewEntered, _entered);
+        if (_left is not null)
+            yield return ((byte)JournalRecordKind.ViewLeft, _left);
+        if (_givenUp is not null)
+            yield return ((byte)JournalRecordKind.ViewsGivenUp, _givenUp);
     }
 }

@@ -74,7 +74,7 @@ internal sealed class SimulatedClient
     /// <summary>Tells the client which replicas refuse its connections.</summary>
     public void OnLost(ReplicaSet lost)
     {
-        _session.OnUnreachable(_cluster.Time.Now, _lost = lost, _effects);
+        _session.OnLost(_cluster.Time.Now, _lost = lost, _effects);
         Perform();
     }
 
@@ -195,7 +195,7 @@ internal sealed class SimulatedClient
     private ClientSession NewSession(ClientSession? previous)
     {
         var session = new ClientSession(Id, _options, _sessionIds.Next(WallTime, ++_sessions), previous);
-        session.OnUnreachable(_cluster.Time.Now, _lost, _effects);
+        session.OnLost(_cluster.Time.Now, _lost, _effects);
         return session;
     }
 

@@ -57,7 +57,8 @@ internal sealed class Wording
                 $"ALARM: own state d:{what.Digest} at {what.Sequence} is not what a quorum certified",
             ProtocolEventKind.Suspected => $"suspects {what.View}: {what.SuspicionCause}",
             ProtocolEventKind.ViewChangeStarted => $"leaves all views before {what.View}",
-            ProtocolEventKind.ViewEntered => $"enters {what.View} from {what.Sequence} with {what.Reproposals} re-proposals",
+            ProtocolEventKind.ViewEntered =>
+                $"enters {what.View} from {what.Sequence} with {what.Reproposals} re-proposals",
             ProtocolEventKind.Ignored => $"ignores {what.IgnoreReason}",
             _ => null,
         };

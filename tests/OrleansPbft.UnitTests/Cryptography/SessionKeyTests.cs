@@ -313,7 +313,7 @@ public sealed class SessionKeyTests
         using var secret = System.Security.Cryptography.ECDiffieHellman.Create(
             System.Security.Cryptography.ECCurve.NamedCurves.nistP256
         );
-        var own = new OwnSessionKey(7, secret, madeAt: 0);
+        var own = new OwnSessionKey(7, secret, createdAt: 0);
         var party = SessionParty.Of(new ReplicaId(1));
         var pair = new PairKeys(
             cluster.Membership.Id,
@@ -322,7 +322,7 @@ public sealed class SessionKeyTests
             party,
             new(9, keyPair.PublicKey, [])
         );
-        own.Keep(party, 9, pair);
+        own.Add(party, 9, pair);
         Assert.True(pair.Sending.Bytes.ContainsAnyExcept((byte)0));
         Assert.True(pair.Receiving.Bytes.ContainsAnyExcept((byte)0));
         Assert.False(pair.Sending.Bytes.SequenceEqual(pair.Receiving.Bytes));

@@ -15,6 +15,20 @@ public sealed class GroupCommitTests
     };
 
     [Fact]
+    public async Task An_invariant_that_is_violated_on_the_journals_thread_fails_the_flush()
+    {
+        await using var journal = Disk.Open(new GatedStorage(), Threaded).Journal;
+
+        // The pages of this state were never saved.
+        journal.AppendReference(new(new(4), default, new(default, [new("", default, [])])));
+
+        var failure = await Assert.ThrowsAsync<JournalFailedException>(() => Flush(journal));
+
+        Assert.Contains("Invariant violated: a Snapshot record follows", failure.Message, StringComparison.Ordinal);
+        Assert.Equal(JournalState.Failed, journal.State);
+    }
+
+    [Fact]
     public async Task One_flush_serves_all_callers_that_asked_before_it_began()
     {
         var storage = new GatedStorage();

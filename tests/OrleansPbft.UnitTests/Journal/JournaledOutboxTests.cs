@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Journal.Tests;
@@ -29,10 +30,10 @@ public sealed class JournaledOutboxTests
 
         Assert.True(_leaving.Append());
         Assert.NotEmpty(_journal.Appended);
-        Assert.Throws<InvalidOperationException>(() => Perform());
+        Assert.Throws<UnreachableException>(() => Perform());
         var flush = _leaving.FlushAsync(Stop).AsTask();
         Assert.False(flush.IsCompleted);
-        Assert.Throws<InvalidOperationException>(() => Perform());
+        Assert.Throws<UnreachableException>(() => Perform());
         Assert.Empty(_performed);
 
         _journal.Flush.SetResult();
@@ -50,7 +51,7 @@ public sealed class JournaledOutboxTests
         _leaving.Append();
         _journal.Flush.SetException(new IOException("no room"));
         await Assert.ThrowsAsync<IOException>(() => _leaving.FlushAsync(Stop).AsTask());
-        Assert.Throws<InvalidOperationException>(() => Perform());
+        Assert.Throws<UnreachableException>(() => Perform());
 
         _journal.Flush = new();
         _journal.Flush.SetResult();
@@ -91,7 +92,7 @@ public sealed class JournaledOutboxTests
 
         _leaving.Outbox.Add(Effect.Broadcast(new Checkpoint(proposal.Sequence, default, new(1))));
         Assert.True(_leaving.Append());
-        Assert.Throws<InvalidOperationException>(() => Perform());
+        Assert.Throws<UnreachableException>(() => Perform());
     }
 
     [Fact]

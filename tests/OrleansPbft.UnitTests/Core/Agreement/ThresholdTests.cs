@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using static OrleansPbft.Core.Tests.Claims;
 using static OrleansPbft.Core.Tests.ViewChangeTests;
 
@@ -109,7 +110,7 @@ public sealed class ThresholdTests
     {
         var state = new ReplicaUnderTest().WithFirstBatch().State;
 
-        Assert.Throws<InvalidOperationException>(() =>
+        Assert.Throws<UnreachableException>(() =>
             state.Execute(new(sequence), BatchEncoding.Null, View.Initial, new(1), new())
         );
 

@@ -155,13 +155,13 @@ public sealed class BusyClientTests
     public void Requests_go_to_all_replicas_while_the_primary_cannot_be_reached()
     {
         Begin();
-        _session.OnUnreachable(_now, ReplicaSet.Empty.With(new(2)), _effects);
+        _session.OnLost(_now, ReplicaSet.Empty.With(new(2)), _effects);
         Assert.Empty(Sent);
 
-        _session.OnUnreachable(_now, ReplicaSet.Empty.With(new(0)), _effects);
-        _session.OnUnreachable(_now, ReplicaSet.Empty.With(new(0)), _effects);
+        _session.OnLost(_now, ReplicaSet.Empty.With(new(0)), _effects);
+        _session.OnLost(_now, ReplicaSet.Empty.With(new(0)), _effects);
         _session.Begin(_now, _effects);
-        _session.OnUnreachable(_now, ReplicaSet.Empty, _effects);
+        _session.OnLost(_now, ReplicaSet.Empty, _effects);
         _session.Begin(_now, _effects);
 
         Assert.Equal([Options.Cluster.All, Options.Cluster.All, ReplicaSet.Empty.With(new(0))], Sent);

@@ -1,3 +1,5 @@
+using System.Diagnostics;
+
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>Whose turn it is at the primary (ADR 0015).</summary>
@@ -117,7 +119,7 @@ public sealed class FairQueueTests
         _queue.Finish(Make.Id(1, session: 1, client: 1), until: default);
         _queue.ComputeShares(Make.Noon, areShared: true);
         Assert.Equal((0, 0, 0L, Instant.Never), (_queue.Count, _queue.Ready, _queue.ReadyBytes, _queue.ReadySince));
-        Assert.Throws<InvalidOperationException>(() => _queue.Take());
+        Assert.Throws<UnreachableException>(() => _queue.Take());
 
         Add(client: 1, session: 1, number: 2);
         Add(client: 2, session: 2, number: 1);
@@ -149,7 +151,7 @@ public sealed class FairQueueTests
         Assert.Equal(share, TakeAll().Count(static client => client == 99));
         Assert.Null(_queue.Peek());
         Assert.Equal(100 - share, _queue.Count);
-        Assert.Throws<InvalidOperationException>(() => _queue.Take());
+        Assert.Throws<UnreachableException>(() => _queue.Take());
     }
 
     /// <summary>ADR 0017: clients that all ask for much get much, however unequal their numbers are.</summary>

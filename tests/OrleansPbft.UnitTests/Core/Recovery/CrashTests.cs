@@ -113,7 +113,11 @@ public sealed class CrashTests
             ViewChangeTests.NewView(
                 behind,
                 1,
-                [.. Enumerable.Range(0, 5).Select(i => Of(i, "24:null@0", "24:null@0", 16, view: 1, held: held))]
+                [
+                    .. Enumerable
+                        .Range(0, 5)
+                        .Select(i => Of(i, "24:null@0", "24:null@0", 16, view: 1, held: held, signers: 5)),
+                ]
             )
         );
         Assert.Equal(24, behind.Votes.Max(static vote => vote.Sequence.Value));

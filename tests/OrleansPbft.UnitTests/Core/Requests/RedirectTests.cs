@@ -65,7 +65,7 @@ public sealed class RedirectTests
     [Fact]
     public void A_hint_to_a_replica_that_cannot_be_reached_sends_the_request_to_all()
     {
-        _session.OnUnreachable(_now, ReplicaSet.Empty.With(new(1)), _effects);
+        _session.OnLost(_now, ReplicaSet.Empty.With(new(1)), _effects);
 
         Assert.Equal([0, 1, 2, 3], Hint(sender: 0, view: 1));
     }

@@ -13,15 +13,15 @@ internal static class Claims
     public static CheckpointId Held(long sequence) =>
         new(new(sequence), sequence == 0 ? Digest.Zero : D($"state {sequence}"));
 
-    /// <summary>The certificate of a checkpoint, signed by replicas 0 to 2.</summary>
-    public static CheckpointCertificate Certificate(CheckpointId id) =>
+    /// <summary>The certificate of a checkpoint, signed by the first replicas. A cluster of 7 needs 5.</summary>
+    public static CheckpointCertificate Certificate(CheckpointId id, int signers = 3) =>
         id.Sequence == SequenceNumber.Zero
             ? CheckpointCertificate.Genesis
             : new(
                 id,
                 [
                     .. Enumerable
-                        .Range(0, 3)
+                        .Range(0, signers)
                         .Select(i => new Checkpoint(id.Sequence, id.Digest, new(i))
                         {
                             Envelope = Make.Bytes($"checkpoint {id} {i}"),
@@ -36,11 +36,12 @@ internal static class Claims
         string proposed = "",
         long stable = 0,
         long view = 9,
-        CheckpointId? held = null
+        CheckpointId? held = null,
+        int signers = 3
     ) =>
         new(
             new(view),
-            Certificate(held ?? Held(stable)),
+            Certificate(held ?? Held(stable), signers),
             [.. Words(prepared).Select(Entry).OrderBy(static e => e.Sequence)],
             [.. Words(proposed).Select(Entry).OrderBy(static e => e.Sequence).ThenBy(static e => e.Digest)],
             new(sender),

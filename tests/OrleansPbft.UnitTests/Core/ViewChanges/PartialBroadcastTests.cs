@@ -121,14 +121,15 @@ public sealed class PartialBroadcastTests
                 Claims.NewView(
                     cluster[0].Options.Cluster,
                     Said(0),
-                    Of(1, view: 1, held: four),
+                    Of(1, view: 1, held: four, signers: 5),
                     Said(2),
                     Said(3),
-                    Of(6, view: 1, held: four)
+                    Of(6, view: 1, held: four, signers: 5)
                 )
             )
         );
-        cluster.Give(3, new StableCheckpoint(Certificate(four), new(1)).AsInput()); // both are silent from here on
+        // Both are silent from here on.
+        cluster.Give(3, new StableCheckpoint(Certificate(four, signers: 5), new(1)).AsInput());
         cluster.Pass(cluster[3].Options.StatusInterval);
         Assert.Equal([0, 0, 4, 0, 0], correct.Select(i => cluster[i].Replica.StableCheckpoint.Value));
         cluster.Loses = static (_, _, _) => false; // the network works again
@@ -150,13 +151,16 @@ public sealed class PartialBroadcastTests
     public void A_replica_sends_the_certificate_of_an_earlier_view_in_later_views(bool afterRestart)
     {
         var ahead = new ReplicaUnderTest(self: 3, replicas: 7);
-        ViewChange[] first = [.. new[] { 0, 1, 2, 4, 5 }.Select(static i => Of(i, stable: i == 1 ? 8 : 4, view: 1))];
+        ViewChange[] first =
+        [
+            .. new[] { 0, 1, 2, 4, 5 }.Select(static i => Of(i, stable: i == 1 ? 8 : 4, view: 1, signers: 5)),
+        ];
         ahead.Step(ViewChangeTests.NewView(ahead, 1, first));
         ahead.Step(
             ViewChangeTests.NewView(
                 ahead,
                 2,
-                [.. new[] { 0, 1, 2, 4, 5 }.Select(static i => Of(i, stable: 4, view: 2))]
+                [.. new[] { 0, 1, 2, 4, 5 }.Select(static i => Of(i, stable: 4, view: 2, signers: 5))]
             )
         );
         Assert.Equal((8L, 2L), (ahead.Replica.StableCheckpoint.Value, ahead.Replica.View.Number));
