@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>What a replica makes durable before it says anything that relies on it.</summary>
+/// <summary>What a replica makes durable before it sends anything that relies on it.</summary>
 internal enum JournalRecordKind : byte
 {
     /// <summary>Not a record.</summary>
@@ -47,17 +47,14 @@ internal enum JournalRecordKind : byte
     ViewsGivenUp,
 
     /// <summary>
-    /// This replica's state at n had the digest d, and a quorum certified another one. The journal sets a copy of
-    /// itself aside before it writes this record, because the state is replaced next.
+    /// This replica's state at n had the digest d, and a quorum certified another one. The journal saves a copy of
+    /// itself before it writes this record, because the state is replaced next.
     /// </summary>
     StateDiverged,
 }
 
 /// <summary>One record of a replica's journal.</summary>
-/// <param name="Kind">What it records.</param>
 /// <param name="View">v; <see cref="View.Initial"/> for a checkpoint.</param>
-/// <param name="Sequence">n.</param>
-/// <param name="Digest">d.</param>
 /// <param name="Subject">
 /// What the record has beside these numbers, by <see cref="JournalRecordKind"/>. A <see cref="PrePrepare"/> for
 /// PrePrepared, and for a Committed whose batch no earlier record has. The <see cref="ViewChange"/> for ViewLeft. The

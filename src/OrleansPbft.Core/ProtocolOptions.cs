@@ -78,8 +78,8 @@ public sealed record ProtocolOptions
     public int MaxResultBytes { get; init; } = 128 << 10;
 
     /// <summary>
-    /// The quota of the state, in MiB of keys and values, with 14 bytes for each entry. Once the services have this much
-    /// together, calls that would make the state larger are refused. The batch that reaches it may exceed it.
+    /// The quota of the state, in MiB of keys and values, with 14 bytes for each entry. Once the services have this
+    /// much together, calls that would make the state larger are refused. The batch that reaches it may exceed it.
     /// </summary>
     /// <value>8,192 by default; 1 or more.</value>
     public int MaxStateMiB { get; init; } = 8192;
@@ -124,7 +124,7 @@ public sealed record ProtocolOptions
 
     /// <summary>
     /// How long a backup hears nothing at all from the primary, while a request waits, before it suspects it. A primary
-    /// speaks three times as often. Every view without progress doubles it.
+    /// sends three heartbeats in that time. Every view without progress doubles it.
     /// </summary>
     /// <value>750 ms by default; 30 ms to 1 h.</value>
     public TimeSpan SilenceTimeout { get; init; } = TimeSpan.FromMilliseconds(750);
@@ -154,12 +154,12 @@ public sealed record ProtocolOptions
     /// <value>30 s by default.</value>
     public TimeSpan MaxTimestampSkew { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>No setting, but part of the protocol: the most bytes of a leaf's entries. Only tests lower it.</summary>
+    /// <summary>The most bytes of a leaf's entries. It is part of the protocol. Only tests lower it.</summary>
     internal int LeafBytes { get; init; } = DefaultLeafBytes;
 
     /// <summary>
-    /// How long the leader proposes no empty batches after it has reached a requested checkpoint. Any client can request
-    /// one, so this limits what that costs.
+    /// How long the leader proposes no empty batches after it has reached a requested checkpoint. Any client can
+    /// request one, so this limits what that costs.
     /// </summary>
     internal TimeSpan CheckpointRequestPause => 2 * RequestTimeout;
 

@@ -66,7 +66,6 @@ internal sealed class EnvelopeVerifier(
     /// <remarks>A PACK adds several inputs. A SESSION-KEY adds none, because it is handled here.</remarks>
     public RejectReason TryVerify(ReadOnlyMemory<byte> envelope, ICollection<Input> inputs)
     {
-        ArgumentNullException.ThrowIfNull(inputs);
         var reason = EnvelopeFrame.TryRead(envelope, Limits, out var frame);
         if (reason != RejectReason.None)
             return reason;
@@ -101,7 +100,6 @@ internal sealed class EnvelopeVerifier(
     /// client.
     /// </summary>
     /// <param name="envelope">The envelope. It must not change afterwards, because the message refers to it.</param>
-    /// <param name="client">Gets who authenticated it.</param>
     /// <param name="message">
     /// Gets the REQUEST or READ, so that the replica need not verify it again; null for a SESSION-KEY.
     /// </param>
@@ -357,7 +355,7 @@ internal sealed class EnvelopeVerifier(
         if (!isKnown)
             _clients.Set(key, client);
         if (!isMacGood)
-            macs?.Remind(SessionParty.Of(client));
+            macs?.RequestKey(SessionParty.Of(client));
         return RejectReason.None;
     }
 

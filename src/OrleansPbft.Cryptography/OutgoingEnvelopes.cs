@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
@@ -69,7 +70,6 @@ internal sealed class OutgoingEnvelopes(
     /// <exception cref="ArgumentException">It is from another replica.</exception>
     public void Send(ReplicaSet to, IPeerMessage message, string? traceParent = null)
     {
-        ArgumentNullException.ThrowIfNull(message);
         var withoutSession = to;
         if (sessions is not null && EnvelopeEncoding.IsMaced(message.Kind))
         {
@@ -94,7 +94,6 @@ internal sealed class OutgoingEnvelopes(
         SendSigned(withoutSession, envelope, traceParent);
     }
 
-    /// <inheritdoc/>
     public void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent = null)
     {
         Flush(to);
@@ -125,13 +124,8 @@ internal sealed class OutgoingEnvelopes(
 
             var writer = new WireWriter(Scratch(reply.BodyBytes));
             MessageEncoding.WriteReply(ref writer, reply);
-            Add(
-                pack,
-                SessionParty.Of(reply.Request.Client),
-                reply.KeyGeneration,
-                MessageKind.Reply,
-                _scratch.AsSpan(0, writer.Position)
-            );
+            var body = _scratch.AsSpan(0, writer.Position);
+            Add(pack, SessionParty.Of(reply.Request.Client), reply.KeyGeneration, MessageKind.Reply, body);
         }
 
         foreach (var read in reads)
@@ -143,22 +137,14 @@ internal sealed class OutgoingEnvelopes(
                 continue;
             }
 
-            var writer = new WireWriter(Scratch(MessageEncoding.MinReadReplyBodyBytes + read.Results.Length));
+            var writer = new WireWriter(Scratch(read.BodyBytes));
             MessageEncoding.WriteReadReply(ref writer, read);
-            Add(
-                pack,
-                SessionParty.Of(read.Client),
-                read.KeyGeneration,
-                MessageKind.ReadReply,
-                _scratch.AsSpan(0, writer.Position)
-            );
+            var body = _scratch.AsSpan(0, writer.Position);
+            Add(pack, SessionParty.Of(read.Client), read.KeyGeneration, MessageKind.ReadReply, body);
         }
 
         FlushClients();
-        SendSigned(
-            System.Runtime.InteropServices.CollectionsMarshal.AsSpan(_signedReplies),
-            System.Runtime.InteropServices.CollectionsMarshal.AsSpan(_signedReads)
-        );
+        SendSigned(CollectionsMarshal.AsSpan(_signedReplies), CollectionsMarshal.AsSpan(_signedReads));
         _signedReplies.Clear();
         _signedReads.Clear();
     }

@@ -67,13 +67,9 @@ internal sealed class SessionKeys : IDisposable
     private long Now => _time.GetTimestamp();
 
     /// <summary>Makes the session keys of a replica.</summary>
-    /// <param name="cluster">The cluster. The keys are bound to it.</param>
-    /// <param name="replicas">n.</param>
-    /// <param name="self">The replica.</param>
     /// <param name="keyPair">
     /// The replica's own keys, which sign the announcements. They are not disposed with this.
     /// </param>
-    /// <param name="options">How long keys live.</param>
     /// <param name="time">The clocks. Lifetimes use the monotonic one. Generations start from the date.</param>
     public static SessionKeys OfReplica(
         ClusterId cluster,
@@ -92,20 +88,7 @@ internal sealed class SessionKeys : IDisposable
         KeyPair keyPair,
         SessionKeyOptions? options = null,
         TimeProvider? time = null
-    )
-    {
-        ArgumentNullException.ThrowIfNull(keyPair);
-        return new(
-            cluster,
-            replicas,
-            SessionParty.Of(keyPair.PublicKey.ClientId),
-            keyPair,
-            options,
-            time,
-            secret: null,
-            generation: 0
-        );
-    }
+    ) => new(cluster, replicas, SessionParty.Of(keyPair.ClientId), keyPair, options, time, secret: null, generation: 0);
 
     /// <summary>Makes session keys from a given first secret, for test vectors.</summary>
     internal static SessionKeys OfSecret(
@@ -160,7 +143,7 @@ internal sealed class SessionKeys : IDisposable
     }
 
     /// <summary>Tells somebody our key and asks for theirs, because a message had no good MAC for us.</summary>
-    internal void Remind(in SessionParty party)
+    internal void RequestKey(in SessionParty party)
     {
         using var scope = new Scope(this);
         if (!_isDisposed)
@@ -188,13 +171,10 @@ internal sealed class SessionKeys : IDisposable
     }
 
     /// <summary>Writes the tag with the MAC of a signed part. False if there is no session with the receiver.</summary>
-    /// <param name="to">The receiver.</param>
     /// <param name="generation">Which of a client's session keys to use. For a replica it is always the newest.</param>
-    /// <param name="signed">The signed part.</param>
-    /// <param name="tag">Gets the tag.</param>
     internal bool TryWriteTag(in SessionParty to, long generation, ReadOnlySpan<byte> signed, Span<byte> tag)
     {
-        SessionMacKey? key;
+        SessionMacKey key;
         OwnSessionKey own;
         PeerSessionKey? theirs;
         using (new Scope(this))
@@ -212,8 +192,6 @@ internal sealed class SessionKeys : IDisposable
             key = _keys.PairOf(own, to, theirs).Sending;
         }
 
-        if (key is null)
-            return false;
         var writer = new WireWriter(tag);
         writer.WriteByte((byte)TagType.Mac);
         writer.WriteInt64(own.Generation);
@@ -268,7 +246,7 @@ internal sealed class SessionKeys : IDisposable
         var from = SessionParty.Of(frame.Replica);
         if (from == _self)
             return RejectReason.WrongSender; // our own message to another replica, sent back to us
-        SessionMacKey? key;
+        SessionMacKey key;
         PeerSessionKey? theirs;
         OwnSessionKey? own;
         using (new Scope(this))
@@ -291,7 +269,7 @@ internal sealed class SessionKeys : IDisposable
 
         if (!IsMac(key, theirs.Generation, own.Generation, frame.Signed.Span, frame.Macs.Span))
         {
-            Remind(from); // after a restart it may have another key of the same generation
+            RequestKey(from); // after a restart it may have another key of the same generation
             return RejectReason.BadMac;
         }
 
@@ -311,7 +289,7 @@ internal sealed class SessionKeys : IDisposable
         if (!mac.ContainsAnyExcept((byte)0))
             return false; // the client has no session with us yet
         var from = SessionParty.Of(client);
-        SessionMacKey? key;
+        SessionMacKey key;
         SessionMacKey? previousKey;
         PeerSessionKey? theirs;
         OwnSessionKey current;
@@ -345,11 +323,10 @@ internal sealed class SessionKeys : IDisposable
         }
 
         if (own != current)
-            Remind(from); // it does not know our new key yet
+            RequestKey(from); // it does not know our new key yet
         return true;
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         lock (_gate)

@@ -7,19 +7,17 @@ namespace OrleansPbft.Cryptography;
 /// Verifies signatures for a whole process. It keeps imported keys and valid signatures, both within limits.
 /// Thread-safe.
 /// </summary>
-/// <param name="signatures">The cache of valid signatures. Signers of the same process add theirs.</param>
 /// <param name="maxKeys">
 /// How many imported keys are kept. Each takes a few KiB. Beyond that, the least recently used are dropped.
 /// </param>
 internal sealed class SignatureVerifier(SignatureCache signatures, int maxKeys = SignatureVerifier.MaxDefaultKeys)
 {
-    /// <summary>How many imported keys are kept by default.</summary>
     public const int MaxDefaultKeys = 2048;
 
     [ThreadStatic]
     private static long _doneByThisThread;
 
-    private readonly GenerationalMap<PublicKey, KeySlots<ECDsa>> _keys = new(maxKeys, slots => slots.Dispose());
+    private readonly GenerationalMap<PublicKey, KeyPool<ECDsa>> _keys = new(maxKeys, slots => slots.Dispose());
 
     /// <summary>
     /// How many signatures the calling thread has verified so far, not counting those from the cache. To import a key
@@ -27,7 +25,6 @@ internal sealed class SignatureVerifier(SignatureCache signatures, int maxKeys =
     /// </summary>
     public static long DoneByThisThread => _doneByThisThread;
 
-    /// <summary>The cache of valid signatures.</summary>
     public SignatureCache Signatures => signatures;
 
     /// <summary>How many imported keys are kept now.</summary>

@@ -7,7 +7,6 @@ namespace OrleansPbft.Journal;
 /// </summary>
 internal sealed record JournalOptions
 {
-    /// <summary>The smallest <see cref="SegmentBytes"/>.</summary>
     public const int MinSegmentBytes = 8 << 10;
 
     /// <summary>
@@ -17,8 +16,8 @@ internal sealed record JournalOptions
     public int SegmentBytes { get; init; } = 16 << 20;
 
     /// <summary>
-    /// A stable checkpoint is saved once so many bytes were appended since the last one, or eight times as many bytes of
-    /// pages were written. That bounds what a start executes again, whatever the size of the state.
+    /// A stable checkpoint is saved once so many bytes were appended since the last one, or eight times as many bytes
+    /// of pages were written. That bounds what a start executes again, whatever the size of the state.
     /// </summary>
     /// <value>4 MiB by default; 0 or more.</value>
     public long MinSnapshotLogBytes { get; init; } = 4 << 20;
@@ -31,8 +30,8 @@ internal sealed record JournalOptions
     public bool Inline { get; init; }
 
     /// <summary>
-    /// Draws the random number that is in every record of a file. Nobody who sends something that is journalled may
-    /// know it.
+    /// Draws the random number that is in every record of a file. Peers and clients must not know it, or they could
+    /// forge a record inside a message.
     /// </summary>
     /// <value>A cryptographic generator by default; simulations give a seeded one.</value>
     public Func<ulong> DrawNonce { get; init; } =

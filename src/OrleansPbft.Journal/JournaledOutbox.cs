@@ -7,27 +7,24 @@ namespace OrleansPbft.Journal;
 /// </summary>
 /// <remarks>
 /// <para>A reply does not rely on the record that its batch has committed: the quorum whose COMMITs made it commit had
-/// flushed it as prepared, so it survives a crash of all replicas (ADR 0054). That record waits for the next flush, which
-/// is at the latest before the machine next sends anything to a peer.</para>
+/// flushed it as prepared, so it survives a crash of all replicas (ADR 0054). That record waits for the next flush,
+/// which is at the latest before the machine next sends anything to a peer.</para>
 /// <para>A silo and a simulation both perform a machine's effects through this, in three steps: <see cref="Append"/>,
 /// <see cref="FlushAsync"/> if that returned true, and <see cref="Perform"/>. One caller at a time.</para>
 /// </remarks>
-/// <param name="journal">Keeps the machine's records.</param>
 internal sealed class JournaledOutbox(IReplicaJournal journal)
 {
     private bool _hasUnflushed; // true while appended records are not durable
-    private bool _waits; // true while the effects rely on those
+    private bool _needsFlush; // true while the effects rely on those
 
     /// <summary>Performs one effect that is neither a record nor a wake-up.</summary>
-    /// <param name="now">The time.</param>
-    /// <param name="effect">What to do.</param>
     public delegate void Performer(Instant now, in Effect effect);
 
     /// <summary>The outbox for the machine's steps.</summary>
     public Outbox Outbox { get; } = new();
 
     /// <summary>Appends every record in the outbox.</summary>
-    /// <returns>True if the records must be durable before the rest may be performed, or if there are pages to write.</returns>
+    /// <returns>True if a flush is needed: effects rely on the records, or pages wait to be written.</returns>
     /// <exception cref="JournalException">Nothing can be made durable any more.</exception>
     public bool Append()
     {
@@ -36,14 +33,14 @@ internal sealed class JournaledOutbox(IReplicaJournal journal)
             if (effect.Kind == EffectKind.Persist)
             {
                 _hasUnflushed = true;
-                _waits |= effect.Record.Kind != JournalRecordKind.Committed;
+                _needsFlush |= effect.Record.Kind != JournalRecordKind.Committed;
                 journal.Append(effect.Record);
             }
 
-            _waits |= _hasUnflushed && effect.Kind is EffectKind.Broadcast or EffectKind.Send or EffectKind.Relay;
+            _needsFlush |= _hasUnflushed && effect.Kind is EffectKind.Broadcast or EffectKind.Send or EffectKind.Relay;
         }
 
-        return _waits || journal.HasUnwrittenPages;
+        return _needsFlush || journal.HasUnwrittenPages;
     }
 
     /// <summary>
@@ -54,21 +51,15 @@ internal sealed class JournaledOutbox(IReplicaJournal journal)
     public async ValueTask FlushAsync(CancellationToken cancellationToken)
     {
         await journal.FlushAsync(cancellationToken).ConfigureAwait(false);
-        _hasUnflushed = _waits = false;
+        _hasUnflushed = _needsFlush = false;
     }
 
     /// <summary>Performs the effects in order, and empties the outbox.</summary>
-    /// <param name="now">The time that <paramref name="perform"/> is told.</param>
     /// <param name="perform">Called with each effect that is neither a record nor a wake-up.</param>
     /// <returns>When the machine last asked to be woken; null if it did not.</returns>
-    /// <exception cref="InvalidOperationException">Appended records are not durable.</exception>
     public Instant? Perform(Instant now, Performer perform)
     {
-        ArgumentNullException.ThrowIfNull(perform);
-        if (_waits)
-            throw new InvalidOperationException(
-                "What was appended is not durable, so nothing that relies on it may be sent."
-            );
+        Invariant.Require(!_needsFlush, "nothing is sent before the records that it relies on are durable");
         Instant? wakeAt = null;
         foreach (ref readonly var effect in Outbox.Effects)
         {

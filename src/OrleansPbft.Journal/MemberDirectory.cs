@@ -26,12 +26,14 @@ internal enum MemberStanding
 }
 
 /// <summary>
-/// A member's directory: its voting key, the cluster file up to its epoch, the journal of that epoch, and the state (ADR 0049).
+/// A member's directory: its voting key, the cluster file up to its epoch, the journal of that epoch, and the state
+/// (ADR 0049).
 /// </summary>
 /// <remarks>
-/// <para>The promise: a voting key signs in an epoch only beside the one journal of that epoch. The key is here, so it is
-/// lost with the journal. The cluster file is the pointer to that journal. It moves forward only, and only after the
-/// journal exists. So a journal that the pointer has not reached has no votes, and one that is missing may have some.</para>
+/// <para>The promise: a voting key signs in an epoch only beside the one journal of that epoch. The key is here, so it
+/// is lost with the journal. The cluster file is the pointer to that journal. It moves forward only, and only after the
+/// journal exists. So a journal that the pointer has not reached has no votes, and one that is missing may have
+/// some.</para>
 /// <para>A missing journal may only be elsewhere. So this refuses to open, and an operator decides.</para>
 /// <para>One caller at a time. After an exception, dispose of it and open it again.</para>
 /// </remarks>
@@ -45,7 +47,7 @@ internal sealed class MemberDirectory : IDisposable
     private readonly JournalOptions _options;
     private readonly Func<KeyPair> _createKey;
     private readonly IDisposable _lock;
-    private readonly BootstrapMarker _isUnused; // the voting key has never signed anything
+    private readonly BootstrapMarker _bootstrapMarker; // exists while the voting key has never signed anything
 
     private MemberDirectory(
         IJournalStorage storage,
@@ -57,14 +59,13 @@ internal sealed class MemberDirectory : IDisposable
     )
     {
         (_storage, Name, Cluster, _options, _createKey, _lock) = (storage, name, cluster, options, createKey, held);
-        _isUnused = new(storage);
+        _bootstrapMarker = new(storage);
         Pages = new(storage.CreateEngine());
     }
 
-    /// <summary>The pages of the member's states. They stay from one epoch to the next, so a handover copies nothing.</summary>
+    /// <summary>The pages of the member's states. All epochs share them, so a handover copies nothing.</summary>
     public BufferedPageStorage Pages { get; }
 
-    /// <summary>The member's name.</summary>
     public string Name { get; }
 
     /// <summary>The cluster, up to the epoch that this member is in.</summary>
@@ -75,7 +76,6 @@ internal sealed class MemberDirectory : IDisposable
     /// <summary>The directory of the current epoch's journal.</summary>
     public IJournalStorage Journal => JournalOf(_storage, Cluster.Current.Epoch);
 
-    /// <summary>Gets the directory of an epoch's journal.</summary>
     public static IJournalStorage JournalOf(IJournalStorage storage, long epoch) =>
         storage.Subdirectory($"epoch-{epoch}");
 
@@ -100,8 +100,8 @@ internal sealed class MemberDirectory : IDisposable
         }
     }
 
-    /// <summary>Keeps silos from using a member's directory, which may be read-only, until the result is disposed of.</summary>
-    /// <exception cref="JournalInUseException">One does.</exception>
+    /// <summary>Locks a member's directory, which may be read-only, until the result is disposed of.</summary>
+    /// <exception cref="JournalInUseException">A silo uses it.</exception>
     public static IDisposable? LockForReading(DirectoryStorage storage) =>
         !storage.List().Contains(FileNames.Lock)
             ? null
@@ -129,15 +129,13 @@ internal sealed class MemberDirectory : IDisposable
     }
 
     /// <summary>Takes ownership of the directory, and finishes what a crash has interrupted.</summary>
-    /// <param name="storage">The directory.</param>
-    /// <param name="name">The member.</param>
     /// <param name="known">The cluster. If the directory has a file already, it stays in the epoch of that.</param>
-    /// <param name="options">How journals are kept.</param>
-    /// <param name="loadStart">Copies the state at which a recovered cluster starts into the pages; null if it is not there.</param>
+    /// <param name="loadStart">
+    /// Copies the state at which a recovered cluster starts into the pages; null if it is not there.
+    /// </param>
     /// <param name="createKey">Makes a voting key; a random one by default.</param>
-    /// <exception cref="JournalLostException">The voting key or its journal is missing. Nothing was changed.</exception>
+    /// <exception cref="JournalLostException">The voting key or its journal is missing.</exception>
     /// <exception cref="JournalException">It is in use, damaged, or of another cluster.</exception>
-    /// <exception cref="IOException">The storage cannot be used.</exception>
     public static MemberDirectory Open(
         IJournalStorage storage,
         string name,
@@ -148,8 +146,9 @@ internal sealed class MemberDirectory : IDisposable
     )
     {
         // Before the lock, which would make the directory, and so be in the way of the real one.
-        var isRetired = storage.List().Contains(RetiredFile);
-        if (!isRetired && !storage.List().Contains(ConfigFolder.VotingKey))
+        var files = storage.List();
+        var isRetired = files.Contains(RetiredFile);
+        if (!isRetired && !files.Contains(ConfigFolder.VotingKey))
             throw Lost(storage, name, ConfigFolder.VotingKey);
         var held = storage.TryLock(FileNames.Lock)
             ?? throw new JournalInUseException(storage.Name, JournalDirectory.ReadOwner(storage));
@@ -172,9 +171,9 @@ internal sealed class MemberDirectory : IDisposable
                 directory.RequireJournal(hasPointer: own is not null);
             storage.WriteText(FileNames.Owner, options.Owner + "\n");
             if (own is null)
-                directory.Enter(known, directory.Holds(known) ? loadStart?.Invoke(directory.Pages) : null);
+                directory.Enter(known, directory.HasVotingKeyOf(known) ? loadStart?.Invoke(directory.Pages) : null);
             else
-                directory.Settle();
+                directory.ReconcileKeys();
             return directory;
         }
         catch
@@ -184,11 +183,11 @@ internal sealed class MemberDirectory : IDisposable
         }
     }
 
-    /// <summary>Loads the voting key: the epoch's, or the one that waits to be installed. The caller disposes of it.</summary>
+    /// <summary>Loads the epoch's voting key, or the one that waits for an epoch. The caller disposes of it.</summary>
     public KeyPair LoadVotingKey() =>
         Load(ConfigFolder.VotingKey) ?? throw new InvalidOperationException($"{Name} is {Standing}.");
 
-    /// <summary>Makes the key that is to replace the voting key, unless it is there. The caller disposes of it.</summary>
+    /// <summary>Loads the next voting key, and creates it if there is none. The caller disposes of it.</summary>
     public KeyPair PrepareNextKey()
     {
         if (Load(NextKeyFile) is { } prepared)
@@ -199,21 +198,21 @@ internal sealed class MemberDirectory : IDisposable
     }
 
     /// <summary>
-    /// Moves to a later epoch. This is the only way into one. The replica of the current epoch must have stopped, and its
-    /// journal must be closed.
+    /// Moves to a later epoch. This is the only way into one. The replica of the current epoch must have stopped, and
+    /// its journal must be closed.
     /// </summary>
-    /// <param name="cluster">The cluster, up to that epoch.</param>
-    /// <param name="state">The state with which the current epoch has ended; null if the replica did not get there.</param>
+    /// <param name="state">
+    /// The state with which the current epoch has ended; null if the replica did not get there.
+    /// </param>
     /// <exception cref="JournalException">There is no room, or the disk has failed.</exception>
-    /// <exception cref="IOException">The storage cannot be used.</exception>
     public void Advance(ClusterFile cluster, StateSnapshot? state)
     {
-        Invariant.Require(cluster.Current.Epoch > Cluster.Current.Epoch, "a member enters each epoch at most once");
+        Invariant.RequireEqual(cluster.Id, Cluster.Id, "a member stays in its cluster");
+        Invariant.RequireAbove(cluster.Current.Epoch, Cluster.Current.Epoch, "a member enters each epoch once");
         Enter(cluster, state);
     }
 
     /// <summary>Deletes the journals of earlier epochs, once that of the current one has a state.</summary>
-    /// <param name="hasState">True if it has.</param>
     /// <returns>True if none is left to delete later.</returns>
     public bool DeleteOldJournals(bool hasState)
     {
@@ -235,7 +234,7 @@ internal sealed class MemberDirectory : IDisposable
 
     private void Enter(ClusterFile cluster, StateSnapshot? state)
     {
-        if (Holds(cluster))
+        if (HasVotingKeyOf(cluster))
         {
             // What is there is left from a crash before the pointer moved, so it has no votes.
             var journal = JournalOf(_storage, cluster.Current.Epoch);
@@ -253,10 +252,10 @@ internal sealed class MemberDirectory : IDisposable
 
         _storage.WriteText(ConfigFolder.Cluster, cluster.ToJson());
         Cluster = cluster;
-        Settle();
+        ReconcileKeys();
     }
 
-    /// <summary>Refuses the directory of another member, whose key would otherwise pass for a new one of this member.</summary>
+    /// <summary>Refuses another member's directory, whose key would otherwise pass for our next one.</summary>
     private void RequireOwnKey()
     {
         var key = KeyIn(ConfigFolder.VotingKey);
@@ -269,16 +268,16 @@ internal sealed class MemberDirectory : IDisposable
     /// <summary>Refuses a voting key that may have signed something which no journal records.</summary>
     private void RequireJournal(bool hasPointer)
     {
-        if (_isUnused.Exists)
+        if (_bootstrapMarker.Exists)
             return;
         if (!hasPointer)
             throw Lost(_storage, Name, ConfigFolder.Cluster);
-        if (Holds(Cluster) && !Journal.List().Any(static name => FileNames.IsSegment(name, out _)))
+        if (HasVotingKeyOf(Cluster) && !Journal.List().Any(static name => FileNames.IsSegment(name, out _)))
             throw Lost(_storage, Name, $"epoch-{Cluster.Current.Epoch}");
     }
 
     /// <summary>Makes the keys fit the epoch, and erases those that are retired. It can be repeated.</summary>
-    private void Settle()
+    private void ReconcileKeys()
     {
         var member = Cluster.Current.Find(Name);
         if (member is not null && KeyIn(NextKeyFile) == member.VotingKey)
@@ -290,7 +289,7 @@ internal sealed class MemberDirectory : IDisposable
         var key = KeyIn(ConfigFolder.VotingKey);
         if (member is not null && key == member.VotingKey)
         {
-            _isUnused.Delete();
+            _bootstrapMarker.Delete();
             _storage.Delete(ConfigFolder.RecoveredState); // the journal has that state now
             Standing = MemberStanding.Voting;
         }
@@ -318,7 +317,7 @@ internal sealed class MemberDirectory : IDisposable
     }
 
     /// <summary>True if this directory has the voting key of the cluster's current epoch.</summary>
-    private bool Holds(ClusterFile cluster) =>
+    private bool HasVotingKeyOf(ClusterFile cluster) =>
         cluster.Current.Find(Name)?.VotingKey is { } key
         && (KeyIn(ConfigFolder.VotingKey) == key || KeyIn(NextKeyFile) == key);
 

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using OrleansPbft.Core;
 using OrleansPbft.Journal.Format;
@@ -32,10 +33,10 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     private readonly Lock _writing = new(); // guards what is marked "writing"; taken before the gate if both are
     private readonly object _gate = new(); // guards what is marked "gate"
     private readonly Thread? _thread;
-    private RecordBuffer _collecting = new(); // gate
-    private RecordBuffer _written = new(); // writing; swapped under the gate too
-    private TaskCompletionSource? _asked; // gate: for those who wait for the next flush
-    private TaskCompletionSource? _served; // gate: for those who wait for the flush under way
+    private RecordBuffer _appending = new(); // gate
+    private RecordBuffer _flushing = new(); // writing; swapped under the gate too
+    private TaskCompletionSource? _nextFlush; // gate: for those who wait for the next flush
+    private TaskCompletionSource? _currentFlush; // gate: for those who wait for the flush under way
     private JournalState _state; // gate
     private Exception? _cause; // gate: why it is in this state
     private bool _closing; // gate
@@ -69,7 +70,6 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     /// <summary>Which opening of the journal this is: 1, 2, 3 ...</summary>
     public long FencingToken => _log.FencingToken;
 
-    /// <summary>Whether the journal can make anything durable.</summary>
     public JournalState State
     {
         get
@@ -79,7 +79,6 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         }
     }
 
-    /// <summary>What the journal has done since it was opened.</summary>
     public JournalStatistics Statistics
     {
         get
@@ -89,13 +88,10 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         }
     }
 
-    /// <inheritdoc/>
     public Action<SequenceNumber> OnStateSaved { get; set; } = static _ => { };
 
-    /// <inheritdoc/>
     public bool HasUnwrittenPages => !_pages.IsEmpty;
 
-    /// <inheritdoc/>
     public void Append(in JournalRecord record)
     {
         if (record.Kind == JournalRecordKind.None)
@@ -107,16 +103,16 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
             bodyBytes = RecordCodec.ReferenceBytes;
         lock (_gate)
         {
-            if (IsOver)
+            if (HasEnded)
                 throw Refusal();
-            var body = _collecting.Add((byte)record.Kind, bodyBytes, record.Sequence.Value);
+            var body = _appending.Add((byte)record.Kind, bodyBytes, record.Sequence.Value);
             if (isReference)
                 _codec.WriteReference(body, record, message!.Sender);
             else
                 _codec.Write(body, record, message);
-            _collecting.ComputeChecksum();
-            _collecting.SetsJournalAside |= record.Kind == JournalRecordKind.StateDiverged;
-            _collecting.HasFetchedPages |= record.Kind == JournalRecordKind.StateFetched;
+            _appending.ComputeChecksum();
+            _appending.NeedsDivergedCopy |= record.Kind == JournalRecordKind.StateDiverged;
+            _appending.HasFetchedPages |= record.Kind == JournalRecordKind.StateFetched;
             _recordsAppended++;
             _bytesAppended += RecordHead.FrameBytesOf(bodyBytes);
         }
@@ -124,7 +120,6 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         _snapshots.OnAppended(record, _log.UsedBytes);
     }
 
-    /// <inheritdoc/>
     public ValueTask FlushAsync(CancellationToken cancellationToken)
     {
         if (cancellationToken.IsCancellationRequested)
@@ -132,19 +127,19 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         Task flush;
         lock (_gate)
         {
-            if (IsOver)
+            if (HasEnded)
                 return ValueTask.FromException(Refusal());
             _pages.HasWriter = true;
-            if (_collecting.Count == 0 && _state == JournalState.Healthy && _pages.IsEmpty)
+            if (_appending.Count == 0 && _state == JournalState.Healthy && _pages.IsEmpty)
             {
-                if (_served is null)
+                if (_currentFlush is null)
                     return ValueTask.CompletedTask;
-                flush = _served.Task; // everything that was appended is in the flush under way
+                flush = _currentFlush.Task; // everything that was appended is in the flush under way
             }
             else
             {
-                _asked ??= new(TaskCreationOptions.RunContinuationsAsynchronously);
-                flush = _asked.Task;
+                _nextFlush ??= new(TaskCreationOptions.RunContinuationsAsynchronously);
+                flush = _nextFlush.Task;
                 if (_thread is not null)
                     Monitor.Pulse(_gate);
             }
@@ -160,7 +155,6 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     /// <summary>
     /// Writes the state of the last stable checkpoint now, so that the next start need not execute what led to it.
     /// </summary>
-    /// <returns>Completes when the state is durable.</returns>
     /// <exception cref="JournalException">The journal failed, or has no room for the state.</exception>
     public async Task SaveAsync(StateSnapshot state, CancellationToken cancellationToken)
     {
@@ -192,10 +186,10 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     {
         lock (_gate)
         {
-            if (IsOver)
+            if (HasEnded)
                 return;
-            snapshot.Write(_collecting.Add(RecordKinds.Snapshot, snapshot.Bytes, snapshot.Sequence.Value));
-            _collecting.ComputeChecksum();
+            snapshot.Write(_appending.Add(RecordKinds.Snapshot, snapshot.Bytes, snapshot.Sequence.Value));
+            _appending.ComputeChecksum();
         }
     }
 
@@ -204,14 +198,14 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     {
         lock (_gate)
         {
-            if (IsOver)
+            if (HasEnded)
                 return;
             (_state, _cause) = (JournalState.Failed, failure);
             Monitor.PulseAll(_gate);
         }
     }
 
-    private bool IsOver => _state is JournalState.Failed or JournalState.Fenced or JournalState.Closed;
+    private bool HasEnded => _state is JournalState.Failed or JournalState.Fenced or JournalState.Closed;
 
     private Exception Refusal() =>
         _state switch
@@ -228,13 +222,20 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         {
             lock (_gate)
             {
-                while (_asked is null && !_closing && !IsOver)
+                while (_nextFlush is null && !_closing && !HasEnded)
                     Monitor.Wait(_gate);
-                if (_asked is null)
+                if (_nextFlush is null)
                     return;
             }
 
-            FlushOnce();
+            try
+            {
+                FlushOnce();
+            }
+            catch (UnreachableException violation)
+            {
+                CompleteFlush(JournalState.Failed, violation); // halts this replica, and not the whole process
+            }
         }
     }
 
@@ -246,36 +247,36 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
             try
             {
                 WriteAll();
-                Settle(JournalState.Healthy, cause: null);
+                CompleteFlush(JournalState.Healthy, cause: null);
                 AfterFlush();
             }
             catch (StorageFullException full)
             {
-                Settle(JournalState.OutOfSpace, full);
+                CompleteFlush(JournalState.OutOfSpace, full);
             }
             catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
             {
-                Settle(JournalState.Failed, failure); // this file is never flushed again, see JournalFailedException
+                CompleteFlush(JournalState.Failed, failure); // never retried, see JournalFailedException
             }
         }
     }
 
     private void WriteAll()
     {
-        var isRest = !_written.IsDone; // records that found no room before
+        var hasUnwritten = !_flushing.IsDone; // records that found no room before
         lock (_gate)
         {
-            _served = _asked;
-            _asked = null;
-            if (IsOver)
+            _currentFlush = _nextFlush;
+            _nextFlush = null;
+            if (HasEnded)
                 return; // those who asked are told why
-            if (!isRest)
+            if (!hasUnwritten)
                 Swap();
         }
 
         Write();
         _pages.WriteOut();
-        if (!isRest)
+        if (!hasUnwritten)
             return;
         lock (_gate)
             Swap();
@@ -284,51 +285,51 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
 
     private void Swap()
     {
-        _written.Clear();
-        (_collecting, _written) = (_written, _collecting);
+        _flushing.Clear();
+        (_appending, _flushing) = (_flushing, _appending);
     }
 
     private void Write()
     {
-        if (_written.SetsJournalAside)
+        if (_flushing.NeedsDivergedCopy)
         {
-            _log.SetAside(_pages);
-            _written.SetsJournalAside = false;
+            _log.WriteDivergedCopy(_pages);
+            _flushing.NeedsDivergedCopy = false;
         }
 
         // No snapshot can do this: the one of a repaired state may be saved already, or be under way without these pages.
-        if (_written.HasFetchedPages)
+        if (_flushing.HasFetchedPages)
         {
             _pages.Flush();
-            _written.HasFetchedPages = false;
+            _flushing.HasFetchedPages = false;
         }
 
         var (began, before) = (JournalMetrics.Begin(), _log.WrittenBytes);
-        var snapshot = _log.Write(_written);
+        var snapshot = _log.Write(_flushing);
         if (_log.WrittenBytes > before)
             _metrics.OnFlushed(began, _log.WrittenBytes - before);
         if (snapshot is { } named)
-            _snapshots.OnNamed(named);
+            _snapshots.OnRecordDurable(named);
     }
 
-    private void Settle(JournalState state, Exception? cause)
+    private void CompleteFlush(JournalState state, Exception? cause)
     {
-        TaskCompletionSource? served;
+        TaskCompletionSource? completed;
         Exception? refusal = null;
         lock (_gate)
         {
-            if (!IsOver)
+            if (!HasEnded)
                 (_state, _cause) = (state, cause);
             if (_state != JournalState.Healthy)
                 refusal = Refusal();
-            served = _served;
-            _served = null;
+            completed = _currentFlush;
+            _currentFlush = null;
         }
 
         if (refusal is null)
-            served?.TrySetResult();
+            completed?.TrySetResult();
         else
-            served?.TrySetException(refusal);
+            completed?.TrySetException(refusal);
     }
 
     /// <summary>
@@ -340,15 +341,15 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         bool isIdle;
         lock (_gate)
         {
-            if (IsOver)
+            if (HasEnded)
                 return;
-            isIdle = _collecting.Count == 0;
+            isIdle = _appending.Count == 0;
         }
 
         if (isIdle)
             _log.Mark();
-        if (_snapshots.TakeNamed() is { } named)
-            _log.Drop(named);
+        if (_snapshots.TakeDurable() is { } named)
+            _log.DeleteCovered(named);
         if (_options.Inline && _snapshots.WriteInline())
             FlushOnce();
     }
@@ -360,10 +361,9 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
             if (_state is JournalState.Fenced or JournalState.Closed)
                 return;
             _closing = true;
-            if (state == JournalState.Closed && !IsOver && (_collecting.Count > 0 || _state == JournalState.OutOfSpace))
-            {
-                _asked ??= new(TaskCreationOptions.RunContinuationsAsynchronously);
-            }
+            var hasUnwritten = _appending.Count > 0 || _state == JournalState.OutOfSpace;
+            if (state == JournalState.Closed && !HasEnded && hasUnwritten)
+                _nextFlush ??= new(TaskCreationOptions.RunContinuationsAsynchronously);
 
             Monitor.PulseAll(_gate);
         }
@@ -375,8 +375,8 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         lock (_writing) // waits for a flush under way
         {
             var wasHealthy = State == JournalState.Healthy;
-            Settle(state, cause);
-            SettleAsked();
+            CompleteFlush(state, cause);
+            FailNextFlush();
             _pages.HasWriter = false;
             if (wasHealthy && state == JournalState.Closed)
                 MarkAndClose();
@@ -388,12 +388,12 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
             _thread?.Join();
     }
 
-    private void SettleAsked()
+    private void FailNextFlush()
     {
         lock (_gate)
         {
-            _asked?.TrySetException(Refusal());
-            _asked = null;
+            _nextFlush?.TrySetException(Refusal());
+            _nextFlush = null;
             Monitor.PulseAll(_gate);
         }
     }

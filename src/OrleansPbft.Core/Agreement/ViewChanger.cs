@@ -3,8 +3,6 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>A batch that a view re-proposes and this replica lacks.</summary>
-/// <param name="Sequence">n.</param>
-/// <param name="Digest">d.</param>
 /// <param name="Holders">The replicas whose VIEW-CHANGE names it. At least one of them is correct.</param>
 internal readonly record struct MissingBatch(SequenceNumber Sequence, Digest Digest, ReplicaSet Holders);
 
@@ -41,6 +39,7 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
     /// </summary>
     public void StartViewChange(View next)
     {
+        Invariant.RequireAbove(next, View, "the view only increases");
         agreement.LeaveView(next);
         _missing.Clear();
         Report(ProtocolEventKind.ViewChangeStarted, Replica.LastExecuted);
@@ -84,25 +83,15 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
             else if (!(known?.View >= View))
                 Resume(); // otherwise it changes nothing for this view
         }
-        else if (known.SaysTheSame(viewChange))
+        else if (known.HasSameContent(viewChange))
         {
             Ignore(IgnoreReason.Duplicate, viewChange.Sender);
         }
         else
         {
             Ignore(IgnoreReason.Contradiction, viewChange.Sender);
-            Accuse(
-                new(
-                    EvidenceKind.EquivocatingViewChange,
-                    viewChange.Sender,
-                    viewChange.View,
-                    default,
-                    default,
-                    default,
-                    known.Envelope,
-                    viewChange.Envelope
-                )
-            );
+            var evidence = new Evidence(EvidenceKind.EquivocatingViewChange, viewChange.Sender, viewChange.View);
+            Accuse(evidence with { FirstEnvelope = known.Envelope, SecondEnvelope = viewChange.Envelope });
         }
     }
 
@@ -122,17 +111,8 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
         else if (!newView.Decision.Equals(ViewChangeDecision.Decide(Cluster, newView.ViewChanges)))
         {
             Ignore(IgnoreReason.WrongNewView, newView.Sender);
-            Accuse(
-                new(
-                    EvidenceKind.WrongNewView,
-                    newView.Sender,
-                    newView.View,
-                    newView.Decision.Start.Sequence,
-                    default,
-                    default,
-                    newView.Envelope
-                )
-            );
+            var (view, start) = (newView.View, newView.Decision.Start.Sequence);
+            Accuse(new(EvidenceKind.WrongNewView, newView.Sender, view, start, FirstEnvelope: newView.Envelope));
             if (newView.View == View)
                 Raise(new ReplicaEvent.PrimaryEquivocated());
         }
@@ -222,6 +202,9 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
 
     private void SendViewChange()
     {
+        Invariant.Require(!IsActive, "no vote follows a VIEW-CHANGE in the view that it ends");
+        Invariant.Require(!(_viewChanges[Self.Index]?.View >= View), "a replica has one VIEW-CHANGE for a view");
+        Invariant.RequireEqual(_log.LowWatermark, LowWatermark, "P and Q begin at the certificate beside them");
         var slots = _log.SlotsUpTo(_log.HighWatermark);
         var prepared = slots.Select(static slot => slot.LastPrepared).OfType<LogEntry>();
         var prePrepared = slots.SelectMany(static slot => slot.PrePrepared.OrderBy(static entry => entry.Digest));
@@ -236,6 +219,7 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
     /// </summary>
     private void TryBeginView()
     {
+        Invariant.Require(IsPrimary && !IsActive, "only its primary begins a view, and only once");
         ImmutableArray<ViewChange> set = [.. _viewChanges.OfType<ViewChange>().Where(one => one.View == View)];
         if (ViewChangeDecision.Decide(Cluster, set) is not { } decision || !HasWindowFor(set))
             return;
@@ -251,15 +235,8 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
             var batch = _log.At(n).FindBatch(decision.ReproposalAt(n))!;
             if (_log.At(n).HasAccepted(batch.Digest) || batch == BatchEncoding.Null)
                 continue;
-            Emit(
-                Effect.Persist(
-                    JournalRecordKind.PrePrepared,
-                    View,
-                    n,
-                    batch.Digest,
-                    new PrePrepare(View, n, batch, Self)
-                )
-            );
+            var reproposal = new PrePrepare(View, n, batch, Self);
+            Emit(Effect.Persist(JournalRecordKind.PrePrepared, View, n, batch.Digest, reproposal));
         }
 
         Enter(new(View, set, decision, Self));
@@ -282,6 +259,9 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
     /// </summary>
     private void Enter(NewView newView)
     {
+        Invariant.Require(!IsPast(newView), "a view is entered once, and never after it was left");
+        Invariant.Require(newView.Sender == Cluster.PrimaryOf(newView.View), "a NEW-VIEW is from its primary");
+        Invariant.RequireAtLeast(newView.ViewChanges.Length, Cluster.Quorum, "a NEW-VIEW has q VIEW-CHANGEs");
         var (start, reproposals) = newView.Decision;
         _missing.Clear();
         ForgetDisproved(newView);
@@ -313,6 +293,7 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
             return batch;
         var holders = set.Where(one => one.Names(slot.Sequence, digest))
             .Aggregate(ReplicaSet.Empty, static (all, one) => all.With(one.Sender));
+        Invariant.RequireAtLeast(holders.Count, Cluster.WeakQuorum, "f + 1 VIEW-CHANGEs name each re-proposal");
         _missing[slot.Sequence] = new(slot.Sequence, digest, holders);
         return null;
     }

@@ -9,8 +9,10 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
 {
     private readonly CheckpointLog _log = new(context.Options);
     private readonly List<StateSnapshot> _snapshots = []; // in ascending order
-    private readonly List<StateSnapshot> _certified = []; // our own states that were stable, from the oldest that is needed
-    private CheckpointCertificate _latest = CheckpointCertificate.OfStart(context.Options.Start); // may be ahead of Stable
+    private readonly List<StateSnapshot> _certified = []; // our own stable states, from the oldest that is needed
+
+    // May be ahead of Stable.
+    private CheckpointCertificate _latest = CheckpointCertificate.OfStart(context.Options.Start);
     private StateSnapshot? _wrongState; // our own, where it differed from the certified one
     private SequenceNumber? _lastFetched;
     private SequenceNumber? _saved;
@@ -58,13 +60,13 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
     /// <summary>Keeps the state after a multiple of K for peers that fall behind, and signs its digest.</summary>
     public void OnCheckpointReached(StateSnapshot snapshot)
     {
+        var newest = _snapshots is [.., var last] ? last.Sequence : SequenceNumber.Zero;
+        Invariant.RequireAbove(snapshot.Sequence, newest, "checkpoints are reached in order");
         _snapshots.Add(snapshot);
         if (IsStateDurable)
             Sign(snapshot);
-        if (
-            (_latest.Sequence == snapshot.Sequence ? _latest : _log.FindCertificate(snapshot.Sequence)) is
-            { } certificate
-        )
+        var certificate = _latest.Sequence == snapshot.Sequence ? _latest : _log.FindCertificate(snapshot.Sequence);
+        if (certificate is not null)
             OnCertificate(certificate);
     }
 
@@ -117,6 +119,8 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
         var (sequence, digest) = certificate.Id;
         if (sequence <= Stable.Sequence)
             return;
+        Invariant.Require(sequence.Value % Options.CheckpointInterval == 0, "h is a multiple of K");
+        Invariant.RequireAtLeast(certificate.Checkpoints.Length, Cluster.Quorum, "a certificate has q signers");
         var own = IsDiverged ? null : FindSnapshot(sequence);
         if (own is not null && own.Digest != digest)
         {
@@ -129,15 +133,8 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
         Stable = certificate;
         if (sequence > _latest.Sequence)
             _latest = certificate;
-        Emit(
-            Effect.Persist(
-                JournalRecordKind.Certificate,
-                Replica.View,
-                sequence,
-                digest,
-                new StableCheckpoint(certificate, Self)
-            )
-        );
+        var message = new StableCheckpoint(certificate, Self);
+        Emit(Effect.Persist(JournalRecordKind.Certificate, Replica.View, sequence, digest, message));
         if (own?.Digest == digest)
         {
             Emit(Effect.Persist(JournalRecordKind.StableState, Replica.View, sequence, digest, own));
@@ -151,7 +148,7 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
         Raise(new ReplicaEvent.CheckpointStable());
     }
 
-    /// <summary>Moves the window to the latest certificate, because the way there through the log is closed.</summary>
+    /// <summary>Moves the window to the latest certificate, because the log no longer leads there.</summary>
     public void SkipToLatest() => MakeStable(_latest);
 
     /// <summary>
@@ -159,16 +156,11 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
     /// </summary>
     public void OnStateRestored(StateSnapshot snapshot)
     {
+        Invariant.RequireEqual(snapshot.Sequence, Stable.Sequence, "a fetched state is the one at h");
         if (_wrongState is { } wrong)
         {
-            Emit(
-                Effect.Report(
-                    ProtocolEventKind.DifferenceFound,
-                    Replica.View,
-                    wrong.Sequence,
-                    wrong.NameDifferences(snapshot)
-                )
-            );
+            var differences = wrong.NameDifferences(snapshot);
+            Emit(Effect.Report(ProtocolEventKind.DifferenceFound, Replica.View, wrong.Sequence, differences));
             _wrongState = null;
             _log.Remove(Self);
         }
@@ -195,7 +187,9 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
         Raise(new ReplicaEvent.StateSaved());
     }
 
-    /// <summary>Skips ahead if a fetched state leads nowhere: what followed it came too early to be kept.</summary>
+    /// <summary>
+    /// Skips ahead after a transfer, because the messages that follow the fetched state were beyond the window.
+    /// </summary>
     public override void Poll()
     {
         if (_lastFetched == Replica.LastExecuted && !NeedsState)
@@ -241,6 +235,7 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
 
     private void Sign(StateSnapshot snapshot)
     {
+        Invariant.Require(IsStateDurable, "a CHECKPOINT is signed only for a state that survives a crash");
         if (IsDiverged || snapshot.Sequence <= Stable.Sequence)
             return;
         var own = new Checkpoint(snapshot.Sequence, snapshot.Digest, Self);

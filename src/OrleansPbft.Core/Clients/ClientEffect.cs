@@ -3,7 +3,6 @@ namespace OrleansPbft.Core;
 /// <summary>What a client session can ask of its host.</summary>
 internal enum ClientEffectKind : byte
 {
-    /// <summary>Nothing.</summary>
     None = 0,
 
     /// <summary>
@@ -25,20 +24,22 @@ internal enum ClientEffectKind : byte
 }
 
 /// <summary>An answer that f + 1 distinct replicas gave. It is final at once.</summary>
-/// <param name="Reply">One of the equal replies.</param>
-/// <param name="Agreed">Who gave it.</param>
 internal sealed record AcceptedReply(Reply Reply, ReplicaSet Agreed);
 
 /// <summary>One thing a client's host must do.</summary>
-/// <param name="Kind">What.</param>
-/// <param name="Number">The request's number; the nonce of the one that opens the session.</param>
-/// <param name="To">The destinations, of a <see cref="ClientEffectKind.Send"/>.</param>
-/// <param name="Accepted">The answer, of a <see cref="ClientEffectKind.Complete"/>.</param>
-/// <param name="At">When, of a <see cref="ClientEffectKind.WakeAt"/>.</param>
 internal readonly record struct ClientEffect(
     ClientEffectKind Kind,
     long Number,
     ReplicaSet To,
     AcceptedReply? Accepted,
     Instant At
-);
+)
+{
+    public static ClientEffect Send(long number, ReplicaSet to) =>
+        new(ClientEffectKind.Send, number, to, null, default);
+
+    public static ClientEffect Complete(long number, AcceptedReply accepted) =>
+        new(ClientEffectKind.Complete, number, accepted.Agreed, accepted, default);
+
+    public static ClientEffect WakeAt(Instant at) => new(ClientEffectKind.WakeAt, 0, default, null, at);
+}

@@ -24,7 +24,7 @@ internal static class MessageEncoding
     /// <summary>Bytes of a HEALTH body: view ‖ last executed ‖ time ‖ heard peers ‖ condition ‖ stalled.</summary>
     public const int HealthBodyBytes = (4 * sizeof(long)) + (2 * sizeof(byte));
 
-    /// <summary>Bytes of a SUSPECT body: view ‖ time.</summary>
+    /// <summary>Bytes of a SUSPECT body: view ‖ time ‖ final.</summary>
     public const int SuspectBodyBytes = (2 * sizeof(long)) + sizeof(byte);
 
     /// <summary>Bytes of the body of a FETCH-BATCH or BATCH: sequence ‖ digest.</summary>
@@ -84,7 +84,6 @@ internal static class MessageEncoding
         writer.WriteDigest(digest);
     }
 
-    /// <summary>Writes the body of a REPLY.</summary>
     public static void WriteReply(ref WireWriter writer, Reply reply)
     {
         writer.WriteInt64(reply.View.Number);
@@ -99,7 +98,6 @@ internal static class MessageEncoding
             writer.WriteDigest(reply.RequestDigest);
     }
 
-    /// <summary>Writes the body of a REQUEST.</summary>
     public static void WriteRequest(
         ref WireWriter writer,
         SessionId session,
@@ -208,11 +206,9 @@ internal static class MessageEncoding
             return RejectReason.Malformed;
 
         var reason = TryReadOperations(ref reader, count, limits, out var operations);
+        var id = new RequestId(client, new(session), number);
         if (reason == RejectReason.None)
-            request = new(new(client, new(session), number), operations, frame.Envelope)
-            {
-                KeyGeneration = keyGeneration,
-            };
+            request = new(id, operations, frame.Envelope) { KeyGeneration = keyGeneration };
         return reason;
     }
 
@@ -224,7 +220,6 @@ internal static class MessageEncoding
         + ((long)operations * OperationHeaderBytes)
         + operationBytes;
 
-    /// <summary>Writes the body of a READ.</summary>
     public static void WriteRead(
         ref WireWriter writer,
         long number,
@@ -235,7 +230,6 @@ internal static class MessageEncoding
         WriteOperations(ref writer, operations);
     }
 
-    /// <summary>Writes the body of a READ-REPLY.</summary>
     public static void WriteReadReply(ref WireWriter writer, ReadReply reply)
     {
         writer.WriteInt64(reply.View.Number);
@@ -269,7 +263,7 @@ internal static class MessageEncoding
         return reason;
     }
 
-    private static void WriteOperations(ref WireWriter writer, scoped ReadOnlySpan<ReadOnlyMemory<byte>> operations)
+    public static void WriteOperations(ref WireWriter writer, scoped ReadOnlySpan<ReadOnlyMemory<byte>> operations)
     {
         writer.WriteLength(operations.Length);
         foreach (var operation in operations)

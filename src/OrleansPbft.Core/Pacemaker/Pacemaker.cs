@@ -4,7 +4,7 @@ namespace OrleansPbft.Core;
 /// Decides when a view ends. It is a view synchronizer with the two steps of Bracha's broadcast (ADR 0034).
 /// </summary>
 /// <remarks>
-/// A replica that finds fault with its view broadcasts SUSPECT, and keeps working. When f + 1 replicas suspect the view
+/// A replica that suspects its view broadcasts SUSPECT, and keeps working. When f + 1 replicas suspect the view
 /// at the same time, it gives the view up for good. When q have given it up, it leaves. So wherever one correct replica
 /// goes, f + 1 correct ones bring all others along.
 /// </remarks>
@@ -47,7 +47,7 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
     public void Start()
     {
         _timedView = Replica.View;
-        _timers.Listen(Now);
+        _timers.ResetSilence(Now);
         if (!Replica.IsActive)
             _timers.OnNewView();
     }
@@ -142,11 +142,8 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
 
         var isSuspicionDue = UpdateSuspicion();
         var isSuspected = CountSuspecting() >= Cluster.WeakQuorum;
-        if (
-            isSuspected
-            && (IsViewOver ? ViewWantedBy(Cluster.WeakQuorum) : Replica.View.Next) is var wanted
-            && wanted > WantedView
-        )
+        var wanted = isSuspected && IsViewOver ? ViewWantedBy(Cluster.WeakQuorum) : Replica.View.Next;
+        if (isSuspected && wanted > WantedView)
         {
             GiveUpBefore(wanted);
             isSuspicionDue = true;
@@ -154,8 +151,11 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
 
         if (isSuspicionDue)
             BroadcastSuspicion();
-        if (isSuspected && ViewWantedBy(Cluster.Quorum) is var next && next > Replica.View)
-            Raise(new ReplicaEvent.ViewEnded(next));
+        var next = isSuspected ? ViewWantedBy(Cluster.Quorum) : Replica.View;
+        if (next <= Replica.View)
+            return;
+        Invariant.RequireAtLeast(WantedView, next, "a replica leaves only views that it has given up");
+        Raise(new ReplicaEvent.ViewEnded(next));
     }
 
     /// <summary>Why this replica suspects the current view now.</summary>
@@ -197,6 +197,7 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
 
     private void BroadcastSuspicion()
     {
+        Invariant.Require(HasGivenUp || _cause != SuspicionCause.None, "a SUSPECT has a cause");
         _repeatAt = _cause == SuspicionCause.None ? Instant.Never : Now.Plus(Lease / SendsPerLease);
         var view = HasGivenUp ? new(WantedView.Number - 1) : Replica.View;
         Emit(Effect.Broadcast(new Suspect(view, Self) { At = Context.Clock.WallTime, IsFinal = HasGivenUp }));
@@ -210,22 +211,18 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
         var cause =
             _cause == SuspicionCause.None && _timers.IsRotationExpected(Now) ? SuspicionCause.TermEnded : _cause;
         NoteWanted(Self, wanted);
+        Invariant.Require(HasGivenUp, "a view is given up before that is recorded");
         Emit(Effect.Persist(JournalRecordKind.ViewsGivenUp, wanted, SequenceNumber.Zero, Digest.Zero));
-        Emit(
-            Effect.Report(
-                ProtocolEventKind.ViewGivenUp,
-                new(wanted.Number - 1),
-                Replica.LastExecuted,
-                amount: (long)cause
-            )
-        );
+        var givenUp = new View(wanted.Number - 1);
+        Emit(Effect.Report(ProtocolEventKind.ViewGivenUp, givenUp, Replica.LastExecuted, amount: (long)cause));
     }
 
     /// <summary>
-    /// Forgets what was held against the last view. A NEW-VIEW can bring this replica to a view without a view change.
+    /// Clears the suspicion of the last view. A NEW-VIEW can bring this replica to a view without a view change.
     /// </summary>
     private void BeginView()
     {
+        Invariant.RequireAtLeast(Replica.View, _timedView, "the timers never return to an earlier view");
         EndSuspicion();
         if (_timedView == Replica.View)
             return;

@@ -24,7 +24,6 @@ internal sealed class VoteTally(int replicas)
     /// <summary>The replicas that voted, for whatever digest.</summary>
     public ReplicaSet Voters { get; private set; }
 
-    /// <summary>Counts <paramref name="voter"/>'s vote for <paramref name="digest"/>.</summary>
     public VoteOutcome Count(ReplicaId voter, Digest digest)
     {
         if (Voters.Contains(voter))
@@ -38,7 +37,11 @@ internal sealed class VoteTally(int replicas)
     }
 
     /// <summary>What <paramref name="voter"/> voted for. Ask only for members of <see cref="Voters"/>.</summary>
-    public Digest VoteOf(ReplicaId voter) => _digests[voter.Index];
+    public Digest VoteOf(ReplicaId voter)
+    {
+        Invariant.Require(Voters.Contains(voter), "a cleared vote is never read");
+        return _digests[voter.Index];
+    }
 
     /// <summary>What <paramref name="voter"/> voted for; null if it has not voted.</summary>
     public Digest? Find(ReplicaId voter) => Voters.Contains(voter) ? _digests[voter.Index] : null;
@@ -73,6 +76,5 @@ internal sealed class VoteTally(int replicas)
         return null;
     }
 
-    /// <summary>Forgets every vote.</summary>
     public void Clear() => Voters = ReplicaSet.Empty;
 }

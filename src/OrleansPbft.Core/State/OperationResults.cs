@@ -23,38 +23,29 @@ internal static class OperationResults
     public static bool TryRead(ReadOnlyMemory<byte> encoding, out ImmutableArray<OperationResult> results)
     {
         results = [];
-        var span = encoding.Span;
-        if (span.Length < HeaderBytes)
-            return false;
-
-        var count = BinaryPrimitives.ReadUInt32LittleEndian(span);
-        if (count > (uint)(span.Length - HeaderBytes) / ResultHeaderBytes)
+        var reader = new WireReader(encoding);
+        if (!reader.TryReadLength(out var count) || count > (uint)reader.Remaining / ResultHeaderBytes)
             return false;
 
         var read = ImmutableArray.CreateBuilder<OperationResult>((int)count);
-        var at = HeaderBytes;
         for (var i = 0; i < count; i++)
         {
-            if (span.Length - at < ResultHeaderBytes)
+            if (
+                !reader.TryReadByte(out var status)
+                || (OperationStatus)status > OperationStatus.ResultTooLarge
+                || !reader.TryReadLength(out var length)
+                || !reader.TryReadBytes(length, out var data)
+            )
                 return false;
-            var status = (OperationStatus)span[at];
-            var length = BinaryPrimitives.ReadUInt32LittleEndian(span[(at + 1)..]);
-            at += ResultHeaderBytes;
-            if (status > OperationStatus.ResultTooLarge || length > (uint)(span.Length - at))
-                return false;
-            read.Add(new(status, encoding.Slice(at, (int)length)));
-            at += (int)length;
+            read.Add(new((OperationStatus)status, data));
         }
 
-        var rest = new WireReader(encoding[at..]);
-        if (rest.Remaining == LedgerIndexBytes && rest.TryReadNumber(0, out var first))
+        if (reader.Remaining > 0)
         {
+            if (reader.Remaining != LedgerIndexBytes || !reader.TryReadNumber(min: 0, out var first))
+                return false;
             for (var i = 0; i < count; i++)
                 read[i] = read[i] with { LedgerIndex = first + i };
-        }
-        else if (at != span.Length)
-        {
-            return false;
         }
 
         results = read.MoveToImmutable();
@@ -66,7 +57,6 @@ internal static class OperationResults
     /// Byzantine replicas can neither hide it nor name another one.
     /// </summary>
     /// <param name="encodings">What each replica answered to the same request.</param>
-    /// <param name="faulty">f.</param>
     public static int FindDispute(ReadOnlyMemory<byte>[] encodings, int faulty)
     {
         var readable = encodings.Select(static one => TryRead(one, out var results) ? results : []).ToArray();
@@ -110,7 +100,7 @@ internal static class OperationResults
 internal sealed class OperationResultsBuilder : IBufferWriter<byte>
 {
     private const int MinRoom = 1024;
-    private const int MaxMisfits = 4;
+    private const int MaxOversized = 4;
 
     private byte[] _buffer = new byte[MinRoom];
     private int _length;
@@ -121,7 +111,7 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
     private bool _isShared; // by several operations
 
     /// <summary>How many results did not fit.</summary>
-    public int Misfits { get; private set; }
+    public int Oversized { get; private set; }
 
     /// <summary>How many operations were rejected or failed.</summary>
     public int Failures { get; private set; }
@@ -141,7 +131,7 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
     /// A service makes a whole result before it is found to be too large. Without this limit, a small request for a
     /// thousand large results would cost every replica a sixth of a second.
     /// </remarks>
-    public bool IsFull => Misfits == MaxMisfits;
+    public bool IsFull => Oversized == MaxOversized;
 
     /// <summary>
     /// Starts the results of <paramref name="operations"/> operations, which may take <paramref name="maxBytes"/> bytes
@@ -154,7 +144,7 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
         _maxRoom = Math.Max(64 << 10, 4 * maxBytes); // text writers ask for three times what they write
         _length = 0;
         _isShared = operations > 1;
-        Misfits = Failures = 0;
+        Oversized = Failures = 0;
         Reserve(OperationResults.HeaderBytes);
         BinaryPrimitives.WriteUInt32LittleEndian(_buffer, (uint)operations);
         _length = OperationResults.HeaderBytes;
@@ -213,9 +203,9 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
     }
 
     /// <summary>Ends a result that was too large.</summary>
-    public void EndMisfit(string sizes)
+    public void EndTooLarge(string sizes)
     {
-        Misfits++;
+        Oversized++;
         EndResult(OperationStatus.ResultTooLarge, System.Text.Encoding.UTF8.GetBytes(sizes));
     }
 
@@ -230,7 +220,6 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
     /// <summary>Copies the results into a new array.</summary>
     public byte[] ToArray() => _buffer.AsSpan(0, _length).ToArray();
 
-    /// <inheritdoc/>
     public void Advance(int count)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(count);
@@ -241,7 +230,6 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
         _room -= count;
     }
 
-    /// <inheritdoc/>
     public Memory<byte> GetMemory(int sizeHint = 0)
     {
         if (sizeHint > _maxRoom)
@@ -253,7 +241,6 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
         return memory;
     }
 
-    /// <inheritdoc/>
     public Span<byte> GetSpan(int sizeHint = 0) => GetMemory(sizeHint).Span;
 
     private void Reserve(int bytes)

@@ -4,8 +4,6 @@ using System.Text;
 namespace OrleansPbft.Core;
 
 /// <summary>Is told that an operation ended with an exception.</summary>
-/// <param name="operation">The operation, as its service got it.</param>
-/// <param name="failure">The exception.</param>
 internal delegate void OperationFailureHandler(ReadOnlySpan<byte> operation, Exception failure);
 
 /// <summary>
@@ -38,16 +36,11 @@ internal sealed class ReplicatedState
     private readonly OperationResultsBuilder _readResults = new();
 
     /// <summary>Starts empty, before the first batch.</summary>
-    /// <param name="options">n, and the limits.</param>
-    /// <param name="cluster">The id of the cluster.</param>
-    /// <param name="pages">Keeps the pages.</param>
     /// <param name="services">
     /// The services, in the same order at every replica. <see cref="ServiceAddress"/> says how operations find theirs.
     /// </param>
     public ReplicatedState(ProtocolOptions options, ClusterId cluster, PageStore pages, params IStateMachine[] services)
     {
-        ArgumentNullException.ThrowIfNull(options);
-        ArgumentNullException.ThrowIfNull(services);
         if (services.Length is 0 or > ServiceAddress.MaxServices)
             throw new ArgumentException($"A cluster has 1 to {ServiceAddress.MaxServices} services.", nameof(services));
         foreach (var service in services)
@@ -90,10 +83,9 @@ internal sealed class ReplicatedState
     /// </summary>
     public bool IsLost => Pages.FailedLoads != _failedLoads;
 
-    /// <summary>How many bytes count against the quota: the <see cref="StateTree.Size"/> of all services but the ledger.</summary>
+    /// <summary>The bytes that count against the quota: those of all services but the ledger.</summary>
     public long Size => _trees.Skip(1).Where((_, i) => _services[i] is not ILedger).Sum(static tree => tree.Size);
 
-    /// <summary>The last sequence number executed.</summary>
     public SequenceNumber LastExecuted { get; private set; }
 
     /// <summary>True when the epoch has ended. <see cref="LastExecuted"/> is then its last checkpoint.</summary>
@@ -109,7 +101,6 @@ internal sealed class ReplicatedState
     /// <summary>Is told each exception with which an operation ends, for the log. It must not throw.</summary>
     public OperationFailureHandler? OnOperationFailed { get; set; }
 
-    /// <summary>How many sessions there are.</summary>
     public int Sessions => _sessions.Count;
 
     /// <summary>The services, in the order of the cluster.</summary>
@@ -130,7 +121,7 @@ internal sealed class ReplicatedState
         return new(LastExecuted, header.ComputeDigest(Configuration, LastExecuted), header, Pages.Storage);
     }
 
-    /// <summary>Replaces services, sessions, agreed time and last executed at once. It reads only the sessions and the roots.</summary>
+    /// <summary>Replaces the whole state. It reads only the sessions and the roots.</summary>
     /// <returns>False if these services or options cannot have such a state. Nothing has changed then.</returns>
     /// <exception cref="DamagedPageException">A page cannot be read.</exception>
     public bool Restore(StateSnapshot snapshot)
@@ -204,16 +195,14 @@ internal sealed class ReplicatedState
     internal IReadOnlySet<RequestId> Deferred => _deferred;
 
     /// <summary>
-    /// Executes the batch at n = last executed + 1, each request at most once, and replies to all that are not put off.
+    /// Executes the batch at n = last executed + 1, each request at most once, and replies to all that are not
+    /// deferred.
     /// </summary>
-    /// <returns>False if the state is lost. The batch then does not count as executed, but its replies so far are right.</returns>
+    /// <returns>False if the state is lost. The batch then counts as not executed, but its replies are valid.</returns>
     internal bool Execute(SequenceNumber sequence, Batch batch, View view, ReplicaId self, Outbox outbox)
     {
         Invariant.Require(!HasEnded && !IsLost, "nothing is executed after the end of an epoch, or without a state");
-        if (sequence != LastExecuted.Next)
-        {
-            throw new InvalidOperationException($"Batch {sequence} cannot follow {LastExecuted}.");
-        }
+        Invariant.RequireEqual(sequence, LastExecuted.Next, "batches are executed in order, without gaps");
 
         var before = (LastExecuted, LastTimestamp);
         LastExecuted = sequence;
@@ -241,10 +230,9 @@ internal sealed class ReplicatedState
     }
 
     /// <summary>
-    /// Returns the results of a read's operations, all from the state after <see cref="LastExecuted"/>. Null if the state is lost.
+    /// Returns the results of a read's operations, all from the state after <see cref="LastExecuted"/>. Null if the
+    /// state is lost.
     /// </summary>
-    /// <param name="read">The read.</param>
-    /// <param name="work">What it cost.</param>
     internal byte[]? Query(Read read, out long work)
     {
         using var culture = CommonCulture.Enter();
@@ -255,7 +243,7 @@ internal sealed class ReplicatedState
         return IsLost ? null : results;
     }
 
-    /// <summary>Returns the results of one operation as a request or read of its own, without a session. For testers.</summary>
+    /// <summary>Runs one operation as a request or read of its own, without a session. For tests.</summary>
     internal byte[] RunAlone(ReadOnlySpan<byte> operation, in OperationContext context, bool isRead, out long work)
     {
         using var culture = CommonCulture.Enter();
@@ -347,14 +335,14 @@ internal sealed class ReplicatedState
         var bytes = results.ToArray();
         work =
             bytes.Length
-            + ((long)results.Misfits * _options.MaxResultBytes)
+            + ((long)results.Oversized * _options.MaxResultBytes)
             + ((long)results.Failures * Work.OfFailure);
         foreach (var service in _counted)
             work += service.Steps;
         return bytes;
     }
 
-    /// <summary>Returns the reply, or null if the request is put off.</summary>
+    /// <summary>Returns the reply, or null if the request is deferred.</summary>
     private Reply? Execute(Batch batch, Request request, OperationContext context, View view, ReplicaId self)
     {
         if (Answer(request, view, self) is { } known)
@@ -363,20 +351,15 @@ internal sealed class ReplicatedState
             return Reply.Refuse(request, view, ReplyStatus.NotListed, default, self);
         if (request.Id.Session.Expiry > LastTimestamp.Plus(_options.MaxSessionLifetime))
         {
-            return Reply.Refuse(
-                request,
-                view,
-                ReplyStatus.ExpiryTooFar,
-                AgreedTimeEncoding.Encode(LastTimestamp, _options),
-                self
-            );
+            var agreedTime = AgreedTimeEncoding.Encode(LastTimestamp, _options);
+            return Reply.Refuse(request, view, ReplyStatus.ExpiryTooFar, agreedTime, self);
         }
 
         var session = _sessions.Find(request.Id);
         if (request.Id.Number - (session?.Highest ?? 0) > _options.SessionWindow)
             return Reply.Refuse(request, view, ReplyStatus.AboveWindow, default, self);
 
-        // Only its own client's work can put a request off. Otherwise a faulty primary could censor it by what it puts
+        // Only its own client's work can defer a request. Otherwise a faulty primary could censor it by what it puts
         // before it.
         var before = _workInBatch.GetValueOrDefault(request.Id.Client);
         if (before >= _options.MaxClientWork)
@@ -390,15 +373,8 @@ internal sealed class ReplicatedState
         var firstIndex = _ledger?.Begin(request);
         foreach (var operation in request.Operations)
         {
-            Run(
-                operation.Span,
-                context with
-                {
-                    Seed = SeedOf(batch.Digest, context.Position),
-                },
-                _results,
-                isRead: false
-            );
+            var seeded = context with { Seed = SeedOf(batch.Digest, context.Position) };
+            Run(operation.Span, seeded, _results, isRead: false);
             RequireState();
             _ledger?.Append(context, operation.Span, _results.Last);
             context = context with { Position = context.Position + 1 };
@@ -417,8 +393,8 @@ internal sealed class ReplicatedState
         ServiceAddress.IsFor(operation.Span, _services.Length - 1);
 
     /// <summary>
-    /// Gives each service its tree; the first one is that of the sessions. False if a service refuses its tree, or makes
-    /// something else of it.
+    /// Gives each service its tree; the first one is that of the sessions. False if a service refuses its tree, or
+    /// makes something else of it.
     /// </summary>
     private bool RestoreServices(StateTree[] trees)
     {
@@ -478,7 +454,7 @@ internal sealed class ReplicatedState
         }
         catch (ResultTooLargeException tooLarge)
         {
-            results.EndMisfit(tooLarge.Sizes);
+            results.EndTooLarge(tooLarge.Sizes);
         }
         catch (Exception failure) when (isRead || !IsOfThisMachine(failure))
         {

@@ -10,8 +10,8 @@ namespace OrleansPbft.Core;
 /// </summary>
 /// <remarks>
 /// The first tree holds the sessions and has no name. The others belong to the services and have their names. Encoded:
-/// time (i64) ‖ count (u8) ‖ count × (length (u8) ‖ name ‖ id of the root page ‖ entries (i64) ‖ size (i64) ‖ length (u16)
-/// ‖ header). This is the first chunk of every transfer.
+/// time (i64) ‖ count (u8) ‖ count × (length (u8) ‖ name ‖ id of the root page ‖ entries (i64) ‖ size (i64) ‖ length
+/// (u16) ‖ header). This is the first chunk of every transfer.
 /// </remarks>
 internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<StateHeader.Tree> Trees)
 {
@@ -98,18 +98,8 @@ internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<St
     }
 
     /// <summary>Returns true when <paramref name="other"/> has trees of the same names, whatever is in them.</summary>
-    public bool HasTreesOf(in StateHeader other)
-    {
-        if (Trees.Length != other.Trees.Length)
-            return false;
-        for (var i = 0; i < Trees.Length; i++)
-        {
-            if (Trees[i].Name != other.Trees[i].Name)
-                return false;
-        }
-
-        return true;
-    }
+    public bool HasTreesOf(in StateHeader other) =>
+        Trees.Select(static tree => tree.Name).SequenceEqual(other.Trees.Select(static tree => tree.Name));
 
     public int EncodedBytes =>
         sizeof(long)

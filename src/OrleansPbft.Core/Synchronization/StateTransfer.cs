@@ -7,9 +7,10 @@ namespace OrleansPbft.Core;
 /// </summary>
 /// <remarks>
 /// <para>The promise: a transfer or repair is reported only when the journal has saved its state.</para>
-/// <para>Chunks come from several donors at once, and each is verified against the certified digest (TOCS 2002,
-/// section 6.2). Meanwhile the replica goes on voting. If the checkpoint moves on, the download is finished all the same.
-/// The next one then needs only what has changed since, so they get shorter while pages come faster than they change.</para>
+/// <para>Chunks come from several donors at once, and each is verified against the certified digest (TOCS 2002, section
+/// 6.2). Meanwhile the replica goes on voting. If the checkpoint moves on, the download is finished all the same. The
+/// next one then needs only what has changed since, so they get shorter while pages come faster than they
+/// change.</para>
 /// </remarks>
 internal sealed class StateTransfer(ReplicaContext context, ReplicatedState state) : ReplicaComponent(context)
 {
@@ -25,7 +26,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     /// </summary>
     public const int MaxRequests = 32;
 
-    /// <summary>How many local pages are read at a time. The walk then pauses for as long as that took, and the replica votes.</summary>
+    /// <summary>How many local pages are read in one step. The walk then pauses for as long as that took.</summary>
     private const int PagesPerSlice = 256;
 
     private readonly Donor[] _donors =
@@ -68,9 +69,9 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
             );
 
     /// <summary>
-    /// True when all donors that still help may be Byzantine. The others have probably dropped this state.
+    /// True when at most f donors are usable. The others have probably dropped this state.
     /// </summary>
-    private bool LacksDonors => _donors.Count(static donor => donor.Helps) <= Cluster.MaxFaulty;
+    private bool LacksDonors => _donors.Count(static donor => donor.IsUsable) <= Cluster.MaxFaulty;
 
     private bool LacksPages => state.Pages.Damage != _repairedDamage;
 
@@ -96,7 +97,8 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
             Start();
         else if (_download.Sequence != LowWatermark && (_isUnavailable || _download.Target is null))
             Begin(_download.CompleteUpTo);
-        for (Walk(); _download!.IsComplete; Walk())
+        Walk();
+        while (_download!.IsComplete)
         {
             if (!Replica.NeedsState || _download.Sequence == LowWatermark)
             {
@@ -105,6 +107,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
             }
 
             Begin(_download.Sequence);
+            Walk();
         }
 
         var hasTimedOut = false;
@@ -125,10 +128,11 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
 
     public void OnChunks(Chunks chunks)
     {
-        var donor = Array.Find(_donors, one => one.Id == chunks.Sender)!;
+        var donor = Array.Find(_donors, one => one.Id == chunks.Sender);
+        Invariant.Require(donor is not null, "CHUNKS come only from peers");
         if (donor.Unanswered > 0)
             donor.Unanswered--;
-        if (_download is not { } download || chunks.Sequence != download.Sequence || donor.HasLied)
+        if (_download is not { } download || chunks.Sequence != download.Sequence || donor.IsFaulty)
         {
             Ignore(IgnoreReason.NotWanted, chunks.Sender);
             return;
@@ -136,23 +140,23 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
 
         // A late answer is as good as any, because every chunk is verified.
         var requested = donor.Part?.Ids ?? [];
-        var hasHelped = false;
+        var wasUseful = false;
         foreach (var chunk in chunks.Items)
         {
             var outcome = download.Offer(chunk.Id, chunk.Bytes);
             // Another donor may have been quicker.
-            hasHelped |= outcome == ChunkOutcome.Accepted || requested.Contains(chunk.Id);
+            wasUseful |= outcome == ChunkOutcome.Accepted || requested.Contains(chunk.Id);
             if (outcome != ChunkOutcome.Bad)
                 continue;
-            donor.HasLied = true;
-            Accuse(new(EvidenceKind.WrongChunk, donor.Id, Replica.View, download.Sequence, download.Digest, default));
+            donor.IsFaulty = true;
+            Accuse(new(EvidenceKind.WrongChunk, donor.Id, Replica.View, download.Sequence, download.Digest));
             break;
         }
 
-        // A donor that keeps sending chunks that nobody asked for helps as little as one that has nothing.
-        donor.LacksState = !hasHelped && (chunks.Items.IsEmpty || requested.Any(download.Wants));
+        // A donor that sends only chunks that were not requested counts as one that lacks the state.
+        donor.LacksState = !wasUseful && (chunks.Items.IsEmpty || requested.Any(download.Wants));
         Release(donor);
-        if (!donor.Helps)
+        if (!donor.IsUsable)
             ReportDropped(donor.Id);
         if (
             !download.IsComplete
@@ -169,7 +173,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
             Raise(new ReplicaEvent.StateUnavailable());
     }
 
-    /// <summary>Starts a transfer. After damage or a divergence, it relies on no page that it has not verified.</summary>
+    /// <summary>Starts a transfer. After damage or a divergence, it verifies every local page.</summary>
     private void Start()
     {
         (_damage, _taken) = (state.Pages.Damage, default);
@@ -180,13 +184,14 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
             Replica.Stable.Digest
         );
         foreach (var donor in _donors)
-            (donor.HasLied, donor.Unanswered) = (false, 0);
+            (donor.IsFaulty, donor.Unanswered) = (false, 0);
         Begin(LacksPages || Replica.IsDiverged ? null : Replica.LastCertified);
     }
 
     /// <summary>Begins a download of the state at the stable checkpoint.</summary>
     private void Begin(SequenceNumber? completeUpTo)
     {
+        Invariant.Require(!(completeUpTo > LowWatermark), "a download builds only on an earlier checkpoint");
         foreach (var donor in _donors)
             (donor.Part, donor.LacksState) = (null, false);
         // No certificate names the digest of the cluster's first state.
@@ -220,14 +225,14 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     private void RequestChunks()
     {
         var isNewInterval = Now >= _intervalBegan.Plus(Options.StatusInterval);
-        var triesAllAgain = LacksDonors; // they may have the state by now, or name a newer one
+        var retriesAll = LacksDonors; // they may have the state by now, or name a newer one
         if (isNewInterval)
             _intervalBegan = Now;
         foreach (var donor in _donors)
         {
             if (isNewInterval)
                 donor.Requests = 0;
-            if (triesAllAgain)
+            if (retriesAll)
                 donor.LacksState = false;
         }
 
@@ -235,7 +240,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
         {
             var index = (first + i) % _donors.Length;
             var donor = _donors[index];
-            if (!donor.Helps || donor.Part is not null || donor.Requests >= MaxRequests)
+            if (!donor.IsUsable || donor.Part is not null || donor.Requests >= MaxRequests)
                 continue;
             if (NextPart() is not { } part)
                 return;
@@ -243,21 +248,14 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
             donor.Due = Now.Plus(
                 Options.StatusInterval * (TimeoutIntervals << Math.Min(donor.Unanswered, MaxTimeoutDoublings))
             );
+            Invariant.RequireAtMost(part.Ids.Length, FetchChunks.MaxIds, "a FETCH-CHUNKS is within its limit");
             donor.Requests++;
             donor.Unanswered++;
             _nextDonor = index + 1;
 
             // An answer may have room for only some chunks, so every other donor of a part begins at its end.
-            Emit(
-                Effect.Send(
-                    donor.Id,
-                    new FetchChunks(
-                        _download!.Sequence,
-                        part.Donors % 2 == 1 ? part.Ids : [.. part.Ids.Reverse()],
-                        Self
-                    )
-                )
-            );
+            var ids = part.Donors % 2 == 1 ? part.Ids : [.. part.Ids.Reverse()];
+            Emit(Effect.Send(donor.Id, new FetchChunks(_download!.Sequence, ids, Self)));
         }
     }
 
@@ -286,12 +284,13 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     private void Release(Donor donor)
     {
         foreach (var id in donor.Part?.Ids ?? [])
-            _download!.GiveBack(id);
+            _download!.Release(id);
         donor.Part = null;
     }
 
     private void Finish(StateSnapshot target)
     {
+        Invariant.Require(_download is { IsComplete: true }, "a transfer ends only when it has every page");
         var (taken, isRepair) = (Taken, _damage != _repairedDamage);
         (_download, _repairedDamage) = (null, _damage);
         if (Replica.NeedsState && !TryRestore(target))
@@ -306,6 +305,9 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
 
     private bool TryRestore(StateSnapshot target)
     {
+        // No certificate names the digest of the cluster's first state.
+        var certified = LowWatermark == SequenceNumber.Zero ? state.Initial.Digest : Replica.Stable.Digest;
+        Invariant.RequireEqual(target.Digest, certified, "only the certified state replaces our own");
         try
         {
             _hasFailed = !state.Restore(target);
@@ -350,9 +352,9 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
 
         public bool LacksState { get; set; }
 
-        public bool HasLied { get; set; }
+        public bool IsFaulty { get; set; }
 
-        public bool Helps => !LacksState && !HasLied;
+        public bool IsUsable => !LacksState && !IsFaulty;
     }
 
     /// <summary>Chunks that are requested together, from one donor or several.</summary>

@@ -78,7 +78,7 @@ internal sealed class ClusterFile
     public ClusterFile With(EpochCertificate certificate) =>
         new(_configurations.Add(new(certificate.Verify(Current))), Signatures, Certificates.Add(certificate));
 
-    /// <summary>Adds the certificates that somebody has sent for the epochs from the current one on, up to the first false one.</summary>
+    /// <summary>Adds untrusted certificates of the next epochs, up to the first invalid one.</summary>
     public ClusterFile WithProven(EpochCertificate[] page)
     {
         var proven = EpochCertificate.Verify(Current, page);
@@ -121,22 +121,19 @@ internal sealed class ClusterFile
     public string ToJson() => _json ??= EpochJson.Indent(ToContent(), EpochJson.Default.ClusterFileContent);
 
     /// <summary>Writes the file, and replaces what is there.</summary>
-    /// <exception cref="IOException">It cannot be written.</exception>
     public void Save(string path) => FileSync.Replace(path, file => file.Write(Encoding.UTF8.GetBytes(ToJson())));
 
     /// <summary>Brings this and a copy that need not be trusted up to date with each other.</summary>
     /// <returns>The newer of the two.</returns>
     /// <exception cref="InvalidDataException">The copy is not valid, or of another history.</exception>
-    /// <exception cref="IOException">It cannot be read or written.</exception>
     public ClusterFile Exchange(string path)
     {
         var copy = File.Exists(path) ? Read(path, Decode) : UpTo(0).ToContent();
         RequireSameHistory(copy.Id, copy.Epochs);
         if (copy.Epochs.Length >= Certificates.Count)
             return WithAll(copy.Epochs[Certificates.Count..]);
-        var json = ToJson();
-        FileSync.Replace(path, file => file.Write(Encoding.UTF8.GetBytes(json)));
-        MarkVerified(path, json);
+        Save(path);
+        MarkVerified(path, ToJson());
         return this;
     }
 
@@ -156,16 +153,14 @@ internal sealed class ClusterFile
     }
 
     /// <summary>Reads and verifies a file.</summary>
-    /// <param name="path">The file.</param>
     /// <param name="allowsUnsigned">True to accept a founding document that not all founders have signed.</param>
     /// <exception cref="InvalidDataException">The file is not valid. The message names it and says why.</exception>
-    /// <exception cref="IOException">The file cannot be read.</exception>
     public static ClusterFile Load(string path, bool allowsUnsigned = false) =>
         Read(path, json => Parse(json, allowsUnsigned));
 
     /// <summary>
-    /// Reads the file in a member's or client's own folder. A long history is verified once, and a MAC beside the file says
-    /// so from then on. Its key is the folder's client key, so nobody else can make one.
+    /// Reads the file in a member's or client's own folder. A long history is verified once, and a MAC beside the file
+    /// says so from then on. Its key is the folder's client key, so nobody else can make one.
     /// </summary>
     /// <inheritdoc cref="Load" path="/exception"/>
     public static ClusterFile LoadOwn(string path) => Read(path, json =>
@@ -181,7 +176,7 @@ internal sealed class ClusterFile
     /// <exception cref="InvalidDataException">It is not valid. The message says why.</exception>
     public static ClusterFile Parse(string json, bool allowsUnsigned = false) => Of(Decode(json), allowsUnsigned);
 
-    /// <summary>Reads a text that this program has verified before. It verifies the founding and the last epoch, against damage.</summary>
+    /// <summary>Reads a text that was verified before. It checks only the first and last epoch, for damage.</summary>
     /// <inheritdoc cref="Parse" path="/exception"/>
     public static ClusterFile ParseVerified(string json)
     {

@@ -3,16 +3,13 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>A checkpoint certificate as files have it. Anybody who knows the epoch's configuration can verify it.</summary>
-/// <param name="Sequence">n of the checkpoint.</param>
-/// <param name="Header">The state's header, from which its digest follows.</param>
-/// <param name="Signatures">The signatures of q members' CHECKPOINTs, by their names. None for the start of an epoch.</param>
+/// <summary>A checkpoint certificate as stored in files. The epoch's configuration verifies it.</summary>
+/// <param name="Signatures">
+/// The signatures of q members' CHECKPOINTs, by their names. None for the start of an epoch.
+/// </param>
 internal sealed record CertifiedState(long Sequence, byte[] Header, Dictionary<string, byte[]> Signatures)
 {
     /// <summary>Takes the signatures from a replica's certificate.</summary>
-    /// <param name="configuration">The replica's epoch.</param>
-    /// <param name="certificate">Its stable checkpoint.</param>
-    /// <param name="header">The header of its state there.</param>
     /// <param name="votingKey">Its key. A replica signs its own CHECKPOINT only when it sends it.</param>
     public static CertifiedState Of(
         ClusterConfiguration configuration,
@@ -87,7 +84,7 @@ internal sealed record EpochCertificate(ConfigurationChanges Changes, CertifiedS
     public static byte[] EncodePage(EpochCertificate[] page) =>
         JsonSerializer.SerializeToUtf8Bytes(page, EpochJson.Default.EpochCertificateArray);
 
-    /// <summary>Returns the configurations that certificates lead to, up to the first false one.</summary>
+    /// <summary>Returns the configurations that certificates lead to, up to the first invalid one.</summary>
     public static ClusterConfiguration[] Verify(ClusterConfiguration current, EpochCertificate[] page)
     {
         List<ClusterConfiguration> proven = [];
@@ -116,7 +113,7 @@ internal sealed record EpochCertificate(ConfigurationChanges Changes, CertifiedS
             : throw new InvalidDataException($"The members of epoch {current.Epoch} have not signed these changes.");
     }
 
-    /// <summary>Reads the digest of the configuration that it claims to lead to; zero if it names none. Nothing is verified.</summary>
+    /// <summary>Reads the claimed digest of the next configuration, unverified; zero if there is none.</summary>
     /// <exception cref="InvalidDataException">The header is malformed.</exception>
     public Digest ReadNextDigest() =>
         State.Read().Header.Trees[^1]

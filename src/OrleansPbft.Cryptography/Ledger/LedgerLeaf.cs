@@ -13,7 +13,6 @@ internal readonly record struct LedgerLeaf(SequenceNumber Sequence, Instant Time
     public const int BundledBytes = sizeof(ushort) + Bytes;
 
     private const byte Version = 1;
-    private const long MaxMicroseconds = 253_402_300_799_999_999; // the end of the year 9999
 
     public Digest Hash => MerkleLog.HashLeaf(Encode());
 
@@ -26,7 +25,7 @@ internal readonly record struct LedgerLeaf(SequenceNumber Sequence, Instant Time
         && version == Version
         && reader.TryReadNumber(1, out var sequence)
         && reader.TryReadInt64(out var time)
-        && time is >= 0 and <= MaxMicroseconds
+        && time is >= 0 and <= WireLimits.MaxTimestamp
         && reader.TryReadIdentifier(out var client)
         && reader.TryReadDigest(out var body)
             ? new(new(sequence), new(time), new(client), body)
@@ -56,7 +55,7 @@ internal readonly record struct LedgerBody(string Service, ReadOnlyMemory<byte> 
 
     private const byte Abridged = 0x80; // in the status
 
-    /// <summary>True if <see cref="Operation"/> is only the operation's SHA-256, and the reason of a refusal may be cut.</summary>
+    /// <summary>True if <see cref="Operation"/> is only a SHA-256, and the reason of a refusal may be cut.</summary>
     public bool IsAbridged { get; init; }
 
     /// <exception cref="InvalidDataException">The bytes are no body.</exception>

@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Text;
 using OrleansPbft.Core;
 using OrleansPbft.Journal.Format;
 using OrleansPbft.Journal.Pages;
@@ -11,13 +10,12 @@ namespace OrleansPbft.Journal.Inspection;
 /// <summary>Reads a journal without owning it or changing anything, even while its replica runs.</summary>
 internal sealed class JournalInspector
 {
-    private const int MaxOwnerBytes = 1024;
     private const int MaxReads = 3;
 
     private readonly IJournalStorage _storage;
-    private readonly IJournalStorage _ofState;
+    private readonly IJournalStorage _stateStorage;
 
-    /// <summary>Inspects a directory of the file system. The state of a member's journal is in the directory above.</summary>
+    /// <summary>Inspects a directory. The state of a member's journal is in its parent directory.</summary>
     public JournalInspector(string path)
         : this(
             new DirectoryStorage(path),
@@ -27,10 +25,9 @@ internal sealed class JournalInspector
         ) { }
 
     /// <summary>Inspects any storage, whose state may be in another.</summary>
-    public JournalInspector(IJournalStorage storage, IJournalStorage? ofState = null)
+    public JournalInspector(IJournalStorage storage, IJournalStorage? stateStorage = null)
     {
-        ArgumentNullException.ThrowIfNull(storage);
-        (_storage, _ofState) = (storage, ofState ?? storage);
+        (_storage, _stateStorage) = (storage, stateStorage ?? storage);
     }
 
     /// <summary>Reads everything, including messages and pages of the state, and says whether it is sound.</summary>
@@ -136,7 +133,7 @@ internal sealed class JournalInspector
     private JournalReport InspectOnce()
     {
         var names = _storage.List();
-        var owner = ReadOwner(names);
+        var owner = names.Contains(FileNames.Owner, StringComparer.Ordinal) ? _storage.ReadOwner() : null;
         JournalLayout layout;
         try
         {
@@ -236,7 +233,7 @@ internal sealed class JournalInspector
     /// <summary>Finds problems that show only when every message and every page is read that a start needs.</summary>
     private string? FindProblem(JournalLayout layout)
     {
-        using var pages = new BufferedPageStorage(_ofState.CreateEngine(isReadOnly: true));
+        using var pages = new BufferedPageStorage(_stateStorage.CreateEngine(isReadOnly: true));
         var state = layout.Snapshot?.In(pages);
         try
         {
@@ -252,14 +249,5 @@ internal sealed class JournalInspector
         {
             return $"{damage.Message} The replica can start, and fetches such pages from the others when it finds them.";
         }
-    }
-
-    private string? ReadOwner(IReadOnlyList<string> names)
-    {
-        if (!names.Contains(FileNames.Owner, StringComparer.Ordinal))
-            return null;
-        using var file = _storage.Open(FileNames.Owner);
-        var bytes = new byte[Math.Min(file.Length, MaxOwnerBytes)];
-        return Encoding.UTF8.GetString(bytes, 0, file.Read(0, bytes)).Trim();
     }
 }

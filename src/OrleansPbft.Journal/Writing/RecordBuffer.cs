@@ -1,3 +1,4 @@
+using OrleansPbft.Core;
 using OrleansPbft.Journal.Format;
 
 namespace OrleansPbft.Journal.Writing;
@@ -15,14 +16,13 @@ internal sealed class RecordBuffer
     private byte[] _bytes = new byte[64 << 10];
     private int _length;
 
-    /// <summary>How many records there are.</summary>
     public int Count => _records.Count;
 
-    /// <summary>How many of them are written.</summary>
+    /// <summary>How many of the records are written.</summary>
     public int Written { get; set; }
 
     /// <summary>True if the journal must be copied before any of these records is written.</summary>
-    public bool SetsJournalAside { get; set; }
+    public bool NeedsDivergedCopy { get; set; }
 
     /// <summary>True if the pages must be durable before any of these records is written.</summary>
     public bool HasFetchedPages { get; set; }
@@ -38,6 +38,7 @@ internal sealed class RecordBuffer
     /// <exception cref="ArgumentException">It is larger than a record can be.</exception>
     public Span<byte> Add(byte kind, int bodyBytes, long sequence)
     {
+        Invariant.RequireEqual(Written, 0, "no record is added to a buffer that is being written");
         var frameBytes = RecordHead.FrameBytesOf(bodyBytes);
         if (frameBytes + _length > Array.MaxLength)
             throw new ArgumentException($"A record of {bodyBytes} bytes is too large.", nameof(bodyBytes));
@@ -68,13 +69,13 @@ internal sealed class RecordBuffer
         };
     }
 
-    /// <summary>The body of a record.</summary>
     public Span<byte> BodyOf(int index) =>
         _bytes.AsSpan(_records[index].Offset + RecordHead.Bytes, _records[index].BodyBytes);
 
-    /// <summary>Fills in the head of a record.</summary>
     public void WriteHead(int index, long number, long durable, ulong nonce)
     {
+        Invariant.RequireAtLeast(index, Written, "a written record is never changed");
+        Invariant.RequireAtMost(durable, number, "a record claims only earlier ones to be durable");
         var record = _records[index];
         new RecordHead(record.Kind, record.BodyBytes, record.BodyChecksum, number, durable).Write(
             _bytes.AsSpan(record.Offset),
@@ -91,9 +92,9 @@ internal sealed class RecordBuffer
             _records[to - 1].Offset + _records[to - 1].FrameBytes - _records[from].Offset
         );
 
-    /// <summary>Removes all records.</summary>
     public void Clear()
     {
+        Invariant.Require(IsDone, "no record is dropped before it is written");
         _records.Clear();
         _length = 0;
         Written = 0;
@@ -101,7 +102,6 @@ internal sealed class RecordBuffer
             _bytes = new byte[BytesKept];
     }
 
-    /// <summary>One record.</summary>
     public readonly record struct Pending(
         int Offset,
         int FrameBytes,

@@ -30,7 +30,8 @@ internal sealed class SegmentAllocator(
     public int SegmentBytes => options.SegmentBytes;
 
     /// <summary>
-    /// Makes a segment with room for at least <paramref name="bytes"/> bytes of records, and a mark and a seal after them.
+    /// Makes a segment with room for at least <paramref name="bytes"/> bytes of records, and a mark and a seal after
+    /// them.
     /// </summary>
     /// <returns>The file, its head, and the offset of the first record that is not repeated.</returns>
     /// <exception cref="StorageFullException">There is no room.</exception>
@@ -51,6 +52,7 @@ internal sealed class SegmentAllocator(
         var head = new SegmentHead(cluster, replica, fencingToken, number, first, length, options.DrawNonce(), repeats);
         Fill(start, head, views);
 
+        Invariant.RequireAtMost(needed, head.Length, "a segment has room for what it is made for");
         var name = FileNames.OfSegment(number);
         var unfinished = FileNames.Unfinished(name);
         IJournalFile? file = null;
@@ -94,7 +96,6 @@ internal sealed class SegmentAllocator(
     }
 
     /// <summary>Replaces a segment by a durable copy that is sealed.</summary>
-    /// <param name="number">The segment.</param>
     /// <param name="end">The number of the next segment's first record.</param>
     /// <exception cref="StorageFullException">There is no room for a copy of it.</exception>
     public void Seal(long number, long end)

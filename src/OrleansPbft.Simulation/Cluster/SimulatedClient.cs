@@ -224,7 +224,7 @@ internal sealed class SimulatedClient
             case ReadStep.Wait:
                 WakeForRead(message.Number);
                 break;
-            case ReadStep.AskAgain:
+            case ReadStep.Resend:
                 _cluster.Report.Count(Occurrence.ReadsAskedAgain);
                 SendToAll(message);
                 WakeForRead(message.Number);
