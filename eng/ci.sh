@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # What .ci/run and eng/nightly have in common: preparing the machine, and counting results. They source it.
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1
@@ -46,6 +47,7 @@ count() { grep -ho "<Counters [^>]*" "$results"/*.trx | grep -o " $1=\"[0-9]*" |
 # Repeats the failures for whoever sees only the end, prints a closing line of counts, and fails if anything failed.
 summarize() {
   step "summary"
+  compgen -G "$results/*.trx" >/dev/null || { echo "No test has written a result."; return 1; }
   awk '/<UnitTestResult .*outcome="Failed"/ { sub(/.* testName="/, ""); sub(/".*/, ""); print "failed: " $0 }
        /<ErrorInfo>/ { message = 6; places = 2; next }
        /<\/ErrorInfo>/ { message = places = 0 }

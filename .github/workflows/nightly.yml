@@ -32,9 +32,14 @@ jobs:
         with:
           global-json-file: global.json
       - if: ${{ !matrix.root }}
-        run: eng/nightly "$PART"
+        run: eng/nightly --long "$PART"
       - if: ${{ matrix.root }}
-        run: sudo --preserve-env env PATH="$PATH" eng/nightly "$PART"
+        run: sudo --preserve-env env PATH="$PATH" eng/nightly --long "$PART"
+      - if: ${{ always() }}
+        uses: actions/upload-artifact@v4
+        with:
+          name: nightly-${{ matrix.part }}
+          path: artifacts/nightly
 
   # Not a part of eng/nightly, because it needs a container engine and the registries of the base images.
   image:

@@ -16,6 +16,7 @@ public sealed class TraceViewerTests(BrowserFixture browser)
     [Fact]
     public async Task A_put_is_one_trace_that_names_each_replica()
     {
+        Assert.True(File.Exists(ProgramProcess.PathOf("AppHost")), "Build the app host first: dotnet build apphost");
         await using var host = ProgramProcess.Start(
             "AppHost",
             [],

@@ -8,6 +8,7 @@ namespace OrleansPbft.EndToEnd.Jepsen;
 /// examine the history. <c>eng/nightly faults</c> runs it, and docs/internals/testing.md describes it.
 /// </summary>
 [Trait("Category", "Nightly")]
+[Trait("Category", "Jepsen")]
 public sealed class JepsenTests(ITestOutputHelper output)
 {
     private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(5);

@@ -11,6 +11,7 @@ public sealed class RandomTests
 
     [Fact]
     [Trait("Category", "Nightly")]
+    [Trait("Category", "Sweep")]
     public void Ids_do_not_repeat_in_ten_million_operations() => AssertDistinct(10_000_000);
 
     /// <summary>

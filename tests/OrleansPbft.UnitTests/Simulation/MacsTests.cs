@@ -6,6 +6,7 @@ namespace OrleansPbft.Simulation.Tests;
 /// The same properties with real signatures and MACs on every envelope, in both modes, and the possible attacks on
 /// MACs.
 /// </summary>
+[Trait("Category", "Sweep")]
 public sealed class MacsTests(ITestOutputHelper output)
 {
     [Trait("Category", "Nightly")]

@@ -13,6 +13,7 @@ namespace OrleansPbft.Simulation.Tests;
 /// Reads without ordering on whole clusters: reads race with writes on a bad network, with a faulty replica and one
 /// that is behind.
 /// </summary>
+[Trait("Category", "Sweep")]
 public sealed class ReadRaceTests
 {
     private const int Seeds = 25;

@@ -7,6 +7,7 @@ namespace OrleansPbft.Simulation.Tests;
 /// faulty replicas do. Checks liveness once the network works (PBFT 3). One failing seed fails the sweep, and the
 /// message says how to replay it.
 /// </summary>
+[Trait("Category", "Sweep")]
 public sealed class SweepTests(ITestOutputHelper output)
 {
     private const int SeedsByDefault = 200;

@@ -13,6 +13,7 @@ public sealed class DebtTests
     /// <param name="maxBatchSize">The most requests in a batch; 512 is the default.</param>
     [Theory]
     [Trait("Category", "Nightly")]
+    [Trait("Category", "Sweep")]
     [InlineData(100, 100, 64)] // control
     [InlineData(256 << 10, 100, 64)] // MaxRequestBytes
     [InlineData(100, 16 << 10, 512)] // control; all options that matter have their defaults

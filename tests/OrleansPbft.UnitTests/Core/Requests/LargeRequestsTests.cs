@@ -37,6 +37,7 @@ public sealed class LargeRequestsTests
     /// <remarks>Sometimes a backup is down or hides its votes from another, or the links are wide at first.</remarks>
     [Fact]
     [Trait("Category", "Nightly")]
+    [Trait("Category", "Sweep")]
     public void On_links_of_20_megabits_no_burst_has_anybody_suspected()
     {
         byte[][] envelopes =

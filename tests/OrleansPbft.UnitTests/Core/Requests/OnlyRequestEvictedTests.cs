@@ -17,6 +17,7 @@ public sealed class OnlyRequestEvictedTests
     /// </param>
     [Theory]
     [Trait("Category", "Nightly")]
+    [Trait("Category", "Sweep")]
     [InlineData(Large, 0)]
     [InlineData(Large, 10)]
     [InlineData(Large - 1, 0)]

@@ -84,6 +84,7 @@ public sealed class DonorOrderTests
     /// <param name="delay">How many milliseconds messages take to replica 3, except from the Byzantine replica.</param>
     [Theory]
     [Trait("Category", "Nightly")]
+    [Trait("Category", "Sweep")]
     [InlineData(0, 0, 25, 0)]
     [InlineData(0, 800, 25, 0)]
     [InlineData(2, 0, 100, 300)]

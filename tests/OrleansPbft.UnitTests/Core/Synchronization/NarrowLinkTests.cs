@@ -18,6 +18,7 @@ public sealed class NarrowLinkTests
     /// </param>
     [Theory]
     [Trait("Category", "Nightly")]
+    [Trait("Category", "Sweep")]
     [InlineData(4, 5, 0)]
     [InlineData(16, 25, 0)]
     [InlineData(4, 5, 6)]

@@ -10,6 +10,7 @@ namespace OrleansPbft.Simulation.Tests.Durable;
 /// differently, and nothing acknowledged is lost.
 /// </summary>
 [Trait("Category", "Nightly")]
+[Trait("Category", "Sweep")]
 public sealed class CrashPointTests(ITestOutputHelper output)
 {
     private static readonly CrashOutcome[] Outcomes = Enum.GetValues<CrashOutcome>();

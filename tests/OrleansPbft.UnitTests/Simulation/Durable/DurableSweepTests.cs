@@ -3,6 +3,7 @@ namespace OrleansPbft.Simulation.Tests.Durable;
 /// <summary>
 /// Checks every property again with the journal that a silo uses, on disks that crash in the middle of their work.
 /// </summary>
+[Trait("Category", "Sweep")]
 public sealed class DurableSweepTests(ITestOutputHelper output)
 {
     private const int SeedsByDefault = 60;

@@ -5,6 +5,7 @@ namespace OrleansPbft.Simulation.Tests;
 
 /// <summary>Many runs with epochs. One failing run fails the sweep, and the message names its seed.</summary>
 [Trait("Category", "Nightly")]
+[Trait("Category", "Sweep")]
 public sealed class EpochSweepTests(ITestOutputHelper output)
 {
     private const int SeedsByDefault = 40;
