@@ -6,7 +6,9 @@ namespace OrleansPbft.Core.Tests;
 /// </summary>
 public sealed class OwedLateTests
 {
-    /// <summary>2 is the faulty replica. It says COMMIT at 9 to 0 and 3 only, and does not vote later.</summary>
+    private const int Byzantine = 2;
+    private const int Lagging = 3;
+
     /// <param name="away">For how many seconds 3 is down.</param>
     [Theory]
     [InlineData(1)] // control
@@ -14,22 +16,10 @@ public sealed class OwedLateTests
     public void A_batch_committed_ahead_of_the_window_gets_its_vote_after_a_long_crash(int away)
     {
         var cluster = new ClusterUnderTest();
-        cluster.Loses = (from, to, input) =>
-            (input.Kind == InputKind.Checkpoint && to == 3)
-            || (
-                input.Kind == InputKind.Vote
-                && input.Vote.Phase == VotePhase.Commit
-                && input.Vote.Sequence.Value == 9
-                && from == 2
-                && to == 1
-            )
-            || (
-                input.Kind == InputKind.Vote
-                && input.Vote.Phase == VotePhase.Commit
-                && input.Vote.Sequence.Value == 8
-                && to == 3
-            )
-            || input.Kind == InputKind.Status;
+        cluster.Drop(MessageKind.Commit, sequence: 9, from: Byzantine, to: 1);
+        cluster.Drop(MessageKind.Commit, sequence: 8, to: Lagging);
+        cluster.Drop(MessageKind.Checkpoint, to: Lagging);
+        cluster.Drop(MessageKind.Status);
         cluster.Submit(Make.Ping());
         for (var i = 1; i <= 7; i++)
             cluster.Submit(Make.Request(i));
@@ -40,20 +30,20 @@ public sealed class OwedLateTests
         Assert.Equal((8L, 8L), (cluster[1].Replica.LastExecuted.Value, cluster[1].Replica.StableCheckpoint.Value));
 
         // 3 crashes, and comes back later. Until it has caught up, the votes of 0 do not reach it.
-        cluster.Cut.Add(3);
-        cluster.Loses = static (from, _, input) => from == 2 && input.Kind == InputKind.Vote;
+        cluster.Cut.Add(Lagging);
+        cluster.AllowAll();
+        cluster.DropVotes(from: Byzantine);
         cluster.Pass(TimeSpan.FromSeconds(away));
-        cluster.Cut.Remove(3);
-        cluster.Loses = static (from, to, input) =>
-            input.Kind == InputKind.Vote && (from == 2 || (from == 0 && to == 3));
-        cluster.Restart(3);
+        cluster.Cut.Remove(Lagging);
+        cluster.DropVotes(from: 0, to: Lagging);
+        cluster.Restart(Lagging);
         Assert.True(
             cluster.Pass(TimeSpan.FromSeconds(20), () => cluster[3].Replica.LastExecuted.Value == 9),
             $"{cluster}"
         );
 
         // All is healed, except the faulty replica.
-        cluster.Loses = static (from, _, input) => from == 2 && input.Kind == InputKind.Vote;
+        cluster.Allow(from: 0, to: Lagging);
         int[] correct = [0, 1, 3];
         var works = cluster.Pass(
             TimeSpan.FromMinutes(30),

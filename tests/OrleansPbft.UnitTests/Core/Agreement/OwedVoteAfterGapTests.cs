@@ -6,7 +6,10 @@ namespace OrleansPbft.Core.Tests;
 /// </summary>
 public sealed class OwedVoteAfterGapTests
 {
-    /// <summary>2 is the faulty replica. 3 hears no CHECKPOINT at first, so 9 and 10 are ahead of its window.</summary>
+    private const int Byzantine = 2;
+    private const int Lagging = 3;
+
+    /// <summary>3 hears no CHECKPOINT at first, so 9 and 10 are ahead of its window.</summary>
     /// <param name="crash">True if 3 dies. Otherwise it is only cut off.</param>
     /// <param name="seconds">For how long.</param>
     [Theory]
@@ -15,16 +18,13 @@ public sealed class OwedVoteAfterGapTests
     [InlineData(true, 40)]
     public void A_batch_committed_behind_a_gap_ahead_of_the_window_gets_its_vote_after_a_crash(bool crash, int seconds)
     {
-        static bool IsCommit(in Input input, long n) =>
-            input.Kind == InputKind.Vote && input.Vote.Phase == VotePhase.Commit && input.Vote.Sequence.Value == n;
-
         // 1. The Byzantine replica says COMMIT at 9 to 0 and 1 only, and at 10 to 0 and 3 only. So 10 is committed at
         // 3, but 9 is not.
         var cluster = new ClusterUnderTest();
-        cluster.Loses = (from, to, input) =>
-            (input.Kind == InputKind.Checkpoint && to == 3)
-            || input.Kind == InputKind.Status
-            || (from == 2 && ((to == 3 && IsCommit(input, 9)) || (to == 1 && IsCommit(input, 10))));
+        cluster.Drop(MessageKind.Commit, sequence: 9, from: Byzantine, to: Lagging);
+        cluster.Drop(MessageKind.Commit, sequence: 10, from: Byzantine, to: 1);
+        cluster.Drop(MessageKind.Checkpoint, to: Lagging);
+        cluster.Drop(MessageKind.Status);
         cluster.Submit(Make.Ping());
         for (var i = 1; i <= 7; i++)
             cluster.Submit(Make.Request(i));
@@ -39,12 +39,19 @@ public sealed class OwedVoteAfterGapTests
         );
 
         // 2. 3 is away for a while. The Byzantine replica says nothing more to 0 and 1.
-        cluster.Loses = static (from, to, _) => from is 2 or 3 || to == 3;
+        cluster.AllowAll();
+        cluster.Drop(from: Byzantine);
+        cluster.Drop(from: Lagging);
+        cluster.Drop(to: Lagging);
         cluster.Pass(TimeSpan.FromSeconds(seconds), step: TimeSpan.FromMilliseconds(250));
-        cluster.Loses = static (from, to, input) =>
-            (from == 2 && (to != 3 || IsCommit(input, 10))) || (from, to) is (0, 3) or (3, 0);
+        cluster.AllowAll();
+        cluster.Drop(from: Byzantine);
+        cluster.Allow(from: Byzantine, to: Lagging);
+        cluster.Drop(MessageKind.Commit, sequence: 10, from: Byzantine);
+        cluster.Drop(from: 0, to: Lagging);
+        cluster.Drop(from: Lagging, to: 0);
         if (crash)
-            cluster.Restart(3);
+            cluster.Restart(Lagging);
 
         // 3. It is back, except for the link to 0. 1 and the Byzantine replica bring it to 9, and so to 10.
         Assert.True(
@@ -54,8 +61,8 @@ public sealed class OwedVoteAfterGapTests
         cluster.Pass(TimeSpan.FromSeconds(2));
 
         // 4. The Byzantine replica falls silent, and all others hear each other again. 1 needs the COMMIT of 3 at 10.
-        cluster.Loses = static (_, _, _) => false;
-        cluster.Cut.Add(2);
+        cluster.AllowAll();
+        cluster.Cut.Add(Byzantine);
         int[] correct = [0, 1, 3];
         var works = cluster.Pass(
             TimeSpan.FromMinutes(30),

@@ -6,6 +6,9 @@ namespace OrleansPbft.Core.Tests;
 /// </summary>
 public sealed class OwedVoteTests
 {
+    private const int Byzantine = 2;
+    private const int Lagging = 3;
+
     /// <summary>
     /// 2 is the faulty replica. It says COMMIT at 9 to 0 and 3 only, and is silent later. 3 hears no CHECKPOINT for a
     /// while, so 9 is ahead of its window.
@@ -21,16 +24,9 @@ public sealed class OwedVoteTests
     public void A_batch_executed_ahead_of_the_window_gets_its_vote_after_a_crash(string crash)
     {
         var cluster = new ClusterUnderTest();
-        cluster.Loses = (from, to, input) =>
-            (input.Kind == InputKind.Checkpoint && to == 3)
-            || (
-                input.Kind == InputKind.Vote
-                && input.Vote.Phase == VotePhase.Commit
-                && input.Vote.Sequence.Value == 9
-                && from == 2
-                && to == 1
-            )
-            || input.Kind == InputKind.Status;
+        cluster.Drop(MessageKind.Commit, sequence: 9, from: Byzantine, to: 1);
+        cluster.Drop(MessageKind.Checkpoint, to: Lagging);
+        cluster.Drop(MessageKind.Status);
         cluster.Submit(Make.Ping());
         for (var i = 1; i <= 7; i++)
             cluster.Submit(Make.Request(i));
@@ -44,12 +40,14 @@ public sealed class OwedVoteTests
             cluster.Restart(3);
         if (crash == "within")
         {
-            cluster.Loses = static (from, _, input) => from == 3 && input.Kind != InputKind.Status;
+            cluster.AllowAll();
+            cluster.Drop(from: Lagging);
+            cluster.Allow(MessageKind.Status);
             Assert.True(cluster.Pass(TimeSpan.FromSeconds(5), () => cluster[3].Replica.StableCheckpoint.Value == 8));
             cluster.Restart(3, cluster[3].Journal.FindIndex(static r => r.Kind == JournalRecordKind.Certificate) + 1);
         }
 
-        cluster.Loses = static (_, _, _) => false; // all is healed
+        cluster.AllowAll(); // all is healed
         int[] correct = [0, 1, 3];
         var works = cluster.Pass(
             TimeSpan.FromMinutes(30),

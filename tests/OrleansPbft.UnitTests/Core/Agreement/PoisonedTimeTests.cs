@@ -22,7 +22,7 @@ public sealed class PoisonedTimeTests
 
         // 0 tells 3 nothing up to the checkpoint. 3 fetches the state from 1 and 2.
         cluster[3].KeepsStates = false;
-        cluster.Loses = static (from, to, _) => from == 0 && to == 3;
+        cluster.Drop(from: 0, to: 3);
         for (var n = 1; n <= k; n++)
         {
             cluster.Submit(n == 1 ? Make.Ping() : Make.Request(n - 1), to: 0);
@@ -59,11 +59,14 @@ public sealed class PoisonedTimeTests
     {
         // View 1 does not begin. 0 to 4 execute four batches in view 2. 5 stays in view 0, and fetches that state.
         var cluster = new ClusterUnderTest(7);
-        cluster.Loses = static (from, to, input) =>
-            to == 6
-            || (to == 5 && (from < 2 || input.Kind is not (InputKind.StableCheckpoint or InputKind.Chunks)))
-            || (to == 1 && input.Kind == InputKind.ViewChange)
-            || (to == 0 && input.Kind == InputKind.Request);
+        cluster.Drop(to: 5);
+        cluster.Allow(MessageKind.StableCheckpoint, to: 5);
+        cluster.Allow(MessageKind.Chunks, to: 5);
+        cluster.Drop(from: 0, to: 5);
+        cluster.Drop(from: 1, to: 5);
+        cluster.Drop(to: 6);
+        cluster.Drop(MessageKind.ViewChange, to: 1);
+        cluster.Drop(MessageKind.Request, to: 0);
         cluster.Submit(Make.Ping());
         Assert.True(
             cluster.Pass(TimeSpan.FromSeconds(20), () =>
@@ -98,7 +101,8 @@ public sealed class PoisonedTimeTests
 
         // All correct replicas meet in view 2. One of them waits in vain for a request, and the Byzantine replicas join
         // in.
-        cluster.Loses = static (_, to, input) => to == 2 && input.Kind == InputKind.Request;
+        cluster.AllowAll();
+        cluster.Drop(MessageKind.Request, to: 2);
         cluster.Pass(TimeSpan.FromSeconds(3));
         Claim(cluster, faulty: [0, 1], view: 3, new(new(5), Poison.Digest, new(1)), StateOf(cluster, 2));
         cluster.Submit(Make.Request(4), to: 4);

@@ -64,7 +64,7 @@ public sealed class FarCheckpointTests
     {
         var cluster = new ClusterUnderTest(configure: static o => o with { PrimaryTerm = TimeSpan.FromDays(1) });
         cluster.Delay = (from, to) => TimeSpan.FromMilliseconds((from, to) == (1, 3) ? milliseconds : 0);
-        cluster.Loses = static (from, to, _) => (from, to) == (2, 3);
+        cluster.Drop(from: 2, to: 3);
         cluster.Submit(Make.Ping());
         cluster.Cut.Add(3);
         for (var i = 1; i <= 1200; i++)

@@ -100,13 +100,12 @@ public sealed class RemovedClientTests
     {
         var cluster = new ClusterUnderTest(4, createSecond: CreateList);
         cluster.Submit(Allow(1));
-        cluster.Loses = static (_, to, input) =>
-            to == 3 && input is { Kind: InputKind.Vote, Vote.Phase: VotePhase.Commit };
+        cluster.Drop(MessageKind.Commit, to: 3);
         cluster.Submit(Remove(2));
         cluster.Give(3, Input.Of(Make.Read(1, Alice)));
         cluster.Give(3, Input.Of(Make.Read(1, Operator)));
 
-        cluster.Loses = static (_, _, _) => false;
+        cluster.AllowAll();
         cluster.Pass(cluster[3].Options.RequestTimeout);
 
         var answers = cluster.Log.Where(static one => one.Effect.Kind == EffectKind.AnswerRead);

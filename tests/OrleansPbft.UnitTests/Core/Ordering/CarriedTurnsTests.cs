@@ -25,7 +25,7 @@ public sealed class CarriedTurnsTests
 
         // 1. When the primary dies, the faulty client has many requests in flight. They are prepared, but not
         // committed.
-        cluster.Loses = static (_, _, input) => input is { Kind: InputKind.Vote, Vote.Phase: VotePhase.Commit };
+        cluster.Drop(MessageKind.Commit);
         Request[] carried =
         [
             .. from number in Enumerable.Range(1, 4)
@@ -54,7 +54,7 @@ public sealed class CarriedTurnsTests
         foreach (var request in repeats ? carried : [])
             cluster.Submit(request, to: 1);
         cluster.Pass(TimeSpan.FromMilliseconds(20), others.AskAgain, step);
-        cluster.Loses = static (_, _, _) => false;
+        cluster.AllowAll();
         var isExecuted = cluster.Pass(
             TimeSpan.FromSeconds(1.5),
             () => others.AskAgain() || cluster[1].State.Answer(carried[^1], default, default) is not null,

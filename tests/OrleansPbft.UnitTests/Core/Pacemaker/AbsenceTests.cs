@@ -123,7 +123,7 @@ public sealed class AbsenceTests
     public void An_idle_primary_is_not_taken_for_a_silent_one()
     {
         var cluster = Working();
-        cluster.Loses = static (_, _, input) => input.Kind == InputKind.Request;
+        cluster.Drop(MessageKind.Request);
         for (var to = 1; to < 4; to++)
             cluster.Give(to, Input.Of(Make.Request(1)));
 

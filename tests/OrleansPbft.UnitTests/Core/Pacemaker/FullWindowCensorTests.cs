@@ -23,8 +23,11 @@ public sealed class FullWindowCensorTests
             Latency = Step,
         };
         // The test speaks for it.
-        cluster.Loses = static (from, to, input) =>
-            to == 0 || (from == 0 && input.Kind is not (InputKind.PrePrepare or InputKind.Vote));
+        cluster.Drop(from: 0);
+        cluster.Allow(MessageKind.PrePrepare);
+        cluster.Allow(MessageKind.Prepare);
+        cluster.Allow(MessageKind.Commit);
+        cluster.Drop(to: 0);
         var asked = Make.Ping(client: 1);
         var proposed = 0L;
         var held = 0;

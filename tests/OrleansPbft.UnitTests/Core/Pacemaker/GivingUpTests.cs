@@ -155,7 +155,7 @@ public sealed class GivingUpTests
         cluster.Submit(Make.Ping());
         foreach (var byzantine in faulty)
             cluster.Send(byzantine, 2, Claims.Of(byzantine, view: 1000));
-        cluster.Loses = static (from, _, input) => from == 2 && input.Kind == InputKind.Request;
+        cluster.Drop(MessageKind.Request, from: 2);
         cluster.Submit(Make.Request(1), to: 2);
         Assert.True(
             cluster.Pass(TimeSpan.FromSeconds(10), () => cluster.BroadcastBy<Suspect>(2).Any(static one => one.IsFinal))
@@ -184,7 +184,7 @@ public sealed class GivingUpTests
             cluster.Send(byzantine, 3, Claims.GivesUp(byzantine));
         cluster.Settle();
         Assert.Equal([0, 0, 0, 1, 0, 0, 0], cluster.Members.Select(static member => member.Replica.View.Number));
-        cluster.Loses = static (_, _, _) => false;
+        cluster.AllowAll();
         foreach (var restarted in new[] { 1, 2 })
             cluster.Restart(restarted);
 

@@ -22,7 +22,7 @@ public sealed class DamagedPageTests
         var (replicas, leaf) = (cluster.Replicas, PathTo(cluster.StableAt(3), Damaged)[^1].Id);
         replicas.Cut.Add(2);
         cluster.Submit(KeyValueOperation.Increment("counter"));
-        replicas.Loses = static (_, _, input) => input.Kind == InputKind.Chunks;
+        replicas.Drop(MessageKind.Chunks);
         replicas.Forget();
         if (isMissing)
             cluster.Disks[3].Delete(leaf);
@@ -34,7 +34,7 @@ public sealed class DamagedPageTests
 
         Assert.Empty(replicas.RepliesOf(3));
         Assert.Equal((5, 7), (replicas[3].Replica.LastExecuted.Value, replicas[0].Replica.LastExecuted.Value));
-        replicas.Loses = static (_, _, _) => false;
+        replicas.AllowAll();
         Assert.Equal(1, cluster.AwaitRepair(3));
         replicas.AssertAllAt(7, 0, 1, 3);
         replicas.Forget();

@@ -77,7 +77,7 @@ public sealed class PageCollectorTests
     public void The_pages_below_one_that_cannot_be_read_are_not_swept()
     {
         var inner = StoreCluster.PathTo(_cluster.StableAt(0), key: Keys - 1)[^2];
-        _cluster.Replicas.Loses = static (_, _, input) => input.Kind == InputKind.Chunks;
+        _cluster.Replicas.Drop(MessageKind.Chunks);
         _cluster.Disks[0].Rot(inner.Id);
 
         _cluster.Overwrite(times: 60, keys: 1);

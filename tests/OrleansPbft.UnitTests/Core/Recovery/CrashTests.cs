@@ -325,14 +325,14 @@ public sealed class CrashTests
     {
         var cluster = new ClusterUnderTest();
         cluster.Submit(Make.Ping());
-        cluster.Loses = static (from, _, input) => from == 0 && input.Kind == InputKind.PrePrepare;
+        cluster.Drop(MessageKind.PrePrepare, from: 0);
         for (var i = 1; i <= 3; i++)
         {
             cluster.Submit(Make.Request(i));
             cluster.Pass(TimeSpan.FromMilliseconds(50));
         }
 
-        cluster.Loses = static (_, _, _) => false;
+        cluster.AllowAll();
         for (var view = 0; view < 4; view++)
         {
             cluster.Suspect(new(view), 0, 1, 2, 3);

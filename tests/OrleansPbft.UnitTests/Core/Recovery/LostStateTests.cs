@@ -49,10 +49,10 @@ public sealed class LostStateTests
         Assert.All(Enumerable.Range(0, 5), i => Assert.Equal(4, cluster[i].Replica.StableCheckpoint.Value));
 
         cluster.Cut.UnionWith([5, 6]);
-        cluster.Loses = static (_, _, _) => true;
+        cluster.Drop();
         foreach (var i in crash ? new[] { 0, 1, 2 } : [])
             cluster.Restart(i);
-        cluster.Loses = static (_, _, _) => false;
+        cluster.AllowAll();
         cluster.Submit(Make.Request(12));
         var works = cluster.Pass(
             TimeSpan.FromMinutes(30),

@@ -110,7 +110,7 @@ public sealed class ProofTests
         );
         cluster.Cut.Add(0); // silent from here on
         cluster.Restart(1);
-        cluster.Loses = static (_, _, _) => false; // all is healed
+        cluster.AllowAll(); // all is healed
         cluster.Submit(Make.Request(4));
         int[] correct = [1, 2, 3];
         var works = cluster.Pass(
@@ -186,10 +186,10 @@ public sealed class ProofTests
         }
 
         cluster.Cut.Add(0);
-        cluster.Loses = static (_, _, _) => true;
+        cluster.Drop();
         foreach (var i in new[] { 1, 2, 3 })
             cluster.Restart(i);
-        cluster.Loses = static (_, _, _) => false;
+        cluster.AllowAll();
         cluster.Submit(Make.Request(4));
         int[] correct = [1, 2, 3];
         var works = cluster.Pass(

@@ -306,11 +306,11 @@ public sealed class RecoveryTests
     {
         var cluster = new ClusterUnderTest();
         cluster.Submit(Make.Ping());
-        cluster.Loses = static (from, to, _) => from == 0 && to != 0; // proposed, but no other replica received it
+        cluster.Drop(from: 0); // proposed, but no other replica received it
         cluster.Submit(Make.Request(1));
         var proposed = cluster.BroadcastBy<PrePrepare>(0).ToArray();
         Assert.Equal([1, 2], proposed.Select(static p => p.Sequence.Value));
-        cluster.Loses = static (_, _, _) => false;
+        cluster.AllowAll();
 
         for (var records = cluster[0].Journal.Count; records >= 0; records--)
         {
@@ -371,13 +371,14 @@ public sealed class RecoveryTests
     {
         var cluster = new ClusterUnderTest();
         cluster.Submit(Make.Ping());
-        cluster.Loses = static (_, _, input) => input.Kind is InputKind.NewView or InputKind.ViewChange;
+        cluster.Drop(MessageKind.ViewChange);
+        cluster.Drop(MessageKind.NewView);
         cluster.Cut.Add(0);
         cluster.Submit(Make.Request(1));
         Assert.True(
             cluster.Pass(TimeSpan.FromSeconds(4), () => cluster.Members[1..].All(static m => !m.Replica.IsActive))
         );
-        cluster.Loses = static (_, _, _) => false;
+        cluster.AllowAll();
         for (var i = 1; i < 4; i++)
             cluster.Restart(i);
         cluster.Submit(Make.Request(1));

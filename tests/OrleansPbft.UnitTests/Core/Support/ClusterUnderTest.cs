@@ -1,16 +1,10 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>
-/// n replicas with their leaders, and the messages between them in the order in which they were sent. A test decides
-/// what is lost, and what time it is.
-/// </summary>
-internal sealed class ClusterUnderTest
+/// <summary>n replicas with recording services, their leaders, and a log of all effects.</summary>
+internal sealed class ClusterUnderTest : InMemoryCluster
 {
-    private readonly PriorityQueue<(int From, int To, Input Input, Instant At), (long At, long Place)> _sent = new();
-    private long _places;
     private readonly Leader[] _leaders;
     private readonly Outbox _outbox = new();
-    private readonly int _replicas;
     private readonly Func<ProtocolOptions, ProtocolOptions>? _configure;
     private readonly Func<int, IStateMachine>? _createSecond;
     private readonly Func<int, PageStore>? _createPages;
@@ -27,9 +21,9 @@ internal sealed class ClusterUnderTest
         Func<int, PageStore>? createPages = null,
         params int[] down
     )
+        : base(replicas, Make.Noon)
     {
         (_createSecond, _createPages) = (createSecond, createPages);
-        _replicas = replicas;
         _configure = configure;
         Cut.UnionWith(down);
         Members = new ReplicaUnderTest[replicas];
@@ -40,23 +34,6 @@ internal sealed class ClusterUnderTest
     }
 
     public ReplicaUnderTest[] Members { get; }
-
-    public Instant Now { get; private set; } = Make.Noon;
-
-    /// <summary>How long messages take.</summary>
-    public TimeSpan Latency { get; set; }
-
-    /// <summary>How much longer messages take from one replica to another.</summary>
-    public Func<int, int, TimeSpan> Delay { get; set; } = static (_, _) => default;
-
-    /// <summary>How much longer still a message takes, by sender, receiver and message.</summary>
-    public Func<int, int, Input, TimeSpan> Holds { get; set; } = static (_, _, _) => default;
-
-    /// <summary>Replicas that neither hear nor say anything.</summary>
-    public HashSet<int> Cut { get; } = [];
-
-    /// <summary>What else is lost, by sender, receiver and message.</summary>
-    public Func<int, int, Input, bool> Loses { get; set; } = static (_, _, _) => false;
 
     /// <summary>Every effect since <see cref="Forget"/>, each with its replica.</summary>
     public List<(int Of, Effect Effect)> Log { get; } = [];
@@ -91,18 +68,6 @@ internal sealed class ClusterUnderTest
             member.Journal.Clear();
     }
 
-    /// <summary>A client sends each of <paramref name="requests"/> to all.</summary>
-    public void Submit(params Request[] requests)
-    {
-        foreach (var request in requests)
-        {
-            for (var i = 0; i < _replicas; i++)
-                Deliver(-1, i, Input.Of(request));
-        }
-
-        Settle();
-    }
-
     /// <summary>
     /// Has one request of <paramref name="client"/> executed, which shows the leader how long a batch takes.
     /// </summary>
@@ -115,7 +80,7 @@ internal sealed class ClusterUnderTest
     }
 
     /// <summary>A client sends a request to one replica.</summary>
-    public void Submit(Request request, int to) => Deliver(-1, to, Input.Of(request));
+    public void Submit(Request request, int to) => Post(Client, to, Input.Of(request));
 
     /// <summary>
     /// The reply on which two of the first three replicas agree, which is f + 1 of four. Null if there is none.
@@ -130,18 +95,18 @@ internal sealed class ClusterUnderTest
             ?.First();
 
     /// <summary>A replica passes a request on to another.</summary>
-    public void Forward(Request request, int from, int to) => Deliver(from, to, Input.Of(request));
+    public void Forward(Request request, int from, int to) => Post(from, to, Input.Of(request));
 
     /// <summary>A client sends a request to all replicas but the primary of view 0.</summary>
     public void SubmitToBackups(Request request)
     {
-        for (var to = 1; to < _replicas; to++)
+        for (var to = 1; to < ReplicaCount; to++)
             Submit(request, to);
     }
 
-    public void Send(int from, int to, IPeerMessage message) => Deliver(from, to, Signed(message).AsInput());
+    public void Send(int from, int to, IPeerMessage message) => Post(from, to, Signed(message).AsInput());
 
-    public void Send(int from, int to, in Vote vote) => Deliver(from, to, Input.Of(vote));
+    public void Send(int from, int to, in Vote vote) => Post(from, to, Input.Of(vote));
 
     /// <summary>
     /// Each of <paramref name="replicas"/> tells all others that it suspects <paramref name="view"/>.
@@ -150,61 +115,15 @@ internal sealed class ClusterUnderTest
     {
         foreach (var from in replicas)
         {
-            foreach (var to in Enumerable.Range(0, _replicas).Where(to => to != from))
+            foreach (var to in Enumerable.Range(0, ReplicaCount).Where(to => to != from))
                 Send(from, to, new Suspect(view, new(from)) { At = Now });
         }
     }
 
-    /// <summary>Delivers one message at once.</summary>
-    public void Give(int to, in Input input)
+    public override void Give(int to, in Input input)
     {
         Members[to].Now = Now;
         Perform(to, Members[to].Step(input));
-    }
-
-    /// <summary>Delivers every message that has been under way for long enough.</summary>
-    public void Settle()
-    {
-        for (var i = 0; _sent.TryPeek(out var sent, out _) && sent.At <= Now; i++)
-        {
-            _sent.Dequeue();
-            Assert.True(i < 50_000, "The replicas never stop talking.");
-            if (
-                sent.From != sent.To
-                && (
-                    Cut.Contains(sent.To)
-                    || (sent.From >= 0 && Cut.Contains(sent.From))
-                    || Loses(sent.From, sent.To, sent.Input)
-                )
-            )
-                continue;
-            Give(sent.To, sent.Input);
-        }
-    }
-
-    /// <summary>
-    /// Lets time pass in steps of <paramref name="step"/>, by default 50 ms, until <paramref name="until"/> holds or
-    /// <paramref name="most"/> is over.
-    /// </summary>
-    public bool Pass(TimeSpan most, Func<bool>? until = null, TimeSpan? step = null)
-    {
-        var end = Now.Plus(most);
-        while (Now < end)
-        {
-            if (until?.Invoke() == true)
-                return true;
-            Now = Now.Plus(step ?? TimeSpan.FromMilliseconds(50));
-            for (var i = 0; i < _replicas; i++)
-            {
-                Members[i].Now = Now;
-                Perform(i, Members[i].Step(Input.Tick));
-                Lead(i, LeaderInput.Tick);
-            }
-
-            Settle();
-        }
-
-        return until?.Invoke() == true;
     }
 
     /// <summary>Lets time pass, and keeps no record of it.</summary>
@@ -241,7 +160,7 @@ internal sealed class ClusterUnderTest
 
     private void Start(int index, JournalRecord[]? journal)
     {
-        var usual = new ProtocolOptions { Cluster = new(_replicas) };
+        var usual = new ProtocolOptions { Cluster = new(ReplicaCount) };
         var options = new Func<ProtocolOptions, ProtocolOptions>(o =>
             (_configure ?? (static x => x))(
                 o with
@@ -253,7 +172,7 @@ internal sealed class ClusterUnderTest
         );
         Members[index] = new(
             index,
-            _replicas,
+            ReplicaCount,
             options,
             journal,
             _createSecond?.Invoke(index),
@@ -266,14 +185,14 @@ internal sealed class ClusterUnderTest
         Perform(index, Members[index].Effects);
     }
 
-    private void Lead(int index, in LeaderInput input)
+    protected override void Lead(int replica, in LeaderInput input)
     {
         _outbox.Clear();
-        _leaders[index].Step(Now, input, _outbox);
+        _leaders[replica].Step(Now, input, _outbox);
         Effect[] effects = [.. _outbox.Effects];
-        Members[index]
+        Members[replica]
             .Journal.AddRange(effects.Where(static e => e.Kind == EffectKind.Persist).Select(static e => e.Record));
-        Perform(index, effects);
+        Perform(replica, effects);
     }
 
     private void Perform(int index, Effect[] effects)
@@ -281,48 +200,15 @@ internal sealed class ClusterUnderTest
         foreach (var effect in effects)
         {
             Log.Add((index, effect));
-            switch (effect.Kind)
-            {
-                case EffectKind.Broadcast:
-                    var input = Signed(effect);
-                    for (var to = 0; to < _replicas; to++)
-                    {
-                        if (to != index || input.Kind == InputKind.PrePrepare)
-                            Deliver(index, to, input);
-                    }
-
-                    break;
-                case EffectKind.Send:
-                    Deliver(index, effect.To.Index, Signed(effect));
-                    break;
-                case EffectKind.Relay:
-                    Deliver(index, effect.To.Index, effect.AsInput());
-                    break;
-                case EffectKind.Order:
-                    Lead(index, LeaderInput.Of(effect.Request!));
-                    break;
-                case EffectKind.InformLeader:
-                    Lead(index, LeaderInput.Of(effect.LeaderUpdate));
-                    break;
-            }
+            Route(index, effect);
         }
     }
-
-    private void Deliver(int from, int to, in Input input)
-    {
-        var at = Now.Plus(Latency + Delay(from, to) + Holds(from, to, input));
-        var arriving = from >= 0 && input.Kind == InputKind.Request ? Input.Of(input.Request, new(from)) : input;
-        _sent.Enqueue((from, to, arriving, at), (at.Microseconds, _places++));
-    }
-
-    private static Input Signed(in Effect effect) =>
-        effect.IsVote ? effect.AsInput() : Signed(effect.Message).AsInput();
 
     /// <summary>
     /// Gives a message an envelope, because every message that arrives has one. Nobody reads it, so a stand-in is
     /// enough.
     /// </summary>
-    private static IPeerMessage Signed(IPeerMessage message) =>
+    protected override IPeerMessage Signed(IPeerMessage message) =>
         message switch
         {
             PrePrepare { Envelope.IsEmpty: true } p => new PrePrepare(

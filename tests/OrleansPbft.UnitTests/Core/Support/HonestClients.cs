@@ -35,7 +35,7 @@ internal sealed class HonestClients
     }
 
     /// <summary>Each client that replica 1 has answered sends its next request. Then the log is forgotten.</summary>
-    /// <returns>False, so that <see cref="ClusterUnderTest.Pass"/> goes on.</returns>
+    /// <returns>False, so that <see cref="InMemoryCluster.Pass"/> goes on.</returns>
     public bool AskAgain()
     {
         foreach (var reply in _cluster.RepliesOf(1).ToArray())

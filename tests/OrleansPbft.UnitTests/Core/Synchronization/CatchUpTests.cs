@@ -62,10 +62,11 @@ public sealed class CatchUpTests
         cluster.Submit(Make.Ping());
         cluster.Cut.Add(0);
         cluster.Submit(Make.Request(1));
-        cluster.Loses = static (_, _, input) =>
-            input.Kind is InputKind.ViewChange or InputKind.NewView or InputKind.Status;
+        cluster.Drop(MessageKind.ViewChange);
+        cluster.Drop(MessageKind.NewView);
+        cluster.Drop(MessageKind.Status);
         Assert.False(cluster.Pass(TimeSpan.FromSeconds(5), () => cluster[1].Service.Applied.Count > 0));
-        cluster.Loses = static (_, _, _) => false;
+        cluster.AllowAll();
 
         Assert.True(
             cluster.Pass(TimeSpan.FromSeconds(4), () =>
@@ -81,11 +82,11 @@ public sealed class CatchUpTests
         var cluster = new ClusterUnderTest();
         cluster.Submit(Make.Ping());
         cluster.Cut.Add(0);
-        cluster.Loses = static (_, _, input) => input.Kind == InputKind.Suspect;
+        cluster.Drop(MessageKind.Suspect);
         cluster.Submit(Make.Request(1));
         cluster.Pass(TimeSpan.FromSeconds(3));
         Assert.All(Enumerable.Range(1, 3), i => Assert.Equal(View.Initial, cluster[i].Replica.View));
-        cluster.Loses = static (_, _, _) => false;
+        cluster.AllowAll();
 
         Assert.True(cluster.Pass(TimeSpan.FromSeconds(3), () => cluster[1].Service.Applied.Count == 1));
     }
@@ -160,12 +161,12 @@ public sealed class CatchUpTests
     public void A_batch_that_committed_at_one_replica_is_carried_over_to_the_next_view()
     {
         var cluster = new ClusterUnderTest();
-        cluster.Loses = static (_, to, input) =>
-            to != 2 && input is { Kind: InputKind.Vote, Vote.Phase: VotePhase.Commit };
+        cluster.Drop(MessageKind.Commit);
+        cluster.Allow(MessageKind.Commit, to: 2);
         cluster.Submit(Make.Ping());
         Assert.Equal([0, 0, 1, 0], cluster.Members.Select(static m => m.Replica.LastExecuted.Value));
         cluster.Cut.Add(2); // replica 2 can tell nobody
-        cluster.Loses = static (_, _, _) => false;
+        cluster.AllowAll();
         Depose(cluster, 0);
         Assert.True(
             cluster.Pass(TimeSpan.FromSeconds(2), () => cluster[0].Replica.LastExecuted == new SequenceNumber(1))
@@ -341,12 +342,12 @@ public sealed class CatchUpTests
     {
         var cluster = new ClusterUnderTest(); // K = 4; replica 3 is Byzantine
         cluster.Cut.Add(3);
-        cluster.Loses = static (_, to, input) =>
-            to == 2 && input is { Kind: InputKind.Vote, Vote.Phase: VotePhase.Commit };
+        cluster.Drop(MessageKind.Commit, to: 2);
         for (var i = 1; i <= 4; i++)
             cluster.Submit(Make.Request(i));
         Assert.Equal([4, 4, 0], cluster.Members[..3].Select(static m => m.Replica.LastExecuted.Value));
-        cluster.Loses = static (_, _, input) => input.Kind == InputKind.StableCheckpoint;
+        cluster.AllowAll();
+        cluster.Drop(MessageKind.StableCheckpoint);
         for (var view = 0; view < 3; view++)
         {
             for (var i = 0; i < 3; i++)

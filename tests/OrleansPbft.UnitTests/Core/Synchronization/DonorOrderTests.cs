@@ -44,16 +44,13 @@ public sealed class DonorOrderTests
     {
         var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = K, LogWindow = 2 * K });
         cluster.Submit(Make.Ping());
-        cluster.Loses = (from, to, input) =>
-            from == 0
-            && (
-                input.Kind switch
-                {
-                    InputKind.PrePrepare => to == 3,
-                    InputKind.Vote => to >= firstBehind && input.Vote.Phase == VotePhase.Commit,
-                    _ => to >= firstBehind && input.Kind == InputKind.Checkpoint,
-                }
-            );
+        cluster.Drop(MessageKind.PrePrepare, from: 0, to: 3);
+        for (var behind = firstBehind; behind <= 3; behind++)
+        {
+            cluster.Drop(MessageKind.Commit, from: 0, to: behind);
+            cluster.Drop(MessageKind.Checkpoint, from: 0, to: behind);
+        }
+
         for (var next = 1; next < 2 * K; next++)
         {
             cluster.Submit(

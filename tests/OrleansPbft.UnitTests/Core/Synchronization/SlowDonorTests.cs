@@ -30,8 +30,7 @@ public sealed class SlowDonorTests
             );
         for (; next < last - 1; next++)
             Ask(cluster, Make.Request(next));
-        cluster.Loses = static (from, to, input) =>
-            from == 3 && to == 1 && input is { Kind: InputKind.Vote, Vote.Phase: VotePhase.Commit };
+        cluster.Drop(MessageKind.Commit, from: 3, to: 1);
         var request = Make.Request(next);
         Ask(cluster, request);
         Assert.Equal((last, last - 1, 1), (At(cluster, 0), At(cluster, 1), At(cluster, 2)));

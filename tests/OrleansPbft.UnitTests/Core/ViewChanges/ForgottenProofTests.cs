@@ -22,9 +22,9 @@ public sealed class ForgottenProofTests
     {
         var cluster = new ClusterUnderTest();
         int[] correct = [0, 1, 2];
-        cluster.Loses = static (_, to, input) =>
-            input.Kind == InputKind.Status
-            || (input.Kind == InputKind.Vote && (to != 1 || input.Vote.Phase == VotePhase.Commit));
+        cluster.Drop(MessageKind.Status);
+        cluster.DropVotes();
+        cluster.Allow(MessageKind.Prepare, to: 1);
         cluster.Submit(Make.Ping());
         cluster.Pass(TimeSpan.FromMilliseconds(100), step: TimeSpan.FromMilliseconds(10));
         var d = Assert.Single(cluster.Events(1, ProtocolEventKind.Prepared)).Digest;
@@ -34,7 +34,7 @@ public sealed class ForgottenProofTests
 
         // 0, 2 and 3 go through the views 1 to 6. If the primary of a view is there, it proposes, but no vote arrives.
         cluster.Cut.Add(1);
-        cluster.Loses = static (_, _, input) => input.Kind is InputKind.Status or InputKind.Vote;
+        cluster.DropVotes();
         Assert.True(
             cluster.Pass(TimeSpan.FromMinutes(10), () =>
                 new[] { 0, 2 }.All(i => cluster[i].Replica is { IsActive: true, View.Number: 6 })
@@ -45,8 +45,8 @@ public sealed class ForgottenProofTests
         cluster.Pass(TimeSpan.FromMilliseconds(100));
 
         // 1 is back, and hears that the others leave for view 7. It does not hear the earlier NEW-VIEWs.
-        cluster.Loses = static (from, to, input) =>
-            input.Kind is InputKind.Status or InputKind.Vote or InputKind.NewView || from == 3;
+        cluster.Drop(MessageKind.NewView);
+        cluster.Drop(from: 3);
         cluster.Cut.Remove(1);
         Assert.True(
             cluster.Pass(TimeSpan.FromMinutes(10), () => correct.All(i => cluster[i].Replica.View.Number == 7)),
@@ -67,8 +67,10 @@ public sealed class ForgottenProofTests
             );
             var shown = Claims.NewView(cluster[0].Options.Cluster, Said(0), Said(1), lie);
             Assert.Equal(d, shown.Decision.ReproposalAt(new(1)));
-            cluster.Loses = static (_, _, input) =>
-                input.Kind is InputKind.Status or InputKind.Vote or InputKind.FetchBatch;
+            cluster.AllowAll();
+            cluster.Drop(MessageKind.Status);
+            cluster.DropVotes();
+            cluster.Drop(MessageKind.FetchBatch);
             foreach (var i in correct)
                 cluster.Give(i, Input.Of(shown));
             Assert.All(correct, i => Assert.True(cluster[i].Replica.IsActive));
@@ -81,7 +83,7 @@ public sealed class ForgottenProofTests
         );
         foreach (var i in crashes ? new[] { 0, 2 } : [])
             cluster.Restart(i);
-        cluster.Loses = static (_, _, _) => false; // all is healed
+        cluster.AllowAll(); // all is healed
 
         var works = cluster.Pass(
             TimeSpan.FromHours(1),

@@ -40,7 +40,7 @@ public sealed class GapOfAViewTests
         // None.
         Assert.All(others, i => Assert.Equal(0, cluster.Events(i, ProtocolEventKind.ViewEntered).Last().Amount));
 
-        cluster.Loses = static (_, _, _) => false;
+        cluster.AllowAll();
         var works = cluster.Pass(TimeSpan.FromMinutes(5), () =>
         {
             // The client asks all of them, every second.

@@ -25,7 +25,9 @@ public sealed class LateProposalsTests
         cluster.Delay = (from, to) => from == 0 && to == 0 ? own : default; // from its leader, by way of its disk
 
         // View 0: 0 proposes d, 1 prepares it with the Byzantine replica's help, 2 hears nothing.
-        cluster.Loses = static (from, to, input) => from >= 0 && (to != 1 || input.Kind != InputKind.PrePrepare);
+        cluster.Drop();
+        cluster.Allow(from: InMemoryCluster.Client);
+        cluster.Allow(MessageKind.PrePrepare, to: 1);
         cluster.Submit(Make.Ping(), to: 0);
         cluster.Settle();
         cluster.Pass(late, step: late);
@@ -74,7 +76,7 @@ public sealed class LateProposalsTests
             ),
             cluster.ToString()
         );
-        cluster.Loses = static (_, _, input) => input.Kind is not (InputKind.Suspect or InputKind.ViewChange);
+        cluster.AllowOnly(MessageKind.Suspect, MessageKind.ViewChange);
         cluster.Cut.Remove(1);
         foreach (var i in new[] { 0, 2 })
             cluster.Give(1, Input.Of(Said(i, 19)));
@@ -99,7 +101,7 @@ public sealed class LateProposalsTests
 
         foreach (var i in crashes ? new[] { 0, 2 } : [])
             cluster.Restart(i);
-        cluster.Loses = static (_, _, _) => false; // all is healed; the Byzantine replica is silent
+        cluster.AllowAll(); // all is healed; the Byzantine replica is silent
         cluster.Delay = static (_, _) => default;
         var steps = 0;
         var works = cluster.Pass(

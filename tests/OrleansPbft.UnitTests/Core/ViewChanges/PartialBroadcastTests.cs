@@ -58,7 +58,7 @@ public sealed class PartialBroadcastTests
         int[] correct = [0, 1, 2];
         var cluster = new ClusterUnderTest();
         cluster.Cut.Add(3); // Byzantine; this test sends its messages below
-        cluster.Loses = static (_, to, input) => IsCommit(input) && to == 0;
+        cluster.Drop(MessageKind.Commit, to: 0);
         for (var i = 1; i <= 4; i++)
         {
             cluster.Submit(Make.Request(i));
@@ -66,8 +66,10 @@ public sealed class PartialBroadcastTests
         }
 
         Assert.Equal([0, 4, 4], correct.Select(i => cluster[i].Replica.LastExecuted.Value));
-        cluster.Loses = static (_, _, input) =>
-            input.Kind is InputKind.Vote or InputKind.Status or InputKind.NewView or InputKind.StableCheckpoint;
+        cluster.DropVotes();
+        cluster.Drop(MessageKind.Status);
+        cluster.Drop(MessageKind.NewView);
+        cluster.Drop(MessageKind.StableCheckpoint);
         for (var view = 0; view < 3; view++)
             Depose(cluster, view, correct);
         var said = correct
@@ -80,7 +82,7 @@ public sealed class PartialBroadcastTests
         );
         Assert.Equal([receiver], correct.Where(i => cluster[i].Replica.StableCheckpoint == four.Sequence));
         Depose(cluster, 3, correct);
-        cluster.Loses = static (_, _, _) => false; // the network works again
+        cluster.AllowAll(); // the network works again
 
         cluster.Submit(Make.Request(5));
         Assert.True(
@@ -101,13 +103,15 @@ public sealed class PartialBroadcastTests
         int[] correct = [0, 2, 3, 4, 5];
         var cluster = new ClusterUnderTest(7);
         cluster.Cut.UnionWith([1, 6]);
-        cluster.Loses = static (_, to, input) => IsCommit(input) && to is 3 or 4;
+        cluster.Drop(MessageKind.Commit, to: 3);
+        cluster.Drop(MessageKind.Commit, to: 4);
         for (var i = 1; i <= 4; i++)
             cluster.Submit(Make.Request(i));
         Assert.Equal([4, 4, 0, 0, 4], correct.Select(i => cluster[i].Replica.LastExecuted.Value));
 
-        cluster.Loses = static (_, _, input) =>
-            input.Kind is InputKind.Vote or InputKind.Status or InputKind.Checkpoint;
+        cluster.DropVotes();
+        cluster.Drop(MessageKind.Status);
+        cluster.Drop(MessageKind.Checkpoint);
         for (var view = 0; view < 2; view++)
             Depose(cluster, view, correct);
         Assert.All(correct, i =>
@@ -131,7 +135,7 @@ public sealed class PartialBroadcastTests
         cluster.Give(3, new StableCheckpoint(Certificate(four), new(1)).AsInput()); // both are silent from here on
         cluster.Pass(cluster[3].Options.StatusInterval);
         Assert.Equal([0, 0, 4, 0, 0], correct.Select(i => cluster[i].Replica.StableCheckpoint.Value));
-        cluster.Loses = static (_, _, _) => false; // the network works again
+        cluster.AllowAll(); // the network works again
 
         cluster.Submit(Make.Request(5));
         Assert.True(
@@ -262,19 +266,20 @@ public sealed class PartialBroadcastTests
 
         // 0 executes 17 ... 20 (and so do the Byzantine replicas 4 and 5). The others prepare them, but receive no
         // COMMIT. CHECKPOINT(20) goes only to 6.
-        static bool IsCommit(Input input) => input.Kind == InputKind.Vote && input.Vote.Phase == VotePhase.Commit;
-        cluster.Loses = static (_, to, input) =>
-            (IsCommit(input) && to is 1 or 2 or 3)
-            || (input.Kind == InputKind.Checkpoint && to != 6)
-            || input.Kind == InputKind.Status;
+        foreach (var to in new[] { 1, 2, 3 })
+            cluster.Drop(MessageKind.Commit, to: to);
+        cluster.Drop(MessageKind.Checkpoint);
+        cluster.Allow(MessageKind.Checkpoint, to: 6);
+        cluster.Drop(MessageKind.Status);
         for (var i = 16; i <= 19; i++)
             cluster.Submit(Make.Request(i));
         Assert.Equal(new SequenceNumber(20), cluster[0].Replica.LastExecuted);
         Assert.Equal(new SequenceNumber(16), cluster[1].Replica.LastExecuted);
         cluster.Cut.Clear();
         cluster.Cut.UnionWith([1, 2, 3]);
-        cluster.Loses = static (_, to, input) =>
-            input.Kind is InputKind.PrePrepare or InputKind.Vote || (input.Kind == InputKind.Checkpoint && to != 6);
+        cluster.Allow(MessageKind.Status);
+        cluster.Drop(MessageKind.PrePrepare);
+        cluster.DropVotes();
         cluster.Pass(TimeSpan.FromSeconds(1.9), () => cluster[6].Replica.LastExecuted == new SequenceNumber(16));
         Assert.Equal(new SequenceNumber(16), cluster[6].Replica.StableCheckpoint); // not 20, which has no certificate
         Assert.Equal(View.Initial, cluster[1].Replica.View);
@@ -288,9 +293,15 @@ public sealed class PartialBroadcastTests
             cluster.Send(1, to, new Suspect(View.Initial, new(1)));
         }
 
-        cluster.Loses = static (from, to, input) => from is 4 or 5 && input.Kind != InputKind.Suspect;
+        cluster.AllowAll();
+        cluster.Drop(from: 4);
+        cluster.Drop(from: 5);
+        cluster.Allow(MessageKind.Suspect);
         cluster.Settle();
-        cluster.Loses = static (from, to, input) => from is 4 or 5 || to is 4 or 5;
+        cluster.Drop(from: 4);
+        cluster.Drop(from: 5);
+        cluster.Drop(to: 4);
+        cluster.Drop(to: 5);
         Assert.All(new[] { 0, 1, 2, 3, 6 }, i => Assert.Equal(new View(1), cluster[i].Replica.View));
 
         int[] correct = [0, 1, 2, 3, 6];
@@ -375,7 +386,7 @@ public sealed class PartialBroadcastTests
     {
         var cluster = new ClusterUnderTest();
         cluster.Cut.Add(3);
-        cluster.Loses = static (_, _, _) => true;
+        cluster.Drop();
         var proposal = Make.PrePrepare(1, Make.Ping());
         for (var i = 0; i < 3; i++)
         {
@@ -391,9 +402,9 @@ public sealed class PartialBroadcastTests
                 cluster[0].Step(proposal);
         }
 
-        cluster.Loses = static (_, _, input) => input.Kind != InputKind.Suspect;
+        cluster.Allow(MessageKind.Suspect);
         cluster.Settle();
-        cluster.Loses = static (_, _, _) => false; // the network works again; 3 is silent
+        cluster.AllowAll(); // the network works again; 3 is silent
         cluster.Submit(Make.Ping(client: 2));
         int[] correct = [0, 1, 2];
         Assert.True(
@@ -405,8 +416,6 @@ public sealed class PartialBroadcastTests
             cluster.ToString()
         );
     }
-
-    private static bool IsCommit(Input input) => input is { Kind: InputKind.Vote, Vote.Phase: VotePhase.Commit };
 
     private static void Depose(ClusterUnderTest cluster, long view, int[] by)
     {

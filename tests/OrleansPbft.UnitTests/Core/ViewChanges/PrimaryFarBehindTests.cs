@@ -32,8 +32,7 @@ public sealed class PrimaryFarBehindTests
         Assert.Equal(16, cluster[0].Replica.StableCheckpoint.Value);
 
         // 1. 17 is prepared at 0 and 2 in view 0. The COMMITs are lost, so they leave for view 1.
-        static bool IsCommit(in Input input) => input.Kind == InputKind.Vote && input.Vote.Phase == VotePhase.Commit;
-        cluster.Loses = static (_, _, input) => IsCommit(input);
+        cluster.Drop(MessageKind.Commit);
         cluster.Submit(Make.Request(16));
         Assert.True(
             cluster.Pass(TimeSpan.FromSeconds(10), () =>
@@ -46,10 +45,8 @@ public sealed class PrimaryFarBehindTests
         cluster.Cut.Clear();
         if (crashes)
         {
-            cluster.Loses = static (from, _, input) =>
-                from == 3
-                || input.Kind
-                    is not (InputKind.Suspect or InputKind.ViewChange or InputKind.FetchBatch or InputKind.Batch);
+            cluster.AllowOnly(MessageKind.Suspect, MessageKind.ViewChange, MessageKind.FetchBatch, MessageKind.Batch);
+            cluster.Drop(from: 3);
             Assert.True(
                 cluster.Pass(TimeSpan.FromSeconds(1), () => cluster[1].Replica is { IsActive: true, View.Number: 1 }),
                 $"{cluster}"
@@ -58,15 +55,13 @@ public sealed class PrimaryFarBehindTests
 
         // 3. 1 hears only VIEW-CHANGEs and SUSPECTs, and the STATUS of 0 and 3. Its NEW-VIEW reaches 0 and 3. The
         // PREPARE of 3 reaches 0 only.
-        cluster.Loses = static (from, to, input) =>
-            input.Kind switch
-            {
-                InputKind.Suspect or InputKind.ViewChange => from == 3,
-                InputKind.Status => (from, to) is not ((0, 1) or (3, 1)),
-                InputKind.NewView => from != 1 || to == 2,
-                InputKind.Vote => IsCommit(input) || (from, to) is not (3, 0),
-                _ => true,
-            };
+        cluster.AllowOnly(MessageKind.Suspect, MessageKind.ViewChange);
+        cluster.Drop(from: 3);
+        cluster.Allow(MessageKind.Status, from: 0, to: 1);
+        cluster.Allow(MessageKind.Status, from: 3, to: 1);
+        cluster.Allow(MessageKind.NewView, from: 1, to: 0);
+        cluster.Allow(MessageKind.NewView, from: 1, to: 3);
+        cluster.Allow(MessageKind.Prepare, from: 3, to: 0);
         if (crashes)
             cluster.Restart(
                 1,
@@ -79,7 +74,7 @@ public sealed class PrimaryFarBehindTests
         var wasPrepared = cluster.Events(0, ProtocolEventKind.Prepared).Any(static one => one.View.Number == 1);
 
         // 4. All is healed. 3 is down for good.
-        cluster.Loses = static (_, _, _) => false;
+        cluster.AllowAll();
         cluster.Cut.Add(3);
         var steps = 0;
         var works = cluster.Pass(

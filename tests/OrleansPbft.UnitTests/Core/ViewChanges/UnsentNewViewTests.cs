@@ -17,28 +17,25 @@ public sealed class UnsentNewViewTests
     {
         var cluster = new ClusterUnderTest();
         int[] correct = [0, 1, 2];
-        static bool IsCommit(in Input input) => input.Kind == InputKind.Vote && input.Vote.Phase == VotePhase.Commit;
-
         // 1. All execute 1 to 3. Only 1 and 3 hear the COMMITs of 4, and execute it. Only 3 hears CHECKPOINTs.
         for (var n = 1; n <= 3; n++)
             cluster.Submit(n == 1 ? Make.Ping() : Make.Request(n - 1));
         cluster.AssertAllAt(3, 0, 1, 2, 3);
-        cluster.Loses = (_, to, input) =>
-            input.Kind == InputKind.Status
-            || (input.Kind == InputKind.Checkpoint && to != 3)
-            || (IsCommit(input) && (to == 2 || (to == 0 && !isCertified)));
+        cluster.Drop(MessageKind.Status);
+        cluster.Drop(MessageKind.Checkpoint);
+        cluster.Allow(MessageKind.Checkpoint, to: 3);
+        cluster.Drop(MessageKind.Commit, to: 2);
+        if (!isCertified)
+            cluster.Drop(MessageKind.Commit, to: 0);
         cluster.Submit(Make.Request(3));
         cluster.AssertAllAt(4, 1, 3);
         cluster.AssertAllAt(3, 2);
 
         // 2. 5 is prepared at 0, 2 and 3. 1 hears nothing of it. All suspect 0.
-        cluster.Loses = static (_, to, input) =>
-            input.Kind switch
-            {
-                InputKind.Checkpoint or InputKind.Status or InputKind.Request => true,
-                InputKind.PrePrepare => to == 1,
-                _ => IsCommit(input),
-            };
+        cluster.Drop(MessageKind.Checkpoint);
+        cluster.Drop(MessageKind.Request);
+        cluster.Drop(MessageKind.PrePrepare, to: 1);
+        cluster.Drop(MessageKind.Commit);
         cluster.Give(0, Input.Of(Make.Request(4)));
         Assert.True(
             cluster.Pass(TimeSpan.FromSeconds(1), () =>
@@ -49,13 +46,8 @@ public sealed class UnsentNewViewTests
 
         // 3. 1 hears the VIEW-CHANGEs of 2 and 3, fetches 5, and begins view 1. It dies in the middle of the flush that
         // its NEW-VIEW needs.
-        cluster.Loses = static (_, to, input) =>
-            input.Kind switch
-            {
-                InputKind.Suspect or InputKind.FetchBatch or InputKind.Batch => false,
-                InputKind.ViewChange => to == 1 && input.ViewChange.Sender.Index == 0,
-                _ => true,
-            };
+        cluster.AllowOnly(MessageKind.Suspect, MessageKind.ViewChange, MessageKind.FetchBatch, MessageKind.Batch);
+        cluster.Drop(MessageKind.ViewChange, from: 0, to: 1);
         cluster.Suspect(View.Initial, 0, 2);
         Assert.True(
             cluster.Pass(TimeSpan.FromSeconds(1), () => cluster[1].Replica is { IsActive: true, View.Number: 1 }),
@@ -66,7 +58,7 @@ public sealed class UnsentNewViewTests
         // 4. It starts again, and 3 is down for good. What 1 asks for is lost until the others have given up view 1,
         // and so has it.
         cluster.Cut.Add(3);
-        cluster.Loses = static (_, _, input) => input.Kind is not (InputKind.Suspect or InputKind.ViewChange);
+        cluster.AllowOnly(MessageKind.Suspect, MessageKind.ViewChange);
         cluster.Restart(
             1,
             records: cluster[1].Journal.FindLastIndex(static r => r.Kind == JournalRecordKind.ViewEntered) + 1
@@ -77,7 +69,7 @@ public sealed class UnsentNewViewTests
         );
 
         // 5. The network is good from now on.
-        cluster.Loses = static (_, _, _) => false;
+        cluster.AllowAll();
         var steps = 0;
         var works = cluster.Pass(
             TimeSpan.FromHours(1),

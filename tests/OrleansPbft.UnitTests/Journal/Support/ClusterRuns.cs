@@ -17,11 +17,11 @@ internal static class ClusterRuns
         var number = 0L;
         cluster.Submit(Make.Ping());
         Put(6);
-        cluster.Loses = static (_, _, input) => input is { Kind: InputKind.Vote, Vote.Phase: VotePhase.Commit };
+        cluster.Drop(MessageKind.Commit);
         Put(2); // prepared, but not committed
-        cluster.Loses = static (_, _, input) => input.Kind == InputKind.Vote;
+        cluster.DropVotes();
         Put(1); // only proposed
-        cluster.Loses = static (_, _, _) => false;
+        cluster.AllowAll();
         ChangeView(primary: 0, view: 1);
         Put(7);
         cluster.Cut.Clear();
