@@ -1,18 +1,18 @@
 # shellcheck shell=bash
-# What the scripts eng/measure* share. They source it in the repository's root.
+# What eng/measure-speed and eng/measure-storage share. They source it in the repository's root.
 
 build() { dotnet build --nologo -v quiet -clp:"ErrorsOnly;NoSummary" -c Release "$@"; }
 
-# The baseline is the last version that kept its state in memory. It gets today's callers.
+# Builds an earlier commit with its own callers, to run in turns with this one.
 build_baseline() {
-  local baseline=artifacts/baseline
-  if [ ! -d $baseline ]; then
-    mkdir -p $baseline.new
-    git archive 5cb7f63d | tar -x -C $baseline.new
-    mv $baseline.new $baseline
+  local baseline=artifacts/baseline commit
+  commit=$(git rev-parse "${PBFT_BASELINE:-f0cc16cc}")
+  if [ ! -f "$baseline/$commit" ]; then
+    rm -rf $baseline
+    mkdir -p $baseline
+    git archive "$commit" | tar -x -C $baseline
+    touch "$baseline/$commit"
   fi
-  mkdir -p $baseline/eng/load
-  cp -p eng/load/Load.csproj eng/load/Program.cs $baseline/eng/load
   for project in silo client eng/load; do build $baseline/$project; done
 }
 

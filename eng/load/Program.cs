@@ -44,8 +44,9 @@ while (await Console.In.ReadLineAsync() is { } line)
     async Task<List<float>> CallAsync()
     {
         List<float> own = [];
-        while (clock.Elapsed.TotalSeconds is var began && began < until)
+        while (clock.Elapsed.TotalSeconds < until)
         {
+            var began = clock.Elapsed.TotalSeconds;
             var number = isFill ? Interlocked.Add(ref next, size) - size : Random.Shared.NextInt64(keys);
             if (number >= keys)
                 break;
@@ -59,7 +60,8 @@ while (await Console.In.ReadLineAsync() is { } line)
             };
             if (!await call)
                 throw new InvalidOperationException($"{KeyOf(number)} is missing.");
-            if (clock.Elapsed.TotalSeconds is var ended && ended >= from)
+            var ended = clock.Elapsed.TotalSeconds;
+            if (ended >= from)
                 own.Add((float)(ended - began));
         }
 

@@ -2,10 +2,15 @@ using System.Diagnostics;
 using System.Net.Http.Json;
 using System.Text.Json;
 using System.Text.RegularExpressions;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Benchmarks;
 
 /// <summary>A durable federation of real processes, built from a source tree of any version.</summary>
+/// <remarks>
+/// The end-to-end tests have a launcher of their own. It runs only this version, with the test framework's time limits,
+/// and keeps .NET from optimizing hot code. So it cannot measure.
+/// </remarks>
 /// <param name="tree">The source tree, in which silo, client and eng/load are built as Release.</param>
 /// <param name="replicas">n.</param>
 /// <param name="port">The first of its ports. The HTTP ports are 100 above, and others up to 320.</param>
@@ -18,7 +23,7 @@ internal sealed class MeasuredFederation(string tree, int replicas, int port, st
     private readonly Process?[] _silos = new Process?[replicas];
     private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
 
-    private readonly List<DelayRelay> _relays = [];
+    private readonly List<TcpProxy> _relays = [];
     private Callers? _callers;
 
     /// <summary>How long each message between two processes is under way.</summary>
@@ -45,6 +50,10 @@ internal sealed class MeasuredFederation(string tree, int replicas, int port, st
             .GetFiles("*", SearchOption.AllDirectories)
             .Sum(static file => file.Exists ? file.Length : 0) / 1048576.0;
 
+    /// <summary>The processor time that a silo has used so far, on average.</summary>
+    public TimeSpan ProcessorTime =>
+        TimeSpan.FromSeconds(_silos.Average(static silo => silo!.TotalProcessorTime.TotalSeconds));
+
     private string Cluster => Path.Combine(_folder.FullName, "cluster");
 
     private BuiltProgram ClientConsole => new(tree, "client", "OrleansPbft.ClientConsole");
@@ -52,7 +61,11 @@ internal sealed class MeasuredFederation(string tree, int replicas, int port, st
     public async Task StartAsync(params string[] keyOptions)
     {
         for (var replica = 0; replica < replicas && Delay > TimeSpan.Zero; replica++)
-            _relays.Add(new(port + replica, port + 200 + replica, Delay));
+        {
+            _relays.Add(new(target: port + 200 + replica) { Delay = Delay });
+            _relays[replica].Listen(port + replica);
+        }
+
         await ClientConsole.RunAsync([
             "keys",
             "init",
@@ -67,6 +80,31 @@ internal sealed class MeasuredFederation(string tree, int replicas, int port, st
             .. keyOptions,
         ]);
         await Task.WhenAll(Enumerable.Range(0, replicas).Select(replica => StartAsync(replica, executed: 0)));
+    }
+
+    public Uri EndpointOf(int replica) => new($"http://127.0.0.1:{port + 100 + replica}");
+
+    public async Task<int> FindPrimaryAsync()
+    {
+        var statuses = await Task.WhenAll(Enumerable.Range(0, replicas).Select(StatusAsync));
+        return (int)(statuses.Max(static status => status.GetProperty("view").GetInt64()) % replicas);
+    }
+
+    /// <summary>Sends a silo a signal, by a name such as TERM.</summary>
+    public async Task SignalAsync(int replica, string signal)
+    {
+        using var kill = Process.Start("kill", ["-s", signal, $"{_silos[replica]!.Id}"]);
+        await kill.WaitForExitAsync();
+        if (kill.ExitCode != 0)
+            throw new InvalidOperationException($"The silo of replica {replica} did not get SIG{signal}.");
+    }
+
+    /// <summary>Kills a silo if it still runs, starts it again, and waits until it has caught up.</summary>
+    public async Task ReplaceAsync(int replica)
+    {
+        var next = await StatusAsync((replica + 1) % replicas);
+        Kill(replica);
+        await StartAsync(replica, next.GetProperty("lastExecuted").GetInt64());
     }
 
     /// <summary>Runs <c>pbft bench</c>, and returns the operations a second.</summary>
@@ -110,7 +148,7 @@ internal sealed class MeasuredFederation(string tree, int replicas, int port, st
         _callers?.Dispose();
         for (var replica = 0; replica < replicas; replica++)
             Kill(replica);
-        _relays.ForEach(static relay => relay.Dispose());
+        _relays.ForEach(static relay => relay.DisposeAsync().AsTask().Wait());
         _http.Dispose();
         _folder.Delete(recursive: true);
     }
@@ -148,16 +186,16 @@ internal sealed class MeasuredFederation(string tree, int replicas, int port, st
     {
         try
         {
-            var status = await _http.GetFromJsonAsync<JsonElement>(
-                $"http://127.0.0.1:{port + 100 + replica}/v1/replicas/{replica}"
-            );
-            return status.GetProperty("lastExecuted").GetInt64();
+            return (await StatusAsync(replica)).GetProperty("lastExecuted").GetInt64();
         }
         catch (HttpRequestException)
         {
             return null;
         }
     }
+
+    private Task<JsonElement> StatusAsync(int replica) =>
+        _http.GetFromJsonAsync<JsonElement>(new Uri(EndpointOf(replica), $"v1/replicas/{replica}"));
 
     private void Kill(int replica)
     {

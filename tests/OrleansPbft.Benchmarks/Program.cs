@@ -3,15 +3,21 @@ using BenchmarkDotNet.Running;
 using OrleansPbft.Benchmarks;
 using OrleansPbft.Client;
 
-// cost [n] [payload]: exact counts, without times. execution: what executing operations costs one replica. journal
-// [folder]: what durable votes cost on the disk of this folder. faults [endpoint] [clients] [failures]: what faults
-// cost a running silo. overload [where] [seconds] [pid...]: five times the load that a running cluster can handle, and
-// the memory of its processes. flood [where] [clients] [attack or pid...]: what a flooding attacker costs the others.
-// Where: the address of a silo, or a client's folder of a federation. grains [where] [clients] [pairs]: what calling a
-// replicated grain costs, compared with the key-value store, in alternating runs. It needs this silo, once it says that
-// the invented money is gone: dotnet run -c Release --project samples/Bank -- --Pbft:Service=Grains,KeyValueStore
-// telemetry [pairs] [seconds] [ratio]: what exporting traces, metrics and logs costs, in alternating runs. storage: see
-// eng/measure-storage. speed: see eng/measure-speed. Anything else goes to BenchmarkDotNet.
+// The commands. WHERE is the address of a running silo, or a client's folder of a running federation.
+//
+//   cost [N] [PAYLOAD]                         what a request costs, in exact counts
+//   execution                                  what executing operations costs one replica
+//   journal [FOLDER]                           what durable votes cost on the disk of this folder
+//   telemetry [PAIRS] [SECONDS] [RATIO]        what exporting traces, metrics and logs costs
+//   faults [ADDRESS] [CLIENTS] [FAILURES]      what injected faults cost a local cluster
+//   overload [WHERE] [SECONDS] [PID...]        five times the load that a cluster can handle, and its processes' memory
+//   flood [WHERE] [CLIENTS] [ATTACK|PID...]    what a flooding attacker costs the others
+//   grains [WHERE] [CLIENTS] [PAIRS]           what a replicated grain costs, compared with the key-value store.
+//                                              It needs samples/Bank, with --Pbft:Service=Grains,KeyValueStore
+//   plot FOLDER                                draws a run of the Jepsen-style test, from artifacts/faults
+//   speed ..., storage ...                     see eng/measure-speed and eng/measure-storage
+//
+// Anything else goes to BenchmarkDotNet.
 if (args is ["cost", .. var rest])
 {
     CostReport.Print(rest.Length > 0 ? int.Parse(rest[0]) : 4, rest.Length > 1 ? int.Parse(rest[1]) : 0);
@@ -29,18 +35,29 @@ if (args is ["storage", "compare" or "scale", .. var entries])
     return 0;
 }
 
-if (args is ["speed", "etcd" or "clients" or "distance" or "ledger" or "ledger-scale", .. var replicas])
+if (args is ["speed", var part, .. var numbers])
 {
+    int[] replicas = [.. numbers.Select(int.Parse)];
     await (
-        args[1] switch
+        part switch
         {
             "etcd" => SpeedReport.CompareWithEtcdAsync(),
             "clients" => SpeedReport.CompareSeparateClientsAsync(),
+            "distance" => SpeedReport.MeasureDistanceAsync(replicas is [] ? [4, 7, 13] : replicas),
             "ledger" => LedgerReport.CompareAsync(),
             "ledger-scale" => LedgerReport.ScaleAsync(),
-            _ => SpeedReport.MeasureDistanceAsync(replicas is [] ? [4, 7, 13] : [.. replicas.Select(int.Parse)]),
+            "failover" => AvailabilityReport.MeasureFailoverAsync(),
+            "idle" => AvailabilityReport.MeasureIdleAsync(),
+            "floor" => AvailabilityReport.MeasureFloorAsync(replicas is [var count] ? count : 4),
+            _ => throw new ArgumentException($"There is no part '{part}'. eng/measure-speed --help lists the parts."),
         }
     );
+    return 0;
+}
+
+if (args is ["plot", var run])
+{
+    Plots.DrawFaults(run);
     return 0;
 }
 

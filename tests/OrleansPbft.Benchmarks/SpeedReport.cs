@@ -55,7 +55,7 @@ internal static class SpeedReport
             Measurement.MedianOf(rounds.Select(static one => one.Then))
         );
         Console.WriteLine(
-            Invariant($"256 separate clients, no disk: {a:N0} writes a second, baseline {b:N0}, ratio {a / b:N2}")
+            Invariant($"256 separate clients: {a:N0} writes a second, baseline {b:N0}, ratio {a / b:N2}")
         );
 
         static Task<double> BenchAsync(MeasuredFederation federation, int seconds) =>
@@ -105,7 +105,7 @@ internal static class SpeedReport
         }
 
         await CompareAsync("linearizable reads", 64, "get");
-        await File.WriteAllTextAsync("docs/images/etcd.svg", LatencyPlot.Draw(writes, version));
+        Plots.DrawComparison("docs/images/etcd.svg", writes, version);
 
         async Task<(Measurement, Measurement)> CompareAsync(string name, int callers, string work)
         {

@@ -1,4 +1,3 @@
-using System.Text;
 using static System.FormattableString;
 
 namespace OrleansPbft.Benchmarks;
@@ -67,11 +66,11 @@ internal static class StorageReport
                     $"{size:N0} entries: {point.Memory:N0} MiB of memory, {federation.Disk:N0} MiB of disk, restart {point.Restart:N1} s ({point.Restart / points[0].Point.Restart:N2} times the first), {reads:N0} reads and {point.Writes:N0} overwrites a second"
                 )
             );
-            await File.WriteAllTextAsync("docs/images/storage.svg", Draw(points));
+            Draw(points);
         }
     }
 
-    private static string Draw(List<(Point Point, double Reads)> points)
+    private static void Draw(List<(Point Point, double Reads)> points)
     {
         (string Title, double[] Values)[] panels =
         [
@@ -80,47 +79,7 @@ internal static class StorageReport
             ("random reads, 1,000 a second", [.. points.Select(static one => one.Reads / 1000)]),
             ("random overwrites, 1,000 a second", [.. points.Select(static one => one.Point.Writes / 1000)]),
         ];
-        double[] sizes = [.. points.Select(static one => one.Point.Size / 1e6)];
-        var svg = new StringBuilder(
-            """<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 760 470" font-family="sans-serif" font-size="12" text-anchor="middle"><rect width="760" height="470" fill="#fff"/>"""
-        );
-        foreach (var (index, (title, values)) in panels.Index())
-        {
-            var (left, bottom) = (50 + (index % 2 * 380), 190 + (index / 2 * 225));
-            var dots = sizes
-                .Zip(values, (size, value) =>
-                    (
-                        Size: size,
-                        Value: value,
-                        X: left + (290 * Math.Log(size / sizes[0]) / Math.Max(1, Math.Log(sizes[^1] / sizes[0]))),
-                        Y: bottom - (125 * value / values.Max())
-                    )
-                )
-                .ToArray();
-            svg.AppendLine(
-                Invariant(
-                    $"""<text x="{left + 145}" y="{bottom - 165}" font-weight="bold">{title}</text><path d="M{left - 20} {bottom - 140}v140h330" fill="none" stroke="#888"/><text x="{left - 28}" y="{bottom + 4}">0</text>"""
-                )
-            );
-            svg.AppendLine(
-                Invariant(
-                    $"""<polyline points="{string.Join(' ', dots.Select(static dot => Invariant($"{dot.X:0},{dot.Y:0}")))}" fill="none" stroke="#0b62d6" stroke-width="2"/>"""
-                )
-            );
-            foreach (var (size, value, x, y) in dots)
-                svg.AppendLine(
-                    Invariant(
-                        $"""<circle cx="{x:0}" cy="{y:0}" r="3" fill="#0b62d6"/><text x="{x:0}" y="{y - 9:0}">{value.ToString(value < 100 ? "0.0" : "0", null)}</text><text x="{x:0}" y="{bottom + 16}">{size:0.#}</text>"""
-                    )
-                );
-            svg.AppendLine(
-                Invariant(
-                    $"""<text x="{left + 145}" y="{bottom + 33}" fill="#555">million entries (logarithmic)</text>"""
-                )
-            );
-        }
-
-        return svg.AppendLine("</svg>").ToString();
+        Plots.DrawGrowth("docs/images/storage.svg", [.. points.Select(static one => one.Point.Size)], panels);
     }
 
     /// <summary>The peaks since the last size, and the medians of the rounds.</summary>

@@ -7,7 +7,7 @@ namespace OrleansPbft.EndToEnd.Jepsen;
 /// <param name="Duration">After this time no further round begins, except for the opening ones.</param>
 /// <param name="Seed">The seed of the rounds.</param>
 /// <param name="Kinds">The faults that the nemesis uses.</param>
-/// <param name="Artifacts">The folder for history, logs and plot.</param>
+/// <param name="Artifacts">The folder for the history and the logs.</param>
 /// <param name="Mutant">A folder with broken assemblies for the silos; null for none.</param>
 internal sealed record JepsenOptions(TimeSpan Duration, int Seed, FaultKind[] Kinds, string Artifacts, string? Mutant)
 {

@@ -99,6 +99,7 @@ public sealed class JepsenTests(ITestOutputHelper output)
         await testbed.RethrowAsync();
     }
 
+    /// <summary>Writes the files that the command <c>plot</c> of OrleansPbft.Benchmarks draws.</summary>
     private async Task SaveAsync(Operation[] operations, Probe[] probes, FaultSpan[] faults)
     {
         await SaveLinesAsync("history.jsonl", operations);
@@ -112,13 +113,6 @@ public sealed class JepsenTests(ITestOutputHelper output)
                 one.Fault,
             })
         );
-        var plot = new LatencyPlot(
-            $"Latency of a federation under faults, seed {_options.Seed}",
-            operations,
-            probes,
-            faults
-        );
-        await File.WriteAllTextAsync(PathOf("latency.svg"), plot.Draw(), CancellationToken.None);
 
         Task SaveLinesAsync<T>(string name, IEnumerable<T> items) =>
             File.WriteAllLinesAsync(

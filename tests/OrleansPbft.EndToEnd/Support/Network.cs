@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
@@ -17,7 +18,7 @@ internal sealed class Network : IAsyncDisposable
     private const int PortColumn = 1; // of /proc/net/tcp, as proc_net(5) describes it
     private const int InodeColumn = 9;
 
-    private readonly Dictionary<(int From, int To), LinkProxy> _pieces = [];
+    private readonly Dictionary<(int From, int To), TcpProxy> _pieces = [];
     private readonly CancellationTokenSource _stop = new();
     private readonly Func<int, int?> _processOf;
     private readonly Task _accepting;
@@ -39,7 +40,7 @@ internal sealed class Network : IAsyncDisposable
     }
 
     /// <summary>The proxy from one replica, or from the clients, to another replica.</summary>
-    public LinkProxy this[int from, int to] => _pieces[(from, to)];
+    public TcpProxy this[int from, int to] => _pieces[(from, to)];
 
     /// <summary>What one replica sends to the others is lost. What they send to it arrives.</summary>
     public void CutFrom(int from)

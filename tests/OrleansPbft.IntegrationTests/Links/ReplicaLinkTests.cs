@@ -1,4 +1,6 @@
 using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Links.Tests;
 
@@ -123,15 +125,16 @@ public sealed class ReplicaLinkTests : IDisposable
     }
 
     /// <summary>
-    /// A cable loses everything in one direction, but no connection breaks. Pings detect that, the other direction
+    /// A proxy loses everything in one direction, but no connection breaks. Pings detect that, the other direction
     /// still works, and the link is opened again.
     /// </summary>
     [Fact]
     public async Task A_link_that_is_dead_in_one_direction_is_detected_and_reopened()
     {
-        await using var cable = new Cable(_cluster.Addresses[1]);
+        await using var proxy = new TcpProxy(_cluster.Addresses[1].Port);
+        var address = new ReplicaAddress("127.0.0.1", proxy.Listen());
         var one = _cluster.IdentityOf(1);
-        var zero = _cluster.IdentityOf(0) with { Addresses = _cluster.Addresses.SetItem(1, cable.Address) };
+        var zero = _cluster.IdentityOf(0) with { Addresses = _cluster.Addresses.SetItem(1, address) };
         await using var zeroSilo = await LinkedSilo.StartAsync(zero, static options =>
             options.MaxSilence = TimeSpan.FromSeconds(2)
         );
@@ -139,13 +142,13 @@ public sealed class ReplicaLinkTests : IDisposable
         zeroSilo.Links.Send(R1, new byte[] { 1 });
         Assert.Equal([1], (await oneSilo.NextAsync()).Envelope);
 
-        cable.IsCut = true;
+        proxy.Discard();
         zeroSilo.Links.Send(R1, new byte[] { 2 });
         await zeroSilo.Log.LineAsync("The link to replica 1 at");
         await zeroSilo.Log.LineAsync("was lost");
         oneSilo.Links.Send(R0, new byte[] { 3 });
         Assert.Equal([3], (await zeroSilo.NextAsync()).Envelope);
-        cable.IsCut = false;
+        proxy.Heal();
         zeroSilo.Links.Send(R1, new byte[] { 4 });
 
         Assert.Equal([4], (await oneSilo.NextAsync()).Envelope);

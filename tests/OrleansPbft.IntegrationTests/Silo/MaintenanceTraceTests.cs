@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using System.Diagnostics.Metrics;
+using Microsoft.Extensions.Diagnostics.Metrics.Testing;
 using OrleansPbft.Core;
 using OrleansPbft.Instrumentation.Tracing;
 using OrleansPbft.Silo.Tests.Support;
@@ -52,7 +52,6 @@ public sealed class MaintenanceTraceTests : IDisposable
     [Fact]
     public async Task A_view_change_has_one_trace_at_all_replicas_that_links_to_the_request_it_delayed()
     {
-        var counted = new ConcurrentDictionary<string, long>();
         await using var silo = await TestSilo.StartAsync(configure: static options =>
             options.Protocol = options.Protocol with
             {
@@ -60,7 +59,8 @@ public sealed class MaintenanceTraceTests : IDisposable
                 SilenceTimeout = TimeSpan.FromHours(1),
             }
         );
-        using var meters = Count(silo, counted);
+        using var suspicions = new MetricCollector<long>(silo.Metrics.Meter, "pbft.suspicions");
+        using var viewChanges = new MetricCollector<long>(silo.Metrics.Meter, "pbft.view_changes");
         var session = silo.Connect();
         await session.SubmitAsync([0]);
         await silo.Converge(silo.Cluster.Options.Cluster.All);
@@ -86,8 +86,8 @@ public sealed class MaintenanceTraceTests : IDisposable
         );
         var order = Assert.Single(Others("order"));
         Assert.Equal((client.TraceId, 1), (order.TraceId, (int)order.GetTagItem("pbft.replica")!));
-        Assert.True(counted["pbft.suspicions"] >= 2);
-        Assert.True(counted["pbft.view_changes"] >= 3);
+        Assert.True(suspicions.GetMeasurementSnapshot().EvaluateAsCounter() >= 2);
+        Assert.True(viewChanges.GetMeasurementSnapshot().EvaluateAsCounter() >= 3);
     }
 
     [Fact]
@@ -113,24 +113,6 @@ public sealed class MaintenanceTraceTests : IDisposable
 
     private static ActivityContext RecordedContext() =>
         new(ActivityTraceId.CreateRandom(), ActivitySpanId.CreateRandom(), ActivityTraceFlags.Recorded);
-
-    private static MeterListener Count(TestSilo silo, ConcurrentDictionary<string, long> counted)
-    {
-        var own = silo.Metrics.Meter;
-        var listener = new MeterListener
-        {
-            InstrumentPublished = (instrument, self) =>
-            {
-                if (ReferenceEquals(instrument.Meter, own))
-                    self.EnableMeasurementEvents(instrument);
-            },
-        };
-        listener.SetMeasurementEventCallback<long>(
-            (instrument, value, _, _) => counted.AddOrUpdate(instrument.Name, value, (_, before) => before + value)
-        );
-        listener.Start();
-        return listener;
-    }
 
     private Activity[] Named(string name) => [.. _spans.Where(span => span.OperationName == name)];
 

@@ -1,8 +1,9 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using System.Diagnostics.Metrics;
+using Microsoft.Extensions.Diagnostics.Metrics.Testing;
 using OrleansPbft.Client;
 using OrleansPbft.Silo.Tests.Support;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Silo.Tests;
 
@@ -117,37 +118,39 @@ public sealed class TelemetryTests
     [Fact]
     public async Task Metrics_tell_where_each_replica_stands_and_what_it_dropped()
     {
-        var measured = new ConcurrentDictionary<(string Name, int Replica), long>();
-        using var listener = new MeterListener();
         await using var silo = await TestSilo.StartAsync(replicas: 1);
         var client = silo.Connect();
-        var own = silo.Metrics.Meter;
-        listener.InstrumentPublished = (instrument, self) =>
-        {
-            if (ReferenceEquals(instrument.Meter, own))
-                self.EnableMeasurementEvents(instrument);
-        };
-        listener.SetMeasurementEventCallback<long>((instrument, value, tags, _) => Note(instrument, value, tags));
-        listener.SetMeasurementEventCallback<double>((instrument, _, tags, _) => Note(instrument, 1, tags));
-        listener.Start();
+        using var batches = new MetricCollector<long>(silo.Metrics.Meter, "pbft.batch.size");
+        using var phases = new MetricCollector<double>(silo.Metrics.Meter, "pbft.phase.duration");
+        using var rejected = new MetricCollector<long>(silo.Metrics.Meter, "pbft.envelopes.rejected");
 
         await client.SubmitAsync([1]);
         client.SendTo(0, new byte[] { 1, 2, 3 });
-        await TestSilo.Eventually(() => Task.FromResult(measured.ContainsKey(("pbft.envelopes.rejected", 0))));
-        listener.RecordObservableInstruments();
+        await rejected.WaitForMeasurementsAsync(1, SafetyNet.Limit);
+        await Task.Yield(); // the collector resumes us on the thread that measures, which must go on
 
-        Assert.Equal(1, measured[("pbft.last_executed", 0)]);
-        Assert.Equal(0, measured[("pbft.view", 0)]);
-        Assert.Equal(0, measured[("pbft.pending", 0)]);
-        Assert.Equal(1, measured[("pbft.sessions", 0)]);
-        Assert.Equal(1, measured[("pbft.replica.state", 0)]);
-        Assert.Equal(0, measured[("pbft.queue.depth", 0)]);
-        Assert.Equal(1, measured[("pbft.batch.size", 0)]);
-        Assert.Equal(4, measured[("pbft.phase.duration", 0)]);
-        Assert.Equal(1, measured[("pbft.envelopes.rejected", 0)]);
+        Assert.Equal(1, Gauge("pbft.last_executed"));
+        Assert.Equal(0, Gauge("pbft.view"));
+        Assert.Equal(0, Gauge("pbft.pending"));
+        Assert.Equal(1, Gauge("pbft.sessions"));
+        Assert.Equal(1, Gauge("pbft.replica.state"));
+        Assert.Equal(0, Gauge("pbft.queue.depth"));
+        Assert.Equal([1], OfReplica(batches));
+        Assert.Equal(4, OfReplica(phases).Length);
+        Assert.Equal([1], OfReplica(rejected));
 
-        void Note(Instrument instrument, long value, ReadOnlySpan<KeyValuePair<string, object?>> tags) =>
-            measured.AddOrUpdate((instrument.Name, (int)tags[0].Value!), value, (_, before) => before + value);
+        long Gauge(string name)
+        {
+            using var gauge = new MetricCollector<long>(silo.Metrics.Meter, name);
+            gauge.RecordObservableInstruments();
+            var values = OfReplica(gauge);
+            Assert.NotEmpty(values);
+            return values.Sum();
+        }
+
+        static T[] OfReplica<T>(MetricCollector<T> collector)
+            where T : struct =>
+            [.. collector.GetMeasurementSnapshot().Where(static one => one.Tags["pbft.replica"] is 0).Select(static one => one.Value)];
     }
 
     private static ActivityListener Listen(ActivityTraceId trace, ConcurrentQueue<Activity> spans)

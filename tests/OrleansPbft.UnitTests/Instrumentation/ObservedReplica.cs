@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Testing;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.EventLoop;
@@ -18,8 +19,9 @@ public sealed class ObservedReplicaCollection;
 /// <summary>
 /// The observer of replica 2 of four. The machine does nothing: a test reports the events, and reads the spans.
 /// </summary>
-internal sealed class ObservedReplica : ILogger, IDisposable
+internal sealed class ObservedReplica : IDisposable
 {
+    private readonly FakeLogger _log = new();
     private readonly ActivityListener _listener;
     private readonly double? _ratioBefore = TraceSampling.Ratio;
 
@@ -36,7 +38,7 @@ internal sealed class ObservedReplica : ILogger, IDisposable
         History = new ProtocolHistory(options, [Id], keepsHistory, TimeProvider.System);
         var machine = new Replica(Id, options, new(options, Cluster, new Counter()));
         Timelines = History.TimelinesOf(Id);
-        Observer = new(Id, machine, Cluster, options, History, Metrics, new(TimeProvider.System), log: this);
+        Observer = new(Id, machine, Cluster, options, History, Metrics, new(TimeProvider.System), _log);
     }
 
     public static ClusterId Cluster => new(0xCAFE);
@@ -46,7 +48,7 @@ internal sealed class ObservedReplica : ILogger, IDisposable
     public List<Activity> Spans { get; } = [];
 
     /// <summary>The level of each line in its log.</summary>
-    public List<LogLevel> Logged { get; } = [];
+    public LogLevel[] Logged => [.. _log.Collector.GetSnapshot().Select(static record => record.Level)];
 
     public ProtocolHistory History { get; }
 
@@ -78,19 +80,6 @@ internal sealed class ObservedReplica : ILogger, IDisposable
             proposal.View,
             default
         );
-
-    public bool IsEnabled(LogLevel logLevel) => true;
-
-    public void Log<TState>(
-        LogLevel logLevel,
-        EventId eventId,
-        TState state,
-        Exception? exception,
-        Func<TState, Exception?, string> formatter
-    ) => Logged.Add(logLevel);
-
-    public IDisposable? BeginScope<TState>(TState state)
-        where TState : notnull => null;
 
     public void Dispose()
     {

@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using System.Diagnostics;
-using System.Diagnostics.Metrics;
+using Microsoft.Extensions.Diagnostics.Metrics.Testing;
 using Microsoft.Extensions.Logging;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
@@ -30,19 +30,11 @@ public sealed class ReplicaObserverTests : IDisposable
     [Fact]
     public void Deferred_requests_are_counted()
     {
-        long counted = 0;
-        using var listener = new MeterListener();
-        listener.InstrumentPublished = (instrument, _) =>
-        {
-            if (instrument.Meter == _replica.Metrics.Meter && instrument.Name == "pbft.requests.deferred")
-                listener.EnableMeasurementEvents(instrument);
-        };
-        listener.SetMeasurementEventCallback<long>((_, value, _, _) => counted += value);
-        listener.Start();
+        using var deferred = new MetricCollector<long>(_replica.Metrics.Meter, "pbft.requests.deferred");
 
         _replica.Happen(ProtocolEventKind.Deferred, at: 1, amount: 5);
 
-        Assert.Equal(5, counted);
+        Assert.Equal(5, deferred.GetMeasurementSnapshot().EvaluateAsCounter());
     }
 
     /// <summary>

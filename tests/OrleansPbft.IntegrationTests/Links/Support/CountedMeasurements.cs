@@ -1,74 +1,66 @@
 using System.Diagnostics.Metrics;
+using Microsoft.Extensions.Diagnostics.Metrics.Testing;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Links.Tests;
 
-/// <summary>Adds up the counters of one host by instrument and reason, and lets a test wait for a sum.</summary>
-internal sealed class CountedMeasurements : IDisposable
+/// <summary>
+/// Adds up the counters of one host. A key is an instrument's name, without "pbft.client_port.", and the values of its
+/// tags: "connections.closed/Idle".
+/// </summary>
+internal sealed class CountedMeasurements(IMeterFactory scope) : IDisposable
 {
-    private readonly Lock _gate = new();
-    private readonly MeterListener _listener = new();
-    private readonly Dictionary<string, long> _sums = [];
-    private readonly List<(string Key, long Sum, TaskCompletionSource Reached)> _waiting = [];
+    private const string ClientPort = "pbft.client_port.";
 
-    public CountedMeasurements(IMeterFactory scope)
-    {
-        _listener.InstrumentPublished = (instrument, listener) =>
-        {
-            if (instrument.Meter.Name == "OrleansPbft" && instrument.Meter.Scope == scope)
-                listener.EnableMeasurementEvents(instrument);
-        };
-        _listener.SetMeasurementEventCallback<long>(OnMeasurement);
-        _listener.Start();
-    }
+    private static readonly string[] Instruments =
+    [
+        ClientPort + "connections",
+        ClientPort + "connections.closed",
+        ClientPort + "connections.delayed",
+        ClientPort + "connections.refused",
+        ClientPort + "envelopes.rejected",
+        ClientPort + "replies.dropped",
+        ClientPort + "requests",
+        ClientPort + "requests.held_back",
+        "pbft.link.connections.closed",
+        "pbft.link.connections.refused",
+        "pbft.link.envelopes.dropped",
+    ];
 
-    public long this[string key]
+    private readonly Dictionary<string, MetricCollector<long>> _collectors = Instruments.ToDictionary(
+        static name => name.Replace(ClientPort, "", StringComparison.Ordinal),
+        name => new MetricCollector<long>(scope, "OrleansPbft", name)
+    );
+
+    public long this[string key] => SumOf(CollectorOf(key).GetMeasurementSnapshot(), key);
+
+    /// <summary>Waits until the counter has at least this sum.</summary>
+    public async Task Reach(string key, long sum)
     {
-        get
+        using var limit = new CancellationTokenSource(SafetyNet.Limit);
+        var collector = CollectorOf(key);
+        var measurements = collector.GetMeasurementSnapshot();
+        while (SumOf(measurements, key) < sum)
         {
-            lock (_gate)
-                return _sums.GetValueOrDefault(key);
+            await collector.WaitForMeasurementsAsync(measurements.Count + 1, limit.Token);
+            await Task.Yield(); // the collector resumes us on the thread that measures, which must go on
+            measurements = collector.GetMeasurementSnapshot();
         }
     }
 
-    /// <summary>
-    /// Waits until the counter has at least this sum. The key is the last part of the instrument's name and the reason:
-    /// "connections.closed/Idle".
-    /// </summary>
-    public Task Reach(string key, long sum)
+    public void Dispose()
     {
-        lock (_gate)
-        {
-            if (_sums.GetValueOrDefault(key) >= sum)
-                return Task.CompletedTask;
-            var reached = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-            _waiting.Add((key, sum, reached));
-            return reached.Task.InTime();
-        }
+        foreach (var collector in _collectors.Values)
+            collector.Dispose();
     }
 
-    public void Dispose() => _listener.Dispose();
-
-    private void OnMeasurement(
-        Instrument instrument,
-        long value,
-        ReadOnlySpan<KeyValuePair<string, object?>> tags,
-        object? state
-    )
+    private static long SumOf(IEnumerable<CollectedMeasurement<long>> measurements, string key)
     {
-        var key = instrument.Name.Replace("pbft.client_port.", "", StringComparison.Ordinal);
-        foreach (var tag in tags)
-            key += $"/{tag.Value}";
-        lock (_gate)
-        {
-            var sum = _sums[key] = _sums.GetValueOrDefault(key) + value;
-            _waiting.RemoveAll(wait =>
-            {
-                var reached = wait.Key == key && sum >= wait.Sum;
-                if (reached)
-                    wait.Reached.SetResult();
-                return reached;
-            });
-        }
+        var tags = key.Split('/')[1..];
+        return measurements
+            .Where(one => one.Tags.Values.Select(static value => $"{value}").SequenceEqual(tags))
+            .Sum(static one => one.Value);
     }
+
+    private MetricCollector<long> CollectorOf(string key) => _collectors[key.Split('/')[0]];
 }

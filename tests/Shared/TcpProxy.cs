@@ -1,22 +1,25 @@
+using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
 using System.Threading.Channels;
 
-namespace OrleansPbft.EndToEnd;
+namespace OrleansPbft.Tests;
 
 /// <summary>
-/// A proxy between two processes. Everything that one sends to an address of the other passes through it, and can be
-/// cut, held up or delayed.
+/// Forwards TCP connections to a port of loopback, and can cut, hold up, discard or delay both directions.
 /// </summary>
-/// <param name="target">The port on which the other process really listens, on loopback.</param>
-internal sealed class LinkProxy(int target) : IAsyncDisposable
+/// <remarks>It needs no privileges. But TCP does not see the delay, so its slow start costs nothing.</remarks>
+/// <param name="target">The port on which the server really listens.</param>
+internal sealed class TcpProxy(int target) : IAsyncDisposable
 {
     private readonly CancellationTokenSource _stop = new();
     private readonly Lock _gate = new();
     private readonly HashSet<TcpClient> _open = []; // guarded by _gate
     private readonly List<Task> _connections = []; // guarded by _gate
     private volatile bool _isCut;
+    private volatile bool _isDiscarding;
     private volatile TaskCompletionSource? _held;
+    private Task _accepting = Task.CompletedTask;
     private long _delayTicks;
 
     /// <summary>How long each byte takes, in both directions.</summary>
@@ -24,6 +27,15 @@ internal sealed class LinkProxy(int target) : IAsyncDisposable
     {
         get => new(Interlocked.Read(ref _delayTicks));
         set => Interlocked.Exchange(ref _delayTicks, value.Ticks);
+    }
+
+    /// <summary>Accepts connections on a port of loopback, by default a free one. Returns that port.</summary>
+    public int Listen(int port = 0)
+    {
+        var listener = new TcpListener(IPAddress.Loopback, port);
+        listener.Start();
+        _accepting = AcceptAsync(listener);
+        return ((IPEndPoint)listener.LocalEndpoint).Port;
     }
 
     /// <summary>Ends all connections, and every new one at once.</summary>
@@ -42,16 +54,20 @@ internal sealed class LinkProxy(int target) : IAsyncDisposable
     /// </summary>
     public void Hold() => _held ??= new(TaskCreationOptions.RunContinuationsAsynchronously);
 
+    /// <summary>Like <see cref="Hold"/>, but the bytes never arrive.</summary>
+    public void Discard() => _isDiscarding = true;
+
     /// <summary>Works normally again. Bytes that were held up arrive now.</summary>
     public void Heal()
     {
-        _isCut = false;
+        _isCut = _isDiscarding = false;
         Interlocked.Exchange(ref _held, null)?.SetResult();
     }
 
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();
+        await _accepting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // it ends by being cancelled
         Cut();
         Heal();
         Task[] connections;
@@ -61,11 +77,20 @@ internal sealed class LinkProxy(int target) : IAsyncDisposable
         _stop.Dispose();
     }
 
-    /// <summary>Forwards a connection of the first process.</summary>
+    /// <summary>Forwards a connection that the caller has accepted.</summary>
     public void Forward(TcpClient from)
     {
         lock (_gate)
             _connections.Add(ServeAsync(from));
+    }
+
+    private async Task AcceptAsync(TcpListener listener)
+    {
+        using (listener)
+        {
+            while (true)
+                Forward(await listener.AcceptTcpClientAsync(_stop.Token));
+        }
     }
 
     private async Task ServeAsync(TcpClient from)
@@ -118,7 +143,7 @@ internal sealed class LinkProxy(int target) : IAsyncDisposable
     /// <summary>Reads and writes run separately, so that a delay does not reduce throughput.</summary>
     private async Task PumpAsync(TcpClient from, TcpClient to)
     {
-        var underWay = Channel.CreateBounded<(byte[] Bytes, DateTime Due)>(1024);
+        var underWay = Channel.CreateBounded<(byte[] Bytes, long Received)>(1024);
         var writing = WriteAsync(to.GetStream(), underWay.Reader);
         var buffer = new byte[64 << 10];
         try
@@ -126,7 +151,8 @@ internal sealed class LinkProxy(int target) : IAsyncDisposable
             int read;
             while (!writing.IsCompleted && (read = await from.GetStream().ReadAsync(buffer, _stop.Token)) > 0)
             {
-                await underWay.Writer.WriteAsync((buffer[..read], DateTime.UtcNow + Delay), _stop.Token);
+                if (!_isDiscarding)
+                    await underWay.Writer.WriteAsync((buffer[..read], Stopwatch.GetTimestamp()), _stop.Token);
             }
         }
         finally
@@ -138,19 +164,20 @@ internal sealed class LinkProxy(int target) : IAsyncDisposable
         to.Client?.Shutdown(SocketShutdown.Send); // there is no client if the connection was cut meanwhile
     }
 
-    private async Task WriteAsync(NetworkStream to, ChannelReader<(byte[] Bytes, DateTime Due)> underWay)
+    private async Task WriteAsync(NetworkStream to, ChannelReader<(byte[] Bytes, long Received)> underWay)
     {
-        await foreach (var (bytes, due) in underWay.ReadAllAsync(_stop.Token))
+        await foreach (var (bytes, received) in underWay.ReadAllAsync(_stop.Token))
         {
-            if (due - DateTime.UtcNow is var left && left > TimeSpan.Zero)
-                await Task.Delay(left, _stop.Token);
+            // Timers count whole milliseconds, and may be early.
+            while (Delay - Stopwatch.GetElapsedTime(received) is { Ticks: > 0 } left)
+                await Task.Delay((int)Math.Ceiling(left.TotalMilliseconds), _stop.Token);
             if (_held is { } held)
                 await held.Task;
             await to.WriteAsync(bytes, _stop.Token);
         }
     }
 
-    /// <summary>Closes the connection without a good-bye, and drops what is not sent yet.</summary>
+    /// <summary>Closes the connection with a TCP reset, and drops what is not sent yet.</summary>
     private static void Reset(TcpClient one)
     {
         try
