@@ -8,6 +8,7 @@ namespace OrleansPbft.EndToEnd.Jepsen;
 /// examine the history. <c>eng/nightly faults</c> runs it, and docs/internals/testing.md describes it.
 /// </summary>
 [Trait("Category", "Nightly")]
+[Trait("Category", "Jepsen")]
 public sealed class JepsenTests(ITestOutputHelper output)
 {
     private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(5);
@@ -98,6 +99,7 @@ public sealed class JepsenTests(ITestOutputHelper output)
         await testbed.RethrowAsync();
     }
 
+    /// <summary>Writes the files that the command <c>plot</c> of OrleansPbft.Benchmarks draws.</summary>
     private async Task SaveAsync(Operation[] operations, Probe[] probes, FaultSpan[] faults)
     {
         await SaveLinesAsync("history.jsonl", operations);
@@ -111,13 +113,6 @@ public sealed class JepsenTests(ITestOutputHelper output)
                 one.Fault,
             })
         );
-        var plot = new LatencyPlot(
-            $"Latency of a federation under faults, seed {_options.Seed}",
-            operations,
-            probes,
-            faults
-        );
-        await File.WriteAllTextAsync(PathOf("latency.svg"), plot.Draw(), CancellationToken.None);
 
         Task SaveLinesAsync<T>(string name, IEnumerable<T> items) =>
             File.WriteAllLinesAsync(
