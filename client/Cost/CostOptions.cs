@@ -1,6 +1,6 @@
 using System.Globalization;
 using OrleansPbft.Core;
-using OrleansPbft.Simulation.Costs;
+using OrleansPbft.Simulator.Costs;
 
 namespace OrleansPbft.ClientConsole.Cost;
 

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
 using OrleansPbft.Core;
-using OrleansPbft.Simulation.Costs;
+using OrleansPbft.Simulator.Costs;
 
 namespace OrleansPbft.ClientConsole.Cost;
 

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
 using OrleansPbft.Core;
-using OrleansPbft.Simulation.Costs;
+using OrleansPbft.Simulator.Costs;
 using Spectre.Console;
 using Spectre.Console.Rendering;
 

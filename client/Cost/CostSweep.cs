@@ -1,5 +1,5 @@
 using System.Globalization;
-using OrleansPbft.Simulation.Costs;
+using OrleansPbft.Simulator.Costs;
 
 namespace OrleansPbft.ClientConsole.Cost;
 

@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
 using OrleansPbft.Core;
-using OrleansPbft.Simulation.Generals;
+using OrleansPbft.Simulator.Generals;
 
 namespace OrleansPbft.ClientConsole.Demos;
 

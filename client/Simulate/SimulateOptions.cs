@@ -1,5 +1,5 @@
 using System.Globalization;
-using OrleansPbft.Simulation;
+using OrleansPbft.Simulator;
 
 namespace OrleansPbft.ClientConsole.Simulate;
 

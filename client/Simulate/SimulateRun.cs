@@ -2,7 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Text;
 using System.Text.Json.Nodes;
-using OrleansPbft.Simulation;
+using OrleansPbft.Simulator;
 
 namespace OrleansPbft.ClientConsole.Simulate;
 

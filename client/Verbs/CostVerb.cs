@@ -1,7 +1,7 @@
 using System.CommandLine;
 using OrleansPbft.ClientConsole.Cost;
 using OrleansPbft.Core;
-using OrleansPbft.Simulation.Costs;
+using OrleansPbft.Simulator.Costs;
 
 namespace OrleansPbft.ClientConsole.Verbs;
 

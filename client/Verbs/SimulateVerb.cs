@@ -1,7 +1,7 @@
 using System.CommandLine;
 using OrleansPbft.ClientConsole.Simulate;
 using OrleansPbft.Core;
-using OrleansPbft.Simulation;
+using OrleansPbft.Simulator;
 
 namespace OrleansPbft.ClientConsole.Verbs;
 

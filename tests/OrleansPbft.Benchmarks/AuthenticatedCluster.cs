@@ -1,6 +1,6 @@
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
-using OrleansPbft.Simulation.Costs;
+using OrleansPbft.Simulator.Costs;
 
 namespace OrleansPbft.Benchmarks;
 

@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using OrleansPbft.Core;
-using OrleansPbft.Simulation.Costs;
+using OrleansPbft.Simulator.Costs;
 
 namespace OrleansPbft.Benchmarks;
 

@@ -4,7 +4,7 @@ using OrleansPbft.Journal;
 using OrleansPbft.Journal.Format;
 using OrleansPbft.Journal.Inspection;
 using OrleansPbft.Journal.Tests;
-using OrleansPbft.Simulation.Storage;
+using OrleansPbft.Simulator.Storage;
 
 namespace OrleansPbft.Fuzzing;
 

@@ -1,6 +1,6 @@
 using OrleansPbft.Services;
-using OrleansPbft.Simulation;
-using OrleansPbft.Simulation.Checkers;
+using OrleansPbft.Simulator;
+using OrleansPbft.Simulator.Checkers;
 
 namespace OrleansPbft.EndToEnd.Jepsen;
 

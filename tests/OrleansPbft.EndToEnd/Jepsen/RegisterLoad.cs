@@ -1,8 +1,8 @@
 using System.Text;
 using OrleansPbft.Client;
-using OrleansPbft.Simulation;
-using OrleansPbft.Simulation.Checkers;
-using OrleansPbft.Simulation.Checkers.Linearizability;
+using OrleansPbft.Simulator;
+using OrleansPbft.Simulator.Checkers;
+using OrleansPbft.Simulator.Checkers.Linearizability;
 
 namespace OrleansPbft.EndToEnd.Jepsen;
 

@@ -4,7 +4,7 @@ using OrleansPbft.Core;
 using OrleansPbft.Journal;
 using OrleansPbft.Journal.Storage;
 using OrleansPbft.Silo.Tests.Support;
-using OrleansPbft.Simulation.Storage;
+using OrleansPbft.Simulator.Storage;
 
 namespace OrleansPbft.Silo.Tests;
 

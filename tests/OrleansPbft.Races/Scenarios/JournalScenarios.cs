@@ -1,7 +1,7 @@
 using OrleansPbft.Core;
 using OrleansPbft.Journal;
 using OrleansPbft.Journal.Pages;
-using OrleansPbft.Simulation.Storage;
+using OrleansPbft.Simulator.Storage;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Races;

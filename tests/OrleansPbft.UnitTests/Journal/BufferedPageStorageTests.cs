@@ -1,7 +1,7 @@
 using OrleansPbft.Core;
 using OrleansPbft.Journal.Pages;
 using OrleansPbft.Journal.Storage;
-using OrleansPbft.Simulation.Storage;
+using OrleansPbft.Simulator.Storage;
 
 namespace OrleansPbft.Journal.Tests;
 

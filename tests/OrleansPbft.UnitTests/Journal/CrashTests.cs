@@ -1,6 +1,6 @@
 using OrleansPbft.Core;
 using OrleansPbft.Faults;
-using OrleansPbft.Simulation.Storage;
+using OrleansPbft.Simulator.Storage;
 
 namespace OrleansPbft.Journal.Tests;
 

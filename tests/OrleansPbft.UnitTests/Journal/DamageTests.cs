@@ -1,5 +1,5 @@
 using OrleansPbft.Journal.Inspection;
-using OrleansPbft.Simulation.Storage;
+using OrleansPbft.Simulator.Storage;
 
 namespace OrleansPbft.Journal.Tests;
 

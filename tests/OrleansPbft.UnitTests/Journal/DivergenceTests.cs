@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 using OrleansPbft.Journal.Storage;
 using OrleansPbft.Journal.Writing;
 using OrleansPbft.Services;
-using OrleansPbft.Simulation.Storage;
+using OrleansPbft.Simulator.Storage;
 
 namespace OrleansPbft.Journal.Tests;
 

@@ -1,6 +1,6 @@
 using System.Globalization;
 using OrleansPbft.Core;
-using OrleansPbft.Simulation.Storage;
+using OrleansPbft.Simulator.Storage;
 
 namespace OrleansPbft.Journal.Tests;
 

@@ -1,6 +1,6 @@
 using OrleansPbft.Core;
 using OrleansPbft.Journal.Format;
-using OrleansPbft.Simulation.Storage;
+using OrleansPbft.Simulator.Storage;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Journal.Tests;

@@ -1,7 +1,7 @@
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Journal.Storage;
-using OrleansPbft.Simulation.Storage;
+using OrleansPbft.Simulator.Storage;
 using static OrleansPbft.Journal.MemberStanding;
 using static OrleansPbft.Tests.TestMembers;
 

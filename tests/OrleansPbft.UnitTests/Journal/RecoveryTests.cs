@@ -1,5 +1,5 @@
 using OrleansPbft.Core;
-using OrleansPbft.Simulation.Storage;
+using OrleansPbft.Simulator.Storage;
 
 namespace OrleansPbft.Journal.Tests;
 

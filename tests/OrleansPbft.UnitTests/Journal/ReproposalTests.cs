@@ -1,6 +1,6 @@
 using OrleansPbft.Core;
 using OrleansPbft.Journal.Inspection;
-using OrleansPbft.Simulation.Storage;
+using OrleansPbft.Simulator.Storage;
 
 namespace OrleansPbft.Journal.Tests;
 

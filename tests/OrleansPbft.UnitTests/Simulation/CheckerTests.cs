@@ -1,6 +1,7 @@
 using OrleansPbft.Core;
 using OrleansPbft.Services;
-using OrleansPbft.Simulation.Checkers;
+using OrleansPbft.Simulator;
+using OrleansPbft.Simulator.Checkers;
 
 namespace OrleansPbft.Simulation.Tests;
 

@@ -1,5 +1,5 @@
 using System.Text;
-using OrleansPbft.Simulation.Generals;
+using OrleansPbft.Simulator.Generals;
 
 namespace OrleansPbft.Simulation.Tests;
 

@@ -1,7 +1,8 @@
 using OrleansPbft.Core;
 using OrleansPbft.Services;
-using OrleansPbft.Simulation.Cluster;
-using OrleansPbft.Simulation.Network;
+using OrleansPbft.Simulator;
+using OrleansPbft.Simulator.Cluster;
+using OrleansPbft.Simulator.Network;
 
 namespace OrleansPbft.Simulation.Tests;
 

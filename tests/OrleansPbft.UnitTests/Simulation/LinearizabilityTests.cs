@@ -1,7 +1,8 @@
 using OrleansPbft.Faults;
 using OrleansPbft.Services;
-using OrleansPbft.Simulation.Checkers;
-using OrleansPbft.Simulation.Checkers.Linearizability;
+using OrleansPbft.Simulator;
+using OrleansPbft.Simulator.Checkers;
+using OrleansPbft.Simulator.Checkers.Linearizability;
 
 namespace OrleansPbft.Simulation.Tests;
 

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using OrleansPbft.Simulator;
 
 namespace OrleansPbft.Simulation.Tests;
 

@@ -1,5 +1,6 @@
 using OrleansPbft.Core;
-using OrleansPbft.Simulation.Cluster;
+using OrleansPbft.Simulator;
+using OrleansPbft.Simulator.Cluster;
 
 namespace OrleansPbft.Simulation.Tests;
 

@@ -4,8 +4,9 @@ using System.Text;
 using OrleansPbft.Core;
 using OrleansPbft.Faults;
 using OrleansPbft.Services;
-using OrleansPbft.Simulation.Cluster;
-using OrleansPbft.Simulation.Network;
+using OrleansPbft.Simulator;
+using OrleansPbft.Simulator.Cluster;
+using OrleansPbft.Simulator.Network;
 
 namespace OrleansPbft.Simulation.Tests;
 

@@ -1,4 +1,5 @@
 using System.Globalization;
+using OrleansPbft.Simulator;
 
 namespace OrleansPbft.Simulation.Tests;
 

@@ -1,7 +1,7 @@
 using OrleansPbft.Core;
-using OrleansPbft.Simulation;
-using OrleansPbft.Simulation.Cluster;
-using OrleansPbft.Simulation.Epochs;
+using OrleansPbft.Simulator;
+using OrleansPbft.Simulator.Cluster;
+using OrleansPbft.Simulator.Epochs;
 using OrleansPbft.Simulation.Tests;
 
 namespace OrleansPbft.Spec.Tests;

@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 using OrleansPbft.Faults;
 using OrleansPbft.Journal.Inspection;
 using OrleansPbft.Journal.Storage;
-using OrleansPbft.Simulation.Storage;
+using OrleansPbft.Simulator.Storage;
 
 namespace OrleansPbft.Journal.Tests;
 

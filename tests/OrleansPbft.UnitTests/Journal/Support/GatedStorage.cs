@@ -1,7 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using OrleansPbft.Journal.Pages;
 using OrleansPbft.Journal.Storage;
-using OrleansPbft.Simulation.Storage;
+using OrleansPbft.Simulator.Storage;
 
 namespace OrleansPbft.Journal.Tests;
 

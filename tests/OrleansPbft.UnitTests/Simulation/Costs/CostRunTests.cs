@@ -1,5 +1,5 @@
 using OrleansPbft.Core;
-using OrleansPbft.Simulation.Costs;
+using OrleansPbft.Simulator.Costs;
 
 namespace OrleansPbft.Simulation.Tests.Costs;
 

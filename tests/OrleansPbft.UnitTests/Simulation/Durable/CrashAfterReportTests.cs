@@ -1,4 +1,5 @@
 using OrleansPbft.Core;
+using OrleansPbft.Simulator;
 
 namespace OrleansPbft.Simulation.Tests.Durable;
 

@@ -1,5 +1,5 @@
 using System.Text;
-using OrleansPbft.Simulation.Storage;
+using OrleansPbft.Simulator.Storage;
 
 namespace OrleansPbft.Simulation.Tests.Durable;
 

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using OrleansPbft.Core;
-using OrleansPbft.Simulation.Storage;
+using OrleansPbft.Simulator;
+using OrleansPbft.Simulator.Storage;
 
 namespace OrleansPbft.Simulation.Tests.Durable;
 

@@ -1,6 +1,7 @@
 using OrleansPbft.Core;
-using OrleansPbft.Simulation.Cluster;
-using OrleansPbft.Simulation.Storage;
+using OrleansPbft.Simulator;
+using OrleansPbft.Simulator.Cluster;
+using OrleansPbft.Simulator.Storage;
 
 namespace OrleansPbft.Simulation.Tests.Durable;
 

@@ -1,3 +1,5 @@
+using OrleansPbft.Simulator;
+
 namespace OrleansPbft.Simulation.Tests.Durable;
 
 /// <summary>

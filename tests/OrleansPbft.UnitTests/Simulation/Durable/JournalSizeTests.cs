@@ -1,6 +1,7 @@
 using OrleansPbft.Core;
 using OrleansPbft.Journal.Inspection;
-using OrleansPbft.Simulation.Cluster;
+using OrleansPbft.Simulator;
+using OrleansPbft.Simulator.Cluster;
 
 namespace OrleansPbft.Simulation.Tests.Durable;
 

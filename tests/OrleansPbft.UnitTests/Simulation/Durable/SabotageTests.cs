@@ -2,8 +2,9 @@ using OrleansPbft.Core;
 using OrleansPbft.Journal;
 using OrleansPbft.Journal.Pages;
 using OrleansPbft.Journal.Storage;
-using OrleansPbft.Simulation.Cluster;
-using OrleansPbft.Simulation.Storage;
+using OrleansPbft.Simulator;
+using OrleansPbft.Simulator.Cluster;
+using OrleansPbft.Simulator.Storage;
 
 namespace OrleansPbft.Simulation.Tests.Durable;
 

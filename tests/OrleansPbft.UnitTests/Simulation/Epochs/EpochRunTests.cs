@@ -1,5 +1,5 @@
-using OrleansPbft.Simulation.Epochs;
-using OrleansPbft.Simulation.Storage;
+using OrleansPbft.Simulator.Epochs;
+using OrleansPbft.Simulator.Storage;
 
 namespace OrleansPbft.Simulation.Tests;
 

@@ -3,9 +3,10 @@ using System.Text;
 using OrleansPbft.Core;
 using OrleansPbft.Faults;
 using OrleansPbft.Services;
-using OrleansPbft.Simulation.Cluster;
-using OrleansPbft.Simulation.Network;
-using OrleansPbft.Simulation.Tracing;
+using OrleansPbft.Simulator;
+using OrleansPbft.Simulator.Cluster;
+using OrleansPbft.Simulator.Network;
+using OrleansPbft.Simulator.Tracing;
 
 namespace OrleansPbft.Simulation.Tests.Transcripts;
 

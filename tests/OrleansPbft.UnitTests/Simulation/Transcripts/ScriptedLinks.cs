@@ -1,5 +1,5 @@
 using OrleansPbft.Core;
-using OrleansPbft.Simulation.Network;
+using OrleansPbft.Simulator.Network;
 
 namespace OrleansPbft.Simulation.Tests.Transcripts;
 

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using OrleansPbft.Core;
+using OrleansPbft.Simulator;
 
 namespace OrleansPbft.Simulation.Tests.Transcripts;
 

@@ -1,0 +1,48 @@
+using System.Text;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Simulator.Checkers;
+
+/// <summary>The expected result of one operation.</summary>
+/// <param name="Outcome">
+/// The service's outcome, or <see cref="KeyValueOutcome.None"/> if it must refuse the operation.
+/// </param>
+/// <param name="Version">The version in the result.</param>
+/// <param name="Value">The value in the result.</param>
+internal sealed record ModelResult(KeyValueOutcome Outcome, long Version = 0, string Value = "")
+{
+    public static ModelResult Rejected { get; } = new(KeyValueOutcome.None);
+
+    /// <summary>Decodes an actual result. Null if it is not valid.</summary>
+    public static ModelResult? Of(in OperationResult actual)
+    {
+        if (actual.Status != OperationStatus.Done)
+            return Rejected;
+        return KeyValueResult.TryRead(actual.Data, out var result)
+            ? new(result.Outcome, result.Version, Encoding.UTF8.GetString(result.Value.Span))
+            : null;
+    }
+
+    /// <summary>Says how <paramref name="actual"/> differs from this. Null if it does not.</summary>
+    public string? Differs(in OperationResult actual)
+    {
+        var isRejected = Outcome == KeyValueOutcome.None;
+        if (isRejected || actual.Status != OperationStatus.Done)
+        {
+            return isRejected && actual.Status == OperationStatus.Rejected ? null : $"{actual.Status}, expected {this}";
+        }
+
+        if (!KeyValueResult.TryRead(actual.Data, out var result))
+            return "a result that makes no sense";
+        var value = Encoding.UTF8.GetString(result.Value.Span);
+        return result.Outcome == Outcome && result.Version == Version && value == Value
+            ? null
+            : $"{new ModelResult(result.Outcome, result.Version, value)}, expected {this}";
+    }
+
+    public override string ToString() =>
+        Outcome == KeyValueOutcome.None
+            ? "a refusal"
+            : $"{Outcome} version {Version} '{WorkloadOperation.Shorten(Value)}'";
+}

@@ -1,0 +1,94 @@
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+using OrleansPbft.Simulator.Cluster;
+
+namespace OrleansPbft.Simulator.Checkers;
+
+/// <summary>
+/// A correct replica must be able to account for everything that it sent, even if it crashes at any moment.
+/// </summary>
+/// <remarks>To check this, a shadow of the replica starts from what is durable now.</remarks>
+/// <param name="options">The cluster's options.</param>
+/// <param name="cluster">The cluster's id.</param>
+/// <param name="accounts">Knows what each replica has sent.</param>
+/// <param name="pages">Checks the saved state. If the plan has spoiled that, the disk alone leads nowhere.</param>
+/// <param name="report">Counts the shadows.</param>
+internal sealed class ShadowChecker(
+    ProtocolOptions options,
+    ClusterId cluster,
+    ViewChangeVotesChecker accounts,
+    PageChecker pages,
+    SimulationReport report
+)
+{
+    private readonly Dictionary<ReplicaId, (SequenceNumber Sequence, string Said)> _vouched = [];
+    private readonly Dictionary<ReplicaId, Reply> _replied = []; // the last one in the order, since the replica has started
+
+    /// <summary>
+    /// Notes a reply. It may precede the flush of its commit record, so it counts only from the replica's next message to
+    /// a peer. Until then the votes of a quorum keep its batch (ADR 0054).
+    /// </summary>
+    public void Replied(ReplicaId replica, Reply reply)
+    {
+        if (_replied.GetValueOrDefault(replica) is not { } last || reply.Sequence > last.Sequence)
+            _replied[replica] = reply;
+    }
+
+    /// <summary>Notes a message to a peer.</summary>
+    public void Sent(ReplicaId replica, in Input message)
+    {
+        if (message.Kind == InputKind.Checkpoint)
+            Vouched(replica, message.Checkpoint.Sequence, $"{message.Checkpoint}");
+        // A proposal may be its leader's, which has flushed earlier.
+        if (message.Kind != InputKind.PrePrepare && _replied.Remove(replica, out var reply))
+            Vouched(replica, reply.Sequence, $"the answer to {reply.Request} at {reply.Sequence}");
+    }
+
+    public void Restarted(ReplicaId replica) => _replied.Remove(replica);
+
+    /// <summary>Notes that the replica told others about the state at
+    /// <paramref name="sequence"/>, or about the result of an operation there.</summary>
+    public void Vouched(ReplicaId replica, SequenceNumber sequence, string said)
+    {
+        if (sequence > _vouched.GetValueOrDefault(replica).Sequence)
+            _vouched[replica] = (sequence, said);
+    }
+
+    /// <summary>
+    /// Starts a shadow of the replica, makes it leave its view, and checks the VIEW-CHANGE that it then sends.
+    /// </summary>
+    public void Check(SimulatedReplica replica, Instant now)
+    {
+        var records = replica.Disk.ReadRecords();
+        var shadow = new Replica(replica.Id, options, new(options, cluster, new KeyValueStore()));
+        shadow.Recover(records);
+        var outbox = new Outbox();
+        shadow.Start(now, outbox);
+        if (pages.CheckSaved(replica, records))
+            RequireRebuilt(replica.Id, shadow.LastExecuted);
+
+        var view = shadow.View;
+        foreach (var peer in options.Cluster.All.Without(replica.Id))
+            shadow.Step(now, Input.Of(new Suspect(view, peer) { IsFinal = true }), outbox);
+        foreach (ref readonly var effect in outbox.Effects)
+        {
+            if (effect.Kind == EffectKind.Broadcast && !effect.IsVote && effect.Message is ViewChange own)
+                accounts.WouldMake(replica.Id, own);
+        }
+
+        report.Count(Occurrence.ShadowsStarted);
+    }
+
+    /// <summary>
+    /// Requires that a replica could execute far enough from its disk. It reached <paramref name="executed"/>.
+    /// </summary>
+    public void RequireRebuilt(ReplicaId replica, SequenceNumber executed)
+    {
+        if (_vouched.TryGetValue(replica, out var last) && executed < last.Sequence)
+        {
+            throw new SimulationFailedException(
+                $"Proof: {replica} sent {last.Said}, and from its disk the state can be rebuilt up to {executed} only."
+            );
+        }
+    }
+}

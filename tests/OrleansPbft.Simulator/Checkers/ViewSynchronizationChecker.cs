@@ -1,0 +1,38 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Simulator.Checkers;
+
+/// <summary>
+/// A correct replica leaves a view only when so many correct ones have given it up that they will bring all others
+/// along.
+/// </summary>
+/// <param name="cluster">The size of the cluster.</param>
+/// <param name="isHonest">
+/// Tells the Byzantine replicas from the others. A Byzantine replica may have told anybody anything.
+/// </param>
+internal sealed class ViewSynchronizationChecker(ClusterSize cluster, Func<ReplicaId, bool> isHonest)
+{
+    // Each replica gave up the views before this one.
+    private readonly View[] _wanted = new View[cluster.Replicas];
+
+    /// <summary>Checks a record that an honest replica writes to its journal.</summary>
+    public void Writes(ReplicaId replica, in JournalRecord record)
+    {
+        if (
+            record.Kind
+            is not (JournalRecordKind.ViewsGivenUp or JournalRecordKind.ViewLeft or JournalRecordKind.ViewEntered)
+        )
+            return;
+        var view = record.View;
+        var company = Enumerable.Range(0, cluster.Replicas).Count(i => _wanted[i] >= view || !isHonest(new(i)));
+        if (record.Kind == JournalRecordKind.ViewLeft && company < cluster.Quorum)
+        {
+            throw new SimulationFailedException(
+                $"Company: {replica} leaves for {view}, and only {company} replicas can have given up the view before it."
+            );
+        }
+
+        if (view > _wanted[replica.Index])
+            _wanted[replica.Index] = view;
+    }
+}

@@ -1,0 +1,56 @@
+using System.Buffers;
+using System.Globalization;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Simulator.Cluster;
+
+/// <summary>Runs a service as on a machine that differs from the others: its culture writes numbers in
+/// another way. Results are written as JSON writers do.</summary>
+internal sealed class ForeignCultureService(IStateMachine service, int variant) : IStateMachine
+{
+    private static readonly CultureInfo[] Cultures = [CultureInfo.InvariantCulture, Make("−", ","), Make("~", "'")];
+
+    private readonly CultureInfo _culture = Cultures[variant % Cultures.Length];
+
+    public string Name => service.Name;
+
+    public StateTree State => service.State;
+
+    public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
+    {
+        var before = CultureInfo.CurrentCulture;
+        CultureInfo.CurrentCulture = _culture;
+        try
+        {
+            service.Apply(operation, context, new Generous(result));
+        }
+        finally
+        {
+            CultureInfo.CurrentCulture = before;
+        }
+    }
+
+    public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
+        service.Query(operation, new Generous(result));
+
+    public bool Restore(StateTree state) => service.Restore(state);
+
+    private static CultureInfo Make(string negative, string separator)
+    {
+        var culture = (CultureInfo)CultureInfo.InvariantCulture.Clone();
+        (culture.NumberFormat.NegativeSign, culture.NumberFormat.NumberDecimalSeparator) = (negative, separator);
+        return culture;
+    }
+
+    /// <summary>
+    /// Asks for three times the room that is needed, as <see cref="System.Text.Json.Utf8JsonWriter"/> does for strings.
+    /// </summary>
+    private sealed class Generous(IBufferWriter<byte> result) : IBufferWriter<byte>
+    {
+        public void Advance(int count) => result.Advance(count);
+
+        public Memory<byte> GetMemory(int sizeHint = 0) => result.GetMemory(3 * sizeHint);
+
+        public Span<byte> GetSpan(int sizeHint = 0) => result.GetSpan(3 * sizeHint);
+    }
+}

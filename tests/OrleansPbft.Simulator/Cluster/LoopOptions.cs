@@ -1,0 +1,74 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Simulator.Cluster;
+
+/// <summary>The speed and the clocks of one node.</summary>
+internal sealed record LoopOptions
+{
+    /// <summary>How many inputs are stepped before their effects are performed.</summary>
+    public int InputsPerDrain { get; init; } = 64;
+
+    /// <summary>The time from an input's arrival at an idle machine until it is stepped.</summary>
+    public TimeSpan DrainAfter { get; init; } = TimeSpan.Zero;
+
+    /// <summary>How long it takes to make the records of a drain durable.</summary>
+    public TimeSpan FlushTime { get; init; } = TimeSpan.Zero;
+
+    /// <summary>How far the node's clock is ahead; negative if it is behind.</summary>
+    public TimeSpan ClockOffset { get; init; } = TimeSpan.Zero;
+
+    /// <summary>How much too fast the node's clock runs, in millionths; negative if it is slow.</summary>
+    public int ClockDriftPerMillion { get; init; }
+
+    /// <summary>When the node's process is suspended.</summary>
+    public IReadOnlyList<Incident> Pauses { get; init; } = [];
+
+    /// <summary>When the node's wall clock is wrong because somebody set it.</summary>
+    public IReadOnlyList<ClockSet> ClocksSet { get; init; } = [];
+
+    /// <summary>When a process can run that should run at <paramref name="instant"/>.</summary>
+    public Instant GoesOnAt(Instant instant)
+    {
+        foreach (var pause in Pauses)
+        {
+            var from = VirtualTime.Start.Plus(pause.At);
+            if (instant >= from && instant < from.Plus(pause.For))
+                instant = from.Plus(pause.For);
+        }
+
+        return instant;
+    }
+
+    /// <summary>How far the node's wall clock is set forward at an instant; negative for back.</summary>
+    public TimeSpan SetForward(Instant real)
+    {
+        var sum = TimeSpan.Zero;
+        foreach (var set in ClocksSet)
+        {
+            var elapsed = real.Since(VirtualTime.Start);
+            if (elapsed >= set.At && elapsed < set.At + set.For)
+                sum += set.By;
+        }
+
+        return sum;
+    }
+
+    /// <summary>What the node's clock shows at an instant.</summary>
+    public Instant Shown(Instant real)
+    {
+        var elapsed = real.Microseconds - VirtualTime.Start.Microseconds;
+        return new Instant(real.Microseconds + (elapsed * ClockDriftPerMillion / 1_000_000)).Plus(ClockOffset);
+    }
+
+    /// <summary>The instant at which the node's clock shows <paramref name="shown"/>, or slightly later.</summary>
+    public Instant When(Instant shown)
+    {
+        var elapsed = shown.Plus(-ClockOffset).Microseconds - VirtualTime.Start.Microseconds;
+        var real = new Instant(
+            VirtualTime.Start.Microseconds + (long)((Int128)elapsed * 1_000_000 / (1_000_000 + ClockDriftPerMillion))
+        );
+        while (Shown(real) < shown)
+            real = new(real.Microseconds + 1);
+        return real;
+    }
+}

@@ -1,0 +1,40 @@
+using OrleansPbft.Core;
+using OrleansPbft.Journal;
+
+namespace OrleansPbft.Simulator.Cluster;
+
+/// <summary>The part of a replica that survives its crash.</summary>
+internal abstract class ReplicaDisk
+{
+    /// <summary>Opens the disk for a replica that starts.</summary>
+    /// <param name="records">What was made durable before, for <see cref="Replica.Recover"/>.</param>
+    /// <returns>The journal for the records of this start.</returns>
+    public abstract IReplicaJournal Open(out IEnumerable<JournalRecord> records);
+
+    /// <summary>Gives the storage for the pages of this start. By default, a saved state is copied into a new one.</summary>
+    public virtual IPageStorage OpenPages() => new MemoryPageStorage();
+
+    /// <summary>Ends the use of the disk by a crash. What was not durable may be lost.</summary>
+    public abstract void Crash();
+
+    /// <summary>Replaces the disk by an empty one. The replica must be down.</summary>
+    public abstract void Lose();
+
+    /// <summary>Makes another disk with the same contents.</summary>
+    public abstract ReplicaDisk Copy();
+
+    /// <summary>Reads what a start after a crash would recover. Changes nothing.</summary>
+    public IEnumerable<JournalRecord> ReadRecords()
+    {
+        var copy = Copy();
+        copy.Crash();
+        copy.Open(out var records);
+        return records;
+    }
+
+    /// <summary>True while a fetched state is being written.</summary>
+    public virtual bool IsWriting => false;
+
+    /// <summary>A hash of everything on the disk. Equal runs have equal hashes.</summary>
+    public virtual ulong Hash => 0;
+}

@@ -1,0 +1,402 @@
+using System.Diagnostics.CodeAnalysis;
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+using OrleansPbft.EventLoop;
+using OrleansPbft.Journal;
+using OrleansPbft.Journal.Pages;
+using OrleansPbft.Simulator.Network;
+using OrleansPbft.Simulator.Storage;
+
+namespace OrleansPbft.Simulator.Cluster;
+
+/// <summary>One replica of a simulated cluster. It runs the core's two machines in the loops of a
+/// silo, with simulated clocks, disk and network.</summary>
+internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserver
+{
+    private readonly SimulatedCluster _cluster;
+    private readonly Func<IStateMachine> _service;
+    private readonly LoopOptions _options;
+    private readonly VirtualTime _time;
+    private readonly NodeTime _clocks;
+    private readonly FaultSwitch _faults;
+    private IEnumerable<JournalRecord> _recovered;
+    private ReplicaLoop _replicaLoop; // this and the next three are new after each start
+    private LeaderLoop _leaderLoop;
+    private LoopDriver _replicaDriver;
+    private LoopDriver _leaderDriver;
+
+    public SimulatedReplica(
+        SimulatedCluster cluster,
+        ReplicaId id,
+        Func<IStateMachine> service,
+        LoopOptions loop,
+        ReplicaDisk disk
+    )
+    {
+        _cluster = cluster;
+        _time = cluster.Time;
+        _service = service;
+        _options = loop;
+        _clocks = new(_time, loop);
+        Id = id;
+        Disk = disk;
+        _faults = new(id, this, _clocks);
+        Boot();
+    }
+
+    public ReplicaId Id { get; }
+
+    public ObservedService Service { get; private set; }
+
+    public ReplicatedState State { get; private set; }
+
+    public Replica Machine { get; private set; }
+
+    public Leader Leader { get; private set; }
+
+    /// <summary>What it does wrong; null while it is correct.</summary>
+    public Behaviour? Behaviour
+    {
+        get;
+        set
+        {
+            field = value;
+            _faults.Set(value);
+            _replicaDriver.Wake(); // a paused loop goes on
+            _leaderDriver.Wake();
+        }
+    }
+
+    /// <summary>
+    /// Decides which requests its leader gets a second time, without the replica's knowledge; null for none.
+    /// </summary>
+    public Prng? OrdersAgain { get; set; }
+
+    /// <summary>The part that survives a crash.</summary>
+    public ReplicaDisk Disk { get; }
+
+    /// <summary>The pages that the plan has damaged or deleted, and when it last did. They may have been repaired since.</summary>
+    public Dictionary<PageId, Instant> SpoiledPages { get; } = [];
+
+    /// <summary>The other running replica with the same key; null if there is none.</summary>
+    public SimulatedReplica? Twin { get; set; }
+
+    /// <summary>
+    /// If there is a twin, the addresses that this replica can hear and reach. The twin has all others.
+    /// </summary>
+    public Func<int, bool> Reaches { get; set; } = static _ => true;
+
+    public bool IsCrashed { get; private set; }
+
+    /// <summary>Called when the replica crashed because its disk did, not because of <see cref="Crash"/>.</summary>
+    public Action<SimulatedReplica> OnPowerLost { get; set; } = static _ => { };
+
+    /// <summary>Called when it has reported that a transfer or a repair is done.</summary>
+    public Action OnStateReported { get; set; } = static () => { };
+
+    /// <summary>True while something is being written to the disk.</summary>
+    public bool IsFlushing => _replicaDriver.IsFlushing || _leaderDriver.IsFlushing;
+
+    /// <summary>Why it sends nothing until there is room on its disk; null while it works.</summary>
+    public string? Silent => _replicaLoop.Silent;
+
+    public void Start()
+    {
+        _replicaDriver.Start(_replicaLoop);
+        _leaderDriver.Start(_leaderLoop);
+    }
+
+    /// <summary>
+    /// Starts it again as a new process, from what is on its disk. It stays down if the disk crashes meanwhile.
+    /// </summary>
+    public void Restart()
+    {
+        try
+        {
+            Boot();
+        }
+        catch (SimulatedCrashException)
+        {
+            LosePower();
+            return;
+        }
+
+        Resume();
+    }
+
+    /// <summary>Continues from what is on the disk.</summary>
+    public void Resume()
+    {
+        IsCrashed = false;
+        Machine.Recover(_recovered);
+        _cluster.Observer.OnRestarted(this, _recovered);
+        Start();
+        if (!IsCrashed)
+            _cluster.Observer.OnRecovered(this);
+    }
+
+    /// <summary>Stops it at once. What was not durable is lost.</summary>
+    public void Crash()
+    {
+        if (IsFlushing)
+            _cluster.Report.Count(Occurrence.CrashLostUnflushed);
+        IsCrashed = true;
+        _replicaDriver.Stop();
+        _leaderDriver.Stop();
+        Disk.Crash();
+    }
+
+    /// <summary>Damages or deletes some of the pages on its disk, while it runs.</summary>
+    public void SpoilPages(int perMille, Prng random)
+    {
+        var storage = State.Pages.Storage;
+        foreach (var id in storage.List(default, int.MaxValue))
+        {
+            if (!random.Chance(perMille) || storage.Read(id) is not { } page)
+                continue;
+
+            SpoiledPages[id] = _time.Now;
+            _cluster.Report.Count(Occurrence.PagesSpoiled);
+            byte[] rotten = [.. page];
+            rotten[random.Between(0, page.Length - 1)] ^= 1;
+            if (random.Chance(500))
+                storage.Write(id, rotten);
+            else
+                storage.Delete(id);
+        }
+
+        try
+        {
+            (storage as BufferedPageStorage)?.Flush(); // or a crash would undo the damage
+        }
+        catch (SimulatedCrashException)
+        {
+            LosePower();
+        }
+    }
+
+    /// <summary>Tells it that its process is about to stop.</summary>
+    public void Resign() => _replicaLoop.Resign();
+
+    /// <summary>Tells it that a peer refuses connections.</summary>
+    public void OnGone(ReplicaId peer) => _replicaLoop.OnGone(peer);
+
+    /// <summary>Receives an envelope from the network.</summary>
+    public void Receive(int from, ReadOnlyMemory<byte> envelope)
+    {
+        if (!Reaches(from))
+            Twin!.Receive(from, envelope); // only a replica with a twin does not reach everybody
+        else if (IsCrashed)
+            _cluster.Report.Count(Occurrence.ActedCrashed);
+        else
+            _replicaLoop.Deliver(
+                new(envelope, from < _cluster.Options.Cluster.Replicas ? from : IncomingEnvelope.FromClients)
+            );
+    }
+
+    void ILeaderLink.Order(Request request, string? traceParent)
+    {
+        Order(request);
+        if (OrdersAgain is not { } random || !random.Chance(300))
+            return;
+        _cluster.Report.Count(Occurrence.ActedOrderTwice);
+        _time.After(TimeSpan.FromMilliseconds(random.Between(1, 200)), () => Order(request));
+    }
+
+    void ILeaderLink.Inform(LeaderUpdate update) => _leaderLoop.Update(update);
+
+    void IEnvelopeSink.ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+        Send(to.Index, envelope);
+
+    void IEnvelopeSink.ToClient(ClientId to, ReadOnlyMemory<byte> envelope)
+    {
+        if (_cluster.AddressOf(to) is { } address)
+            Send(address, envelope);
+    }
+
+    void ILoopObserver.OnVerified(int origin, IReadOnlyList<Input> inputs)
+    {
+        if (inputs.Count > 1)
+            _cluster.Report.Count(Occurrence.PacksVerified);
+        foreach (var input in inputs)
+        {
+            if (input is { Kind: InputKind.PrePrepare, PrePrepare.IsUnauthenticated: true })
+                _cluster.Report.Count(Occurrence.ProposalsDoubted);
+            _cluster.Observer.OnReceived(Id.Index, AddressOf(origin, input), input);
+        }
+    }
+
+    void ILoopObserver.OnRejected(int origin, RejectReason reason)
+    {
+        _cluster.Report.Count(
+            reason == RejectReason.UnknownSessionKey ? Occurrence.SessionKeysUnknown : Occurrence.EnvelopesRejected
+        );
+        _cluster.Observer.OnRejected(Id.Index, origin, reason);
+    }
+
+    void ILoopObserver.OnStepped(Instant now, in Arrival arrival, ReadOnlySpan<Effect> effects)
+    {
+        if (arrival.Input.Kind != InputKind.None)
+            _cluster.Observer.OnStepped(this, arrival.Input);
+        OnEffects(effects);
+    }
+
+    string? ILoopObserver.OnPerforming(Instant now, in Effect effect)
+    {
+        if (
+            effect is
+            {
+                Kind: EffectKind.Report,
+                Event.Kind: ProtocolEventKind.TransferCompleted or ProtocolEventKind.StateRepaired,
+            }
+        )
+        {
+            _cluster.Observer.OnStateReported(this, effect.Event);
+            OnStateReported();
+        }
+
+        return null;
+    }
+
+    void ILoopObserver.OnSending(Instant now, ReplicaSet to, in Effect effect) =>
+        _cluster.Observer.OnSent(Id.Index, to, effect.AsInput());
+
+    void ILoopObserver.OnReplying(ReadOnlySpan<Reply> replies)
+    {
+        if (Behaviour is not null)
+            return; // a faulty replica may send other replies than these
+        foreach (var reply in replies)
+            _cluster.Observer.OnReplied(this, reply);
+    }
+
+    /// <summary>
+    /// Called when a loop ends with an exception. If the disk crashed, the process ends with it. Anything else is a
+    /// bug, or a property that a checker found broken.
+    /// </summary>
+    void ILoopObserver.OnHalted(Exception reason)
+    {
+        if (reason is SimulatedCrashException)
+            LosePower();
+        else
+            _time.Fail(reason);
+    }
+
+    private void OnEffects(ReadOnlySpan<Effect> effects)
+    {
+        foreach (ref readonly var effect in effects)
+            _cluster.Observer.OnEffect(this, effect);
+    }
+
+    private int AddressOf(int origin, in Input input) =>
+        origin != IncomingEnvelope.FromClients
+            ? origin
+            : input.Kind switch
+            {
+                InputKind.Request => _cluster.AddressOf(input.Request.Id.Client),
+                InputKind.Read => _cluster.AddressOf(input.Read.Client),
+                _ => null,
+            } ?? origin;
+
+    private void LosePower()
+    {
+        Crash();
+        OnPowerLost(this);
+    }
+
+    [MemberNotNull(nameof(Service), nameof(State), nameof(Machine), nameof(Leader), nameof(_recovered))]
+    [MemberNotNull(nameof(_replicaLoop), nameof(_leaderLoop), nameof(_replicaDriver), nameof(_leaderDriver))]
+    private void Boot()
+    {
+        var journal = Disk.Open(out _recovered);
+        Service = new(_service(), (in OperationContext context, ReadOnlySpan<byte> operation) =>
+            _cluster.Observer.OnApplied(this, context, operation)
+        );
+        // Replicas differ in their caches, and the first has none.
+        State = new(
+            _cluster.Options,
+            _cluster.Wire.Cluster,
+            new PageStore(Disk.OpenPages(), 4096L * Id.Index * Id.Index),
+            Service
+        );
+        Machine = new(Id, _cluster.Options, State);
+        Leader = new(Id, _cluster.Options);
+        var end = _cluster.Wire.Boot(Id, _clocks, this);
+        var clock = new HostClock(_clocks);
+        _replicaDriver = new(_time, _options);
+        _leaderDriver = new(_time, _options);
+        _replicaLoop = new(
+            Machine,
+            MakeContext(_replicaDriver, clock, journal, end, end.Verifier, this),
+            end.Sessions,
+            this
+        );
+        _leaderLoop = new(
+            Leader,
+            MakeContext(_leaderDriver, clock, journal, end, _cluster.Wire, new LeaderObserver(this))
+        );
+    }
+
+    private LoopContext MakeContext(
+        LoopDriver driver,
+        HostClock clock,
+        IReplicaJournal journal,
+        WireEnd end,
+        IEnvelopeVerifier verifier,
+        ILoopObserver observer
+    ) =>
+        new()
+        {
+            Replica = Id,
+            Options = _cluster.Options,
+            Clock = clock,
+            Journal = journal,
+            Verifier = verifier,
+            Outgoing = end.Outgoing,
+            Faults = _faults,
+            Observer = observer,
+            WakeAt = at => driver.WakeAt(at, clock.Now),
+            Run = driver.Run,
+            OnPosted = driver.Wake,
+            InputsPerDrain = _options.InputsPerDrain,
+        };
+
+    private void Order(Request request) => _leaderLoop.Deliver(new(request.Envelope, Id.Index, Verified: request));
+
+    private void Send(int to, ReadOnlyMemory<byte> envelope)
+    {
+        if (envelope.Length > 1 && envelope.Span[1] == (byte)MessageKind.SessionKey)
+            _cluster.Report.Count(Occurrence.SessionKeysSaid);
+        if (Twin is null)
+            _cluster.Network.Send(Id.Index, to, envelope);
+        else
+            SendAsTwin(to, envelope);
+    }
+
+    /// <summary>
+    /// Sends a message of a twin. Messages to itself stay in this process. Those to others reach only its side.
+    /// </summary>
+    private void SendAsTwin(int to, ReadOnlyMemory<byte> envelope)
+    {
+        _cluster.Report.Count(Occurrence.ActedTwins);
+        if (to == Id.Index)
+            _time.After(SimulatedNetwork.ToSelf, () => _replicaLoop.Deliver(new(envelope, to)));
+        else if (Reaches(to))
+            _cluster.Network.Send(Id.Index, to, envelope);
+    }
+
+    /// <summary>
+    /// Reports what the leader does and sends. Its inputs are not reported, because they were seen before.
+    /// </summary>
+    private sealed class LeaderObserver(SimulatedReplica replica) : ILoopObserver
+    {
+        public void OnStepped(Instant now, in Arrival arrival, ReadOnlySpan<Effect> effects) =>
+            replica.OnEffects(effects);
+
+        public void OnRejected(int origin, RejectReason reason) => ((ILoopObserver)replica).OnRejected(origin, reason);
+
+        public void OnSending(Instant now, ReplicaSet to, in Effect effect) =>
+            ((ILoopObserver)replica).OnSending(now, to, effect);
+
+        public void OnHalted(Exception reason) => ((ILoopObserver)replica).OnHalted(reason);
+    }
+}

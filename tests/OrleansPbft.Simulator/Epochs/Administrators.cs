@@ -1,0 +1,129 @@
+using System.Globalization;
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+
+namespace OrleansPbft.Simulator.Epochs;
+
+/// <summary>Carries out the changes of a plan. Each begins as soon as the one before is certified.</summary>
+internal sealed class Administrators(EpochRun run, EpochClient client)
+{
+    private int _begun;
+    private Func<bool> _hasTakenEffect = static () => true;
+    private (string Proposer, ConfigurationChanges Changes, Dictionary<string, byte[]> Proofs)? _wanted;
+
+    public bool IsDone => _begun == run.Plan.Changes.Count && _hasTakenEffect();
+
+    private ClusterConfiguration Current => run.Checker.History.Current;
+
+    private SimulatedMember[] Members => [.. Current.Members.Select(one => run.MemberNamed(one.Name))];
+
+    public void Poll()
+    {
+        if (!_hasTakenEffect())
+            Pursue();
+        else if (!IsDone && TryBegin(run.Plan.Changes[_begun]))
+            _begun++;
+    }
+
+    private bool TryBegin(EpochChange change)
+    {
+        _wanted = null;
+        switch (change)
+        {
+            case EpochChange.RaiseOption:
+                var raised = (Current.Options.MaxSessions + 1).ToString(CultureInfo.InvariantCulture);
+                Want([new(Setting.Option + nameof(ProtocolOptions.MaxSessions), raised)], []);
+                return true;
+            case EpochChange.AddMember or EpochChange.RemoveMember or EpochChange.ReplaceMember:
+                ChangeMembers(adds: change != EpochChange.RemoveMember, removes: change != EpochChange.AddMember);
+                return true;
+            default:
+                return TryReplaceKey(change);
+        }
+    }
+
+    private void ChangeMembers(bool adds, bool removes)
+    {
+        var members = Current.Members.ToList();
+        Dictionary<string, string?> settings = [];
+        Dictionary<string, byte[]> proofs = [];
+        if (removes)
+        {
+            var leaving = members[run.Random.Between(0, members.Count - 1)];
+            members.Remove(leaving);
+            foreach (var (name, _) in leaving.Settings)
+                settings[name] = null;
+            run.Report.Count(EpochWitness.MembersRemoved);
+        }
+
+        if (adds)
+        {
+            var joining = run.AddMember();
+            joining.Install(run.Checker.History.UpTo(run.Random.Between(0, (int)Current.Epoch)));
+            members.Add(joining.Entry);
+            foreach (var (name, value) in joining.Entry.Settings)
+                settings[name] = value;
+            foreach (var key in joining.Entry.Keys)
+                proofs[key.Fingerprint] = SigningInput.Possession(joining.Name).Sign(run.Keys[key]);
+            run.Report.Count(EpochWitness.MembersAdded);
+        }
+
+        settings[Setting.Members] = string.Join(',', members.Select(static one => one.Name));
+        Want(settings, proofs);
+    }
+
+    private bool TryReplaceKey(EpochChange change)
+    {
+        // Only one journal is lost at a time, and only one that was in use.
+        var candidates = Array.FindAll(Members, one =>
+            one.Renewals < RenewVotingKey.MaxPerDay && one.Replica?.Epoch == Current.Epoch && !one.IsCutOff
+        );
+        if (candidates.Length == 0 || (change != EpochChange.RenewKey && Members.Any(static one => one.IsRecovering)))
+            return false;
+        var member = run.Random.Pick(candidates);
+        var old = Current.Find(member.Name)!.VotingKey;
+        if (change == EpochChange.RenewKey)
+            member.Renew(old);
+        else
+            member.Lose(keepsKey: change == EpochChange.LoseJournal);
+        _hasTakenEffect = () => Current.Find(member.Name)!.VotingKey != old;
+        run.Report.Count(EpochWitness.KeysRenewed);
+        return true;
+    }
+
+    private void Want(IEnumerable<KeyValuePair<string, string?>> settings, Dictionary<string, byte[]> proofs)
+    {
+        var changes = new ConfigurationChanges(settings);
+        _wanted = (run.Random.Pick(Members).Name, changes, proofs);
+        _hasTakenEffect = () => changes.Values.All(one => Current.Settings.GetValueOrDefault(one.Key) == one.Value);
+    }
+
+    /// <summary>Sends the next command for the proposal.</summary>
+    private void Pursue()
+    {
+        var current = Current;
+        var furthest = Members
+            .Select(static one => one.Replica)
+            .Where(one => one?.Epoch == current.Epoch && one.Machine.Condition == ReplicaCondition.Normal)
+            .MaxBy(static one => one!.Machine.LastExecuted);
+        if (_wanted is not var (proposer, changes, proofs) || client.IsBusy || furthest?.Machine.HasEnded != false)
+            return;
+        var record = furthest.Configuration.RecordOf(proposer);
+        if (record.Open is not { } open)
+        {
+            client.Submit(
+                Propose.Of(current, record, changes, proofs, run.MemberNamed(proposer).Admin),
+                endsEpoch: false
+            );
+            return;
+        }
+
+        if (open.Round is not null)
+            return;
+        var approver = run.Random.Pick(Array.FindAll(Members, one => !open.Approvals.Contains(one.Name)));
+        client.Submit(
+            Respond.Of(current, approver.Name, open, ProposalResponse.Approve, approver.Admin),
+            endsEpoch: false
+        );
+    }
+}

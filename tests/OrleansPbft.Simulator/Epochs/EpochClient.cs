@@ -1,0 +1,273 @@
+using System.Collections.Immutable;
+using System.Diagnostics.CodeAnalysis;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Simulator.Epochs;
+
+/// <summary>A client with one call at a time. It uses the real session, quorum read and <see cref="EpochFollower"/>.</summary>
+[SuppressMessage(
+    "Design",
+    "CA1001:Types that own disposable fields should be disposable",
+    Justification = "A simulated transport has nothing to close."
+)]
+internal sealed class EpochClient
+{
+    private static readonly TimeSpan Timeout = TimeSpan.FromMilliseconds(150);
+
+    private readonly EpochRun _run;
+    private readonly string _name;
+    private readonly KeyPair _key;
+    private readonly int _address;
+    private readonly List<ClientEffect> _effects = [];
+    private EpochFollower _follower = null!; // this and the next four are set when it connects
+    private ClientSession _session = null!;
+    private EpochRoute _route = null!;
+    private ClientSigner _signer = null!;
+    private EnvelopeVerifier _verifier = null!;
+    private (ReadOnlyMemory<byte>[] Operations, Action<OperationResult> Done)? _call;
+    private (Read Message, QuorumRead Machine, long SeenBefore)? _read;
+    private ReceiptPoll? _poll;
+    private long _reads;
+    private long _timer;
+
+    public EpochClient(EpochRun run, string name)
+    {
+        (_run, _name, _key) = (run, name, run.Keys.Create());
+        _address = run.Attach(Receive, _key.ClientId);
+    }
+
+    public ClientId Id => _key.ClientId;
+
+    public ClusterConfiguration Configuration => _route.Cluster.Configuration!;
+
+    public bool IsBusy => _call is not null || _read is not null;
+
+    /// <summary>The replies of this epoch and of earlier ones are lost.</summary>
+    public long DeafUpTo { get; set; } = -1;
+
+    /// <summary>True if it asks only the thief for later epochs, and gives up a read that it would have to order.</summary>
+    public bool StaysBehind { get; set; }
+
+    private Instant Now => _run.Time.Now;
+
+    public void Connect(ClusterConfiguration known)
+    {
+        _session = new(
+            _key.ClientId,
+            new()
+            {
+                Cluster = known.Membership.Cluster,
+                RetransmitAfter = Timeout,
+                MaxRetransmitAfter = 4 * Timeout,
+            },
+            new SessionIdSource(known.Options.MaxSessionLifetime).Next(Now, random: 1)
+        );
+        _follower = new(
+            new(known),
+            (_, cluster) => new Transport(_run, _address, cluster.Configuration!),
+            _run.Signatures,
+            _run.Clock
+        );
+        _follower.Add(OnEpoch);
+    }
+
+    /// <summary>Moves to an epoch that its silo has verified.</summary>
+    public void Enter(ClusterConfiguration configuration) => _follower.Enter(new(configuration));
+
+    /// <summary>Asks the members that it knows for later epochs.</summary>
+    public void Follow()
+    {
+        var known = Configuration;
+        foreach (var source in _run.SourcesFor(known, asker: null, isOnlyThief: StaysBehind))
+        {
+            _run.Ask(source, known.Epoch, page =>
+            {
+                var following = _follower.FollowAsync(
+                    (from, _) => Task.FromResult(from == known.Epoch ? page : []),
+                    CancellationToken.None
+                );
+                following.GetAwaiter().GetResult(); // it has ended, because the page is there
+            });
+        }
+    }
+
+    public void Submit(ConfigurationCommand command, bool endsEpoch)
+    {
+        if (endsEpoch)
+            _run.LastRequests.Add(new(_key.ClientId, _session.Id, _session.NextNumber));
+        // Its sender looks at the state, and tries again.
+        Begin([Address(IConfigurationService.ServiceName, command.Encode())], static _ => { });
+    }
+
+    /// <summary>Adds to the counter, in one request with other operations.</summary>
+    public void Add(long amount, (string Service, byte[] Operation)[] others) =>
+        Begin(
+            [
+                Address(nameof(Counter), Counter.Add(amount)),
+                .. others.Select(one => Address(one.Service, one.Operation)),
+            ],
+            result => _run.Checker.Acknowledged(Configuration.Epoch, amount, ValueOf(result))
+        );
+
+    /// <summary>Asks each replica once, beside its call. It gives up the receipt that it asked for before.</summary>
+    public void AskForReceipt(long index)
+    {
+        _poll = new(_run, _route.Cluster, _signer, ++_reads, index);
+        _route.Transport.Send(_route.Cluster.Cluster.All, _poll.Message.Envelope, traceParent: null);
+        _run.Thief?.ForgeEntry(Configuration, _poll.Message, index);
+    }
+
+    public void Read()
+    {
+        var message = _signer.SignRead(++_reads, [Address(nameof(Counter), Counter.Add(0))]);
+        _read = (message, new(_route.Cluster.Cluster, _key.ClientId, _reads, Now, Timeout), _run.Checker.Seen);
+        if (_run.Checker.History.Current.Epoch >= Configuration.Epoch + 2)
+            _run.Report.Count(EpochWitness.ReadsTwoEpochsBehind);
+        Advance(ReadStep.AskAgain);
+    }
+
+    private static long ValueOf(OperationResult result) =>
+        Counter.TryRead(result.Data.Span, out var value) ? value : -1;
+
+    private ReadOnlyMemory<byte> Address(string service, byte[] operation) =>
+        ServiceAddress.Add(operation, _route.Cluster.PlaceOf(service), _route.Cluster.Services.Count);
+
+    private ImmutableArray<OperationResult> ResultsIn(ReadOnlyMemory<byte> bytes)
+    {
+        _run.Checker.Require(OperationResults.TryRead(bytes, out var results), $"Results: {_name} got none.");
+        return results;
+    }
+
+    private void OnEpoch(EpochRoute route)
+    {
+        var (before, cluster) = (_route, route.Cluster);
+        _run.Checker.Believes(_name, cluster.Configuration!);
+        _route = route;
+        _verifier = new(cluster.Membership, cluster.Options, _run.Signatures);
+        _signer = new(cluster.Membership.Id, _key, _verifier.Limits);
+        if (before is null)
+            return;
+        if (cluster.Epoch >= before.Cluster.Epoch + 2)
+            _run.Report.Count(EpochWitness.ClientsTwoEpochsBehind);
+        _session.OnEpoch(Now, cluster.Cluster, _effects);
+        Perform();
+        if (_read is not null)
+            Advance(ReadStep.Order);
+    }
+
+    private void Begin(ReadOnlyMemory<byte>[] operations, Action<OperationResult> done)
+    {
+        _call = (operations, done);
+        _session.Begin(Now, _effects);
+        Perform();
+    }
+
+    private void Receive(int from, ReadOnlyMemory<byte> envelope)
+    {
+        List<Input> inputs = [];
+        if ((!IsBusy && _poll is null) || _verifier.TryVerify(envelope, inputs) != RejectReason.None)
+            return;
+        foreach (var input in inputs)
+        {
+            if (input.Kind == InputKind.ReadReply && input.ReadReply.Number == _poll?.Message.Number)
+                _poll.OnReply(input.ReadReply, isOfThief: from == _run.ThiefAddress);
+            else if (input.Kind == InputKind.ReadReply && _read is { } read)
+                Advance(read.Machine.OnReply(Now, input.ReadReply));
+            else if (input.Kind == InputKind.Reply && (Configuration.Epoch > DeafUpTo || from == _run.ThiefAddress))
+                _session.OnReply(Now, input.Reply, _effects);
+            Perform();
+        }
+    }
+
+    private void Perform()
+    {
+        var effects = _effects.ToArray();
+        _effects.Clear();
+        foreach (var effect in effects)
+        {
+            switch (effect.Kind)
+            {
+                case ClientEffectKind.Send when _call is { } call:
+                    var request = _signer.SignRequest(_session.Id, effect.Number, call.Operations);
+                    _route.Transport.Send(effect.To, request.Envelope, traceParent: null);
+                    _run.Thief?.Answer(Configuration, request);
+                    break;
+                case ClientEffectKind.WakeAt:
+                    WakeAt(effect.At);
+                    break;
+                case ClientEffectKind.Complete when _call is { } call:
+                    _call = null;
+                    var results = ResultsIn(effect.Accepted!.Reply.Results);
+                    foreach (var (operation, result) in call.Operations.Zip(results))
+                        _run.Ledger?.Acknowledged(Id, operation, result);
+                    call.Done(results[0]);
+                    break;
+            }
+        }
+    }
+
+    private void WakeAt(Instant instant)
+    {
+        var timer = ++_timer;
+        _run.Time.At(instant, () =>
+        {
+            if (timer != _timer)
+                return;
+            _session.Tick(Now, _effects);
+            Perform();
+        });
+    }
+
+    private void Advance(ReadStep step)
+    {
+        var (message, machine, seenBefore) = _read!.Value;
+        if (step is ReadStep.Accept or ReadStep.Order)
+        {
+            _read = null;
+            if (machine.Accepted is { } accepted)
+            {
+                _run.Checker.Read(seenBefore, ValueOf(ResultsIn(accepted.Results)[0]));
+                _run.Report.Count(EpochWitness.ReadsAccepted);
+            }
+            else if (!StaysBehind)
+            {
+                Begin([.. message.Operations], result => _run.Checker.Read(seenBefore, ValueOf(result)));
+            }
+
+            return;
+        }
+
+        if (step == ReadStep.AskAgain)
+        {
+            _route.Transport.Send(_route.Cluster.Cluster.All, message.Envelope, traceParent: null);
+            _run.Thief?.Answer(Configuration, message);
+        }
+
+        _run.Time.At(machine.Due, () =>
+        {
+            if (_read?.Machine == machine && machine.Due <= Now)
+                Advance(machine.Tick(Now));
+        });
+    }
+
+    /// <summary>Reaches the members of one epoch.</summary>
+    private sealed class Transport(EpochRun run, int address, ClusterConfiguration epoch) : IClusterTransport
+    {
+        public TransportState State => TransportState.Connected;
+
+        public string? Problem => null;
+
+        public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, string? traceParent)
+        {
+            foreach (var replica in to)
+                run.Send(address, run.MemberOf(epoch, replica).Address, envelope);
+            return true;
+        }
+
+        public IDisposable Attach(ClientId client, IEnvelopeReceiver receiver) =>
+            throw new NotSupportedException("The simulated network delivers replies itself.");
+    }
+}

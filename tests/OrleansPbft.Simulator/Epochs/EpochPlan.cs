@@ -1,0 +1,118 @@
+using OrleansPbft.Simulator.Network;
+using OrleansPbft.Simulator.Storage;
+
+namespace OrleansPbft.Simulator.Epochs;
+
+/// <summary>Something that leads to a new epoch.</summary>
+internal enum EpochChange
+{
+    AddMember,
+    RemoveMember,
+    ReplaceMember,
+    RaiseOption,
+
+    /// <summary>A member that works replaces its voting key.</summary>
+    RenewKey,
+
+    /// <summary>A member loses its whole directory.</summary>
+    LoseDisk,
+
+    /// <summary>A member loses its journals, but keeps its voting key.</summary>
+    LoseJournal,
+}
+
+/// <summary>What goes wrong when the last batch of an epoch is proposed, or a few messages later.</summary>
+internal enum BoundaryFault
+{
+    None,
+    CrashPrimary,
+    CutOffPrimary,
+    CrashAll,
+
+    /// <summary>A backup is cut off for the next two epochs.</summary>
+    CutOffBackup,
+
+    /// <summary>The proposal reaches nobody, and the primary is cut off for the next two epochs.</summary>
+    LoseProposal,
+}
+
+/// <summary>A crash in a handover, which lasts from closing the old journal to deleting it.</summary>
+/// <param name="Write">The operation of the disk instead of which it happens, from 0.</param>
+/// <param name="Outcome">What happens to unflushed data.</param>
+internal readonly record struct HandoverCrash(int Write, CrashOutcome Outcome);
+
+/// <summary>What a run with epochs does. The seed decides the rest.</summary>
+/// <param name="Seed">The seed.</param>
+/// <param name="Changes">The changes, one after another.</param>
+internal sealed record EpochPlan(ulong Seed, IReadOnlyList<EpochChange> Changes)
+{
+    public const int MinMembers = 4;
+    public const int MaxMembers = 7;
+
+    /// <summary>About how many operations of the disk a handover has.</summary>
+    private const int HandoverWrites = 50;
+
+    public int Founders { get; init; } = MinMembers;
+
+    public NetworkConditions Network { get; init; } = NetworkConditions.Good;
+
+    /// <summary>One of these is drawn for each epoch.</summary>
+    public IReadOnlyList<BoundaryFault> Faults { get; init; } = [BoundaryFault.None];
+
+    /// <summary>Decides whether the member with this number crashes in its first attempt to leave an epoch.</summary>
+    public Func<int, Prng, HandoverCrash?> Crash { get; init; } = static (_, _) => null;
+
+    /// <summary>How many of a thousand starts of a process end in a crash.</summary>
+    public int StartCrashPerMille { get; init; }
+
+    /// <summary>True if f voting keys of each epoch are stolen, and used for lies.</summary>
+    public bool HasThief { get; init; }
+
+    /// <summary>True if the cluster keeps a ledger, with a retention of a few tiles.</summary>
+    public bool HasLedger { get; init; }
+
+    /// <summary>K; null if the seed decides it.</summary>
+    public int? CheckpointInterval { get; init; }
+
+    public IEpochObserver? Observer { get; init; }
+
+    public static EpochPlan Draw(ulong seed)
+    {
+        var random = new Prng(~seed);
+        var founders = random.Pick(4, 4, 4, 5, 6, 7);
+        var (changes, size) = (new List<EpochChange>(), founders);
+        for (var count = random.Between(3, 7); changes.Count < count; )
+        {
+            var change = random.Pick(Enum.GetValues<EpochChange>());
+            var next = size + (change == EpochChange.AddMember ? 1 : 0) - (change == EpochChange.RemoveMember ? 1 : 0);
+            if (next is < MinMembers or > MaxMembers)
+                continue;
+            changes.Add(change);
+            size = next;
+        }
+
+        var crashes = random.Pick(0, 200, 600);
+        return new(seed, changes)
+        {
+            Founders = founders,
+            Network = NetworkConditions.Good with
+            {
+                MaxDelay = TimeSpan.FromMilliseconds(random.Pick(1, 3, 10)),
+                TailPerMille = random.Pick(0, 0, 20),
+                DropPerMille = random.Pick(0, 10, 50),
+                DuplicatePerMille = random.Pick(0, 50),
+            },
+            Faults = Enum.GetValues<BoundaryFault>(),
+            Crash = (_, dice) =>
+                dice.Chance(crashes)
+                    ? new(dice.Between(0, HandoverWrites), dice.Pick(Enum.GetValues<CrashOutcome>()))
+                    : null,
+            StartCrashPerMille = crashes / 2,
+            HasThief = random.Chance(750),
+            HasLedger = random.Chance(300),
+        };
+    }
+
+    public override string ToString() =>
+        $"seed {Seed}: {Founders} founders; {string.Join(", ", Changes)}; {Network}{(HasThief ? "; stolen keys" : "")}{(HasLedger ? "; a ledger" : "")}";
+}

@@ -1,0 +1,79 @@
+namespace OrleansPbft.Simulator.Epochs;
+
+/// <summary>The cases that runs with epochs count, to show that the checks had something to check.</summary>
+internal enum EpochWitness
+{
+    EpochsEnded,
+    MembersAdded,
+    MembersRemoved,
+    KeysRenewed,
+    DisksLost,
+    JournalsLost,
+    RetiredKeysErased,
+    CrashesInHandover,
+    CrashesInStart,
+    StartsWithoutVolume,
+
+    /// <summary>A replica entered a view after the last batch of its epoch was proposed.</summary>
+    ViewChangesAtEnd,
+
+    /// <summary>A replica entered a view while its stable checkpoint was the unsigned start of its epoch.</summary>
+    ViewChangesAtStart,
+
+    /// <summary>A member entered an epoch without its first state, and fetched one.</summary>
+    StatesFetched,
+    ReplicasTwoEpochsBehind,
+    ClientsTwoEpochsBehind,
+    CallsAcknowledged,
+
+    /// <summary>A call was executed in one epoch, and acknowledged in a later one.</summary>
+    CallsAnsweredByLaterEpoch,
+    ReadsAccepted,
+
+    /// <summary>A read reached a replica that had ended its epoch, when its state was stale.</summary>
+    StaleReadsAtEndedReplica,
+    ReadsTwoEpochsBehind,
+    FalseReplies,
+    FalseCertificates,
+    FalseCheckpoints,
+    CallsFoundInLedger,
+    BodiesErased,
+    ReceiptsWithBody,
+
+    /// <summary>The body was another client's, or erased, or dropped.</summary>
+    ReceiptsWithoutBody,
+
+    /// <summary>An entry was executed in one epoch, and its receipt signed in a later one.</summary>
+    ReceiptsOfEarlierEpoch,
+    ReceiptsAfterPruning,
+
+    /// <summary>A member that is no founder signed an entry of the first epoch, which it can only have fetched.</summary>
+    FirstEpochSignedByNewMember,
+    FalseReceipts,
+}
+
+/// <summary>What one or more runs with epochs have covered.</summary>
+internal sealed class EpochReport
+{
+    private readonly long[] _counts = new long[Enum.GetValues<EpochWitness>().Length];
+
+    /// <summary>A hash of all deliveries. Equal runs have equal hashes.</summary>
+    public ulong TraceHash { get; set; }
+
+    public IReadOnlyList<EpochWitness> Missing => [.. Enum.GetValues<EpochWitness>().Where(one => this[one] == 0)];
+
+    public long this[EpochWitness witness] => _counts[(int)witness];
+
+    public void Count(EpochWitness witness, long times = 1) => _counts[(int)witness] += times;
+
+    public void Add(EpochReport run)
+    {
+        foreach (var witness in Enum.GetValues<EpochWitness>())
+            Count(witness, run[witness]);
+        TraceHash += run.TraceHash;
+    }
+
+    public override string ToString() =>
+        $"trace {TraceHash:x16}\n"
+        + string.Join('\n', Enum.GetValues<EpochWitness>().Select(one => $"  {one, -27} {this[one], 8}"));
+}

@@ -1,0 +1,395 @@
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Journal;
+using OrleansPbft.Services;
+using OrleansPbft.Simulator.Cluster;
+using OrleansPbft.Simulator.Network;
+
+namespace OrleansPbft.Simulator.Epochs;
+
+/// <summary>One run of a cluster whose configuration changes under load (docs/internals/simulation.md).</summary>
+internal sealed class EpochRun : Observer, IDisposable
+{
+    private const int MaxAddresses = 96;
+    private const int Writers = 2;
+    private const int LedgerBytes = 128 << 10;
+
+    // Faults stop after this time at the latest. Then the cluster has as long again to finish.
+    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(20);
+
+    private readonly RandomLinks _links;
+    private readonly SimulatedNetwork _network;
+    private readonly List<SimulatedMember> _members = [];
+    private readonly Dictionary<ClientId, int> _clients = [];
+    private readonly List<EpochClient> _writers = [];
+    private readonly EpochClient _reader;
+    private readonly EpochClient _admin;
+    private readonly Administrators _administrators;
+    private readonly ProtocolOptions _options;
+    private int _addresses;
+    private long _lastAmount;
+    private long _ending = -1; // the newest epoch whose last batch was proposed
+
+    private EpochRun(EpochPlan plan)
+    {
+        (Plan, Random, Clock) = (plan, new(plan.Seed), new(Time, new()));
+        var counts = new SimulationReport();
+        _links = new(Random.Fork(), plan.Network, MaxAddresses, counts);
+        _network = new(Time, _links, MaxAddresses, this, counts);
+        ThiefAddress = _addresses++;
+        Thief = plan.HasThief ? new(this) : null;
+        JournalOptions = new()
+        {
+            SegmentBytes = JournalOptions.MinSegmentBytes,
+            MinSnapshotLogBytes = Random.Pick(0, 1 << 20),
+            Inline = true,
+            DrawNonce = Random.Fork().Next,
+            Owner = "a simulated member",
+        };
+        _options = OptionsWith(plan.CheckpointInterval ?? Random.Pick(1, 4, 8, 16), plan.Founders) with
+        {
+            LedgerMiB = plan.HasLedger ? 1 : 0,
+        };
+        Checker = new(Found(), Time, Report);
+        Ledger = plan.HasLedger ? new(Checker, Report) : null;
+        _writers.AddRange(Enumerable.Range(0, Writers).Select(i => new EpochClient(this, $"writer {i}")));
+        (_reader, _admin) = (new(this, "the reader"), new(this, "the administrators"));
+        _administrators = new(this, _admin);
+    }
+
+    /// <summary>Gets certificates, from the given epoch on.</summary>
+    public delegate EpochCertificate[] Source(long from);
+
+    public EpochPlan Plan { get; }
+
+    public Prng Random { get; }
+
+    public VirtualTime Time { get; } = new();
+
+    public NodeTime Clock { get; }
+
+    public SimulatedKeys Keys { get; } = new();
+
+    public SignatureVerifier Signatures { get; } = new(new());
+
+    public JournalOptions JournalOptions { get; }
+
+    public EpochReport Report { get; } = new();
+
+    public EpochChecker Checker { get; }
+
+    /// <summary>Null if the cluster keeps no ledger.</summary>
+    public LedgerChecker? Ledger { get; }
+
+    /// <summary>Null if no keys are stolen, and after the faults have stopped.</summary>
+    public KeyThief? Thief { get; private set; }
+
+    public int ThiefAddress { get; }
+
+    /// <summary>The requests that are expected to end an epoch.</summary>
+    public HashSet<RequestId> LastRequests { get; } = [];
+
+    public bool IsHealed { get; private set; }
+
+    private long Epoch => Checker.History.Current.Epoch;
+
+    private IEnumerable<EpochClient> Clients => [.. _writers, _reader, _admin];
+
+    /// <exception cref="SimulationFailedException">A property is broken.</exception>
+    public static EpochReport Execute(EpochPlan plan)
+    {
+        using var run = new EpochRun(plan);
+        try
+        {
+            run.Run();
+            run.Report.TraceHash = run._network.TraceHash;
+            return run.Report;
+        }
+        catch (Exception failure) when (failure is not OutOfMemoryException)
+        {
+            throw new SimulationFailedException(
+                $"{failure.Message}\n  after {run.Time.Elapsed.TotalSeconds:0.000} s of {plan}\n  "
+                    + string.Join("\n  ", run._members),
+                failure
+            );
+        }
+    }
+
+    public ProtocolOptions OptionsOf(ClusterConfiguration epoch) => ClusterParameters.Merge(_options, epoch.Options);
+
+    /// <summary>Makes a replica's ledger, in which the first writer may erase. Null if the cluster keeps none.</summary>
+    public LedgerService? CreateLedger(ClusterConfiguration epoch, IStateMachine counter, KeyPair key) =>
+        Plan.HasLedger
+            ? new(epoch.Options, epoch.AllServices.Split(','), [counter], authority: [_writers[0].Id])
+            {
+                Signer = (epoch.Membership.ClusterId, key),
+                Retention = LedgerBytes,
+            }
+            : null;
+
+    public SimulatedMember AddMember()
+    {
+        _members.Add(new(this, _members.Count));
+        return _members[^1];
+    }
+
+    public SimulatedMember MemberNamed(string name) => _members.Find(one => one.Name == name)!;
+
+    public SimulatedMember MemberOf(ClusterConfiguration epoch, ReplicaId replica) =>
+        MemberNamed(epoch.Members[replica.Index].Name);
+
+    public SimulatedMember? MemberAt(int address) => _members.Find(one => one.Address == address);
+
+    public int AddressOf(ClientId client) => _clients[client];
+
+    /// <summary>Gives a new address to a member or a client.</summary>
+    public int Attach(Action<int, ReadOnlyMemory<byte>> receive, ClientId? client = null)
+    {
+        _network.Attach(_addresses, receive);
+        if (client is { } id)
+            _clients.Add(id, _addresses);
+        return _addresses++;
+    }
+
+    public void Send(int from, int to, ReadOnlyMemory<byte> envelope)
+    {
+        if (from == to || (MemberAt(from)?.IsCutOff != true && MemberAt(to)?.IsCutOff != true))
+            _network.Send(from, to, envelope);
+    }
+
+    /// <summary>Repeats an action, at intervals that vary around the given one.</summary>
+    public void Every(TimeSpan interval, Action action) =>
+        Time.After(Random.Between(interval / 2, interval * 1.5), () =>
+        {
+            action();
+            Every(interval, action);
+        });
+
+    /// <summary>Those who answer somebody who asks the members of an epoch for later ones.</summary>
+    public IEnumerable<Source> SourcesFor(ClusterConfiguration known, SimulatedMember? asker, bool isOnlyThief = false)
+    {
+        if (asker?.IsCutOff == true)
+            yield break;
+        if (Thief is { } thief && (isOnlyThief || Random.Chance(200)))
+            yield return from => thief.ForgePage(from, mayBeginTrue: !isOnlyThief);
+        foreach (var member in known.Members.Select(one => MemberNamed(one.Name)))
+        {
+            if (!isOnlyThief && member is { IsCutOff: false, File: { } file } && member != asker)
+                yield return file.PageFrom;
+        }
+    }
+
+    public void Ask(Source source, long from, Action<EpochCertificate[]> then)
+    {
+        if (source(from) is not [_, ..] page)
+            return;
+        var json = EpochCertificate.EncodePage(page);
+        Time.After(TimeSpan.FromMilliseconds(Random.Between(1, 10)), () => then(EpochCertificate.DecodePage(json)));
+    }
+
+    public void OnCertified(SimulatedMember member, ClusterFile file)
+    {
+        var isFirst = file.Current.Epoch > Epoch;
+        Checker.Certified(member.Name, file);
+        if (isFirst)
+            Thief?.OnEpoch();
+    }
+
+    public void OnEvent(SimulatedMember member, EpochReplica replica, ProtocolEvent what)
+    {
+        var isAtStart = replica.Epoch > 0 && replica.Machine.StableCheckpoint == replica.File.Start.Sequence;
+        Checker.Require(what.Kind != ProtocolEventKind.StateDiverged, $"Agreement: {member.Name} has another state.");
+        if (what.Kind == ProtocolEventKind.Executed)
+            Checker.Executed(member.Name, replica.Epoch, what.Sequence, what.Digest);
+        if (what.Kind == ProtocolEventKind.ViewEntered && replica.Epoch == _ending)
+            Report.Count(EpochWitness.ViewChangesAtEnd);
+        if (what.Kind == ProtocolEventKind.ViewEntered && isAtStart)
+            Report.Count(EpochWitness.ViewChangesAtStart);
+        if (what.Kind == ProtocolEventKind.TransferStarted)
+            Checker.Fetches(member.Name, what.Sequence);
+        if (what.Kind == ProtocolEventKind.TransferCompleted && replica.Epoch > 0)
+            Report.Count(EpochWitness.StatesFetched);
+    }
+
+    /// <summary>Starts the faults of the boundary, if this is the last batch of an epoch.</summary>
+    public void OnProposed(SimulatedMember primary, long epoch, Batch batch)
+    {
+        if (epoch <= _ending || IsHealed || !batch.Requests.Any(one => LastRequests.Contains(one.Id)))
+            return;
+        _ending = epoch;
+        var fault = Plan.Faults[Random.Between(0, Plan.Faults.Count - 1)];
+        var delay = Random.Chance(300) ? TimeSpan.Zero : Random.Between(TimeSpan.Zero, 3 * Plan.Network.MaxDelay);
+        var isCut = fault is BoundaryFault.CutOffPrimary or BoundaryFault.CutOffBackup or BoundaryFault.LoseProposal;
+        if (isCut && _members.Exists(static one => one.IsCutOff))
+            return; // the others need a quorum to leave that member behind
+        if (fault == BoundaryFault.LoseProposal)
+            CutOff(primary, until: epoch + 2);
+        else
+            Time.After(delay, Strike);
+
+        void Strike()
+        {
+            var backups = Checker.History.Current.Members.Where(one => one.Name != primary.Name).ToArray();
+            switch (fault)
+            {
+                case BoundaryFault.CrashPrimary:
+                    primary.Crash();
+                    break;
+                case BoundaryFault.CrashAll:
+                    _members.ForEach(static one => one.Crash());
+                    break;
+                case BoundaryFault.CutOffPrimary:
+                    CutOff(primary, until: epoch + Random.Pick(1, 2));
+                    break;
+                case BoundaryFault.CutOffBackup:
+                    CutOff(MemberNamed(Random.Pick(backups).Name), until: epoch + 2);
+                    break;
+            }
+        }
+    }
+
+    public void Dispose() => Keys.Dispose();
+
+    private static ProtocolOptions OptionsWith(int interval, int founders) =>
+        new()
+        {
+            Cluster = new(founders),
+            CheckpointInterval = interval,
+            LogWindow = Math.Max(4, 2 * interval),
+            MaxSessions = 256,
+            LeafBytes = 256,
+            MaxBatchDelay = TimeSpan.FromMilliseconds(2),
+            RequestTimeout = TimeSpan.FromMilliseconds(300),
+            StatusInterval = TimeSpan.FromMilliseconds(80),
+            HeartbeatInterval = TimeSpan.FromMilliseconds(320),
+            SilenceTimeout = TimeSpan.FromMilliseconds(300),
+            ViewChangeTimeout = TimeSpan.FromMilliseconds(300),
+            MaxViewChangeTimeout = TimeSpan.FromSeconds(2),
+        };
+
+    private ClusterFile Found()
+    {
+        Member[] founders = [.. Enumerable.Range(0, Plan.Founders).Select(_ => AddMember().Entry)];
+        var founding = ClusterConfiguration.Found(
+            founders,
+            nameof(Counter),
+            _options,
+            clients: [],
+            ClusterConfiguration.BuiltInProgram
+        );
+        return _members.Aggregate(ClusterFile.Of(founding), (file, one) =>
+            file.WithSignature(one.Name, SigningInput.Founding(founding).Sign(one.Admin))
+        );
+    }
+
+    private void Run()
+    {
+        Thief?.OnEpoch();
+        foreach (var member in _members)
+            member.Install(Checker.History);
+        foreach (var client in Clients)
+        {
+            client.Connect(Checker.History.Current);
+            Every(TimeSpan.FromMilliseconds(60), client.Follow);
+        }
+
+        foreach (var writer in _writers)
+            Every(TimeSpan.FromMilliseconds(50), () => Write(writer));
+        if (Plan.HasLedger)
+            Every(TimeSpan.FromMilliseconds(30), AskForReceipt);
+        Every(TimeSpan.FromMilliseconds(60), Read);
+        Every(TimeSpan.FromMilliseconds(20), _administrators.Poll);
+        _reader.StaysBehind = true;
+        RunUntil(() => _administrators.IsDone);
+        var end = Time.Now.Plus(TimeSpan.FromMilliseconds(400)); // the last handover has faults, too
+        RunUntil(() => Time.Now >= end);
+
+        Heal();
+        Checker.Require(
+            RunUntil(() => _administrators.IsDone && !Clients.Any(static one => one.IsBusy)),
+            "Liveness: a call or a change does not end."
+        );
+        _writers[0].Add(++_lastAmount, others: []);
+        Checker.Require(RunUntil(() => !_writers[0].IsBusy), "Liveness: the last epoch executes nothing.");
+        Checker.Require(RunUntil(HasSettled), $"Liveness: not all members reach the value {Checker.Value}.");
+    }
+
+    private bool RunUntil(Func<bool> isDone)
+    {
+        for (var end = Time.Now.Plus(Limit); Time.Now < end && !isDone(); )
+        {
+            var next = Time.Now.Plus(TimeSpan.FromMilliseconds(10));
+            while (Time.RunNext(next))
+            {
+                // The condition costs too much to ask after each event.
+            }
+        }
+
+        return isDone();
+    }
+
+    private bool HasSettled() =>
+        _members.TrueForAll(one =>
+            Checker.History.Current.Find(one.Name) is null
+                ? one.Standing is MemberStanding.Removed or MemberStanding.Joining
+                : one.Replica is { } replica && replica.Epoch == Epoch && replica.Value == Checker.Value
+        );
+
+    private void Write(EpochClient writer)
+    {
+        if (writer.IsBusy || IsHealed)
+            return;
+        // The first writer sometimes hears no reply before the next epoch.
+        if (writer == _writers[0] && Random.Chance(200))
+            writer.DeafUpTo = writer.Configuration.Epoch;
+        if (Random.Chance(250))
+            writer.Read();
+        else
+            writer.Add(++_lastAmount, Plan.HasLedger ? FillLedger() : []);
+    }
+
+    /// <summary>Makes operations that leave the counter alone, so that a short run fills many tiles.</summary>
+    private (string Service, byte[] Operation)[] FillLedger() =>
+        [
+            .. Enumerable.Repeat((nameof(Counter), Counter.Add(0)), Random.Between(0, 200)),
+            (ILedger.ServiceName, new EraseBody(DrawIndex() - 1).Encode()),
+        ];
+
+    private void AskForReceipt() => _writers[Random.Between(0, Writers - 1)].AskForReceipt(DrawIndex());
+
+    /// <summary>Draws a retained entry, often the oldest or the newest, or the next one.</summary>
+    private long DrawIndex()
+    {
+        var (first, count) = Ledger!.Range;
+        return Random.Pick(first, Random.Between((int)first, (int)count), Math.Max(0, count - 1), count);
+    }
+
+    /// <summary>Reads in the reader's own epoch. It follows only after it has tried that two epochs behind.</summary>
+    private void Read()
+    {
+        if (_reader.IsBusy || IsHealed)
+            return;
+        _reader.StaysBehind = Epoch < _reader.Configuration.Epoch + 2 || Random.Chance(400);
+        _reader.Read();
+    }
+
+    /// <summary>Cuts a member off until the cluster is in an epoch, but at most for 2 s.</summary>
+    private void CutOff(SimulatedMember member, long until)
+    {
+        var end = Time.Now.Plus(TimeSpan.FromSeconds(2));
+        Poll();
+
+        void Poll()
+        {
+            member.IsCutOff = Epoch < until && Time.Now < end && !IsHealed;
+            if (member.IsCutOff)
+                Time.After(TimeSpan.FromMilliseconds(400), Poll);
+        }
+    }
+
+    private void Heal()
+    {
+        (IsHealed, Thief, _reader.StaysBehind, _writers[0].DeafUpTo) = (true, null, false, -1);
+        _links.Heal();
+    }
+}

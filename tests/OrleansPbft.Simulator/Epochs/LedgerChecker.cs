@@ -1,0 +1,111 @@
+using System.Security.Cryptography;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+
+namespace OrleansPbft.Simulator.Epochs;
+
+/// <summary>Checks the promise of ADR 0055: there is one ledger, it only grows, and a receipt proves what was executed.</summary>
+/// <remarks>It copies each entry from the first replica that has it, forgets nothing, and computes the roots by itself.</remarks>
+internal sealed class LedgerChecker(EpochChecker epochs, EpochReport report)
+{
+    private readonly ClusterInfo _founding = new(epochs.History.Founding);
+    private readonly List<(LedgerEntry Entry, long Epoch, Digest Root)> _log = [];
+    private readonly Stack<Digest> _subtrees = []; // the roots of the complete ones, the smallest on top
+    private readonly HashSet<long> _acknowledged = [];
+
+    /// <summary>What the most advanced replica retains.</summary>
+    public LedgerRange Range { get; private set; } = new(0, 0);
+
+    /// <summary>A replica has taken a step.</summary>
+    public void Stepped(long epoch, LedgerService ledger)
+    {
+        while (_log.Count < ledger.Range.Count)
+        {
+            var (leaf, _, body) = EntryPart.Read(ledger.Inspect(new ReadEntry(_log.Count, 0).Encode()));
+            var node = leaf.Hash;
+            for (var before = _log.Count; before % 2 == 1; before /= 2)
+                node = MerkleLog.HashChildren(_subtrees.Pop(), node);
+            _subtrees.Push(node);
+            var root = _subtrees.Aggregate(static (right, left) => MerkleLog.HashChildren(left, right));
+            _log.Add((LedgerEntry.Of(_log.Count, leaf, body), epoch, root));
+            Range = ledger.Range;
+        }
+    }
+
+    /// <summary>A client has accepted the result of an operation, which has its service's address.</summary>
+    public void Acknowledged(ClientId client, ReadOnlyMemory<byte> operation, OperationResult result)
+    {
+        var index = result.LedgerIndex ?? long.MaxValue;
+        var service = _founding.Services[ServiceAddress.Find(operation.Span, _founding.Services.Count)!.Value];
+        epochs.Require(
+            index < _log.Count
+                && _acknowledged.Add(index)
+                && _log[(int)index].Entry is { Call: { } call } entry
+                && (entry.Client, call.Service, call.Result.Status) == (client, service, result.Status)
+                && call.Operation.Span.SequenceEqual(
+                    call.IsAbridged ? SHA256.HashData(operation.Span[1..]) : operation.Span[1..]
+                )
+                && (
+                    call.IsAbridged
+                        ? result.Data.Span.StartsWith(call.Result.Data.Span)
+                        : result.Data.Span.SequenceEqual(call.Result.Data.Span)
+                ),
+            $"Ledger: a call has the index {result.LedgerIndex}, but that is not its entry."
+        );
+        report.Count(EpochWitness.CallsFoundInLedger);
+        if (service == ILedger.ServiceName && result.Status == OperationStatus.Done)
+            report.Count(EpochWitness.BodiesErased);
+    }
+
+    /// <summary>A correct replica has signed the checkpoint that ends with an entry.</summary>
+    public void Signed(Member member, long index, ReadOnlySpan<byte> signature)
+    {
+        epochs.Require(index < _log.Count, $"Ledger: {member.Name} signed entry {index}, which nobody has executed.");
+        var note = new LedgerCheckpoint(LedgerCheckpoint.OriginOf(_founding.Id), index + 1, _log[(int)index].Root);
+        epochs.Require(
+            note.TryAdd(member.VotingKey, signature) is not null,
+            $"Ledger: {member.Name} signed another root for {index + 1} entries."
+        );
+        if (_founding.Configuration!.Find(member.Name) is null && _log[(int)index].Epoch == 0)
+            report.Count(EpochWitness.FirstEpochSignedByNewMember);
+    }
+
+    /// <summary>A client has made a receipt of the answers.</summary>
+    public void Collected(ClientId client, Receipt receipt)
+    {
+        var proven = Receipt.Verify(receipt.ToString(), _founding);
+        var (entry, epoch, _) = _log[(int)receipt.Index];
+        epochs.Require(
+            proven.Entry with { Call = null } == entry with { Call = null }
+                && (proven.Entry.Call is null || $"{proven.Entry.Call}" == $"{entry.Call}"),
+            $"Ledger: the receipt of entry {entry.Index} proves another call."
+        );
+        var isErasure = entry.Call is { Service: ILedger.ServiceName, Result.Status: OperationStatus.Done };
+        epochs.Require(
+            proven.Entry.Call is null || entry.Client == client || isErasure,
+            $"Access: the body of entry {entry.Index} has reached another client."
+        );
+        report.Count(proven.Entry.Call is null ? EpochWitness.ReceiptsWithoutBody : EpochWitness.ReceiptsWithBody);
+        if (epoch < proven.Epoch)
+            report.Count(EpochWitness.ReceiptsOfEarlierEpoch);
+        if (Range.First > 0)
+            report.Count(EpochWitness.ReceiptsAfterPruning);
+    }
+
+    /// <summary>The thief has made a receipt.</summary>
+    public void Forged(Receipt receipt)
+    {
+        try
+        {
+            Receipt.Verify(receipt.ToString(), _founding);
+        }
+        catch (InvalidDataException)
+        {
+            report.Count(EpochWitness.FalseReceipts);
+            return;
+        }
+
+        epochs.Require(false, "Ledger: stolen keys have signed a receipt that verifies.");
+    }
+}

@@ -1,0 +1,33 @@
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+
+namespace OrleansPbft.Simulator.Network;
+
+/// <summary>Sends a replica's messages over a <see cref="PlainWire"/>, each by itself and at once.</summary>
+internal sealed class PlainEnvelopes(PlainWire wire, IEnvelopeSink sink) : IOutgoingEnvelopes
+{
+    public void Send(ReplicaSet to, in Effect effect, string? traceParent)
+    {
+        var envelope = wire.Sign(effect);
+        foreach (var replica in to)
+            sink.ToReplica(replica, envelope, traceParent);
+    }
+
+    public void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+        sink.ToReplica(to, envelope, traceParent);
+
+    public void Answer(ReadOnlySpan<Reply> replies, ReadOnlySpan<ReadReply> reads)
+    {
+        var envelopes = wire.Sign(reads);
+        for (var i = 0; i < envelopes.Length; i++)
+            sink.ToClient(reads[i].Client, envelopes[i]);
+        envelopes = wire.Sign(replies);
+        for (var i = 0; i < envelopes.Length; i++)
+            sink.ToClient(replies[i].Request.Client, envelopes[i]);
+    }
+
+    public void Flush()
+    {
+        // Nothing waits.
+    }
+}

@@ -1,0 +1,441 @@
+namespace OrleansPbft.Simulator;
+
+/// <summary>
+/// Events that a run can meet. A sweep in which one of them never happened has proven nothing about it.
+/// </summary>
+internal enum Occurrence
+{
+    /// <summary>A batch was executed by one honest replica.</summary>
+    BatchesExecuted,
+
+    /// <summary>An executed batch had more than one request.</summary>
+    BatchesOfSeveralExecuted,
+
+    /// <summary>An operation was applied by one honest replica.</summary>
+    OperationsApplied,
+
+    /// <summary>One honest replica's execution was compared with that of another.</summary>
+    ExecutionsCompared,
+
+    /// <summary>One honest replica's state digest was compared with that of another.</summary>
+    DigestsCompared,
+
+    /// <summary>A checkpoint became stable at an honest replica.</summary>
+    CheckpointsStable,
+
+    /// <summary>A client accepted a result after f + 1 equal replies.</summary>
+    ResultsAccepted,
+
+    /// <summary>A client accepted a read that was not ordered.</summary>
+    ReadsAccepted,
+
+    ReadsAskedAgain,
+
+    /// <summary>A client's read had to be ordered after all.</summary>
+    ReadsOrdered,
+
+    /// <summary>An accepted result was compared with the model's.</summary>
+    ResultsCompared,
+
+    /// <summary>All calls on a set of keys were found to be linearizable.</summary>
+    HistoriesLinearized,
+
+    /// <summary>A call found its place in an order that explains all results.</summary>
+    CallsLinearized,
+
+    /// <summary>Among the calls on a set of keys was one without a known answer.</summary>
+    OpenCallsConsidered,
+
+    /// <summary>A client was told that its session had expired, and sent the request again in a new one.</summary>
+    SessionsExpired,
+
+    /// <summary>
+    /// A client was refused, and cannot know the outcome: its clock is wrong, or its session was removed.
+    /// </summary>
+    SessionsLost,
+
+    ClientRetransmissions,
+
+    /// <summary>A replica answered a request from its reply cache.</summary>
+    AnsweredFromCache,
+
+    /// <summary>A later batch had a request that was executed before, and it was not executed again.</summary>
+    OrderedTwiceExecutedOnce,
+
+    RefusedBusy,
+
+    /// <summary>
+    /// A request was ordered but not executed, because its client had caused enough work in that batch.
+    /// </summary>
+    RequestsDeferred,
+
+    /// <summary>A backup passed a request on to the primary.</summary>
+    RequestsRelayed,
+
+    /// <summary>A replica without progress sent a STATUS.</summary>
+    StatusesSent,
+
+    /// <summary>A replica repeated messages that a peer lacked.</summary>
+    Resent,
+
+    /// <summary>A duplicate vote, proposal or checkpoint was ignored.</summary>
+    DuplicatesIgnored,
+
+    BelowWindowIgnored,
+
+    /// <summary>A vote arrived before its proposal, and was kept.</summary>
+    VotesBeforeProposal,
+
+    /// <summary>A replica executed a batch without having prepared it.</summary>
+    ExecutedUnprepared,
+
+    /// <summary>The primary had requests, but could not propose them because the window was full.</summary>
+    WindowFull,
+
+    /// <summary>A replica suspected a view because a request waited too long.</summary>
+    SuspectedForRequest,
+
+    /// <summary>A replica suspected a view because its primary's term was over.</summary>
+    SuspectedForTerm,
+
+    /// <summary>A replica suspected a view because its primary equivocated.</summary>
+    SuspectedForEquivocation,
+
+    /// <summary>A replica suspected a view because it did not begin, or made no progress, in time.</summary>
+    SuspectedForNewView,
+
+    /// <summary>A replica suspected a view because its primary had left it.</summary>
+    SuspectedForResignation,
+
+    /// <summary>A replica suspected a view because its primary refused connections.</summary>
+    SuspectedForRefusal,
+
+    SuspectedForSilence,
+
+    /// <summary>An honest replica left a view.</summary>
+    ViewsLeft,
+
+    /// <summary>An honest replica entered a view.</summary>
+    ViewsEntered,
+
+    /// <summary>A run in which at least one view change succeeded.</summary>
+    RunsWithViewChange,
+
+    /// <summary>A run that reached the third view or a later one.</summary>
+    RunsWithSeveralViewChanges,
+
+    /// <summary>A run in which a replica suspected a view, but no replica left one.</summary>
+    RunsWithSuspicionOnly,
+
+    /// <summary>A new view began with choices carried over.</summary>
+    ChoicesCarriedOver,
+
+    NullBatchesExecuted,
+
+    /// <summary>A replica fetched a batch that a new view had chosen.</summary>
+    BatchesFetched,
+
+    /// <summary>A NEW-VIEW was refused because its decision does not follow from its VIEW-CHANGEs.</summary>
+    NewViewsRefused,
+
+    /// <summary>An honest replica fetched a state.</summary>
+    TransfersCompleted,
+
+    /// <summary>A replica had executed beyond a fetched state before that state was on its disk.</summary>
+    StatesKeptLate,
+
+    /// <summary>A run in which a state transfer succeeded.</summary>
+    RunsWithTransfer,
+
+    MessagesDelivered,
+    MessagesDropped,
+
+    /// <summary>The network delivered a message more than once.</summary>
+    MessagesDuplicated,
+
+    /// <summary>A message overtook an earlier one on the same link.</summary>
+    MessagesReordered,
+
+    /// <summary>A partition stopped a message.</summary>
+    MessagesCut,
+
+    /// <summary>A message was lost on a link that was cut in one direction only.</summary>
+    MessagesCutOneWay,
+
+    /// <summary>A message was delayed on a link that was slow for its kind.</summary>
+    MessagesHeldBack,
+
+    /// <summary>The network flipped a bit.</summary>
+    MessagesCorrupted,
+
+    /// <summary>An envelope was rejected because its tag was wrong or its contents were not valid.</summary>
+    EnvelopesRejected,
+
+    /// <summary>A correct replica found that a faulty one contradicted itself.</summary>
+    EvidenceFound,
+
+    /// <summary>A silent replica did not send a message.</summary>
+    ActedSilent,
+
+    /// <summary>A crashed replica missed a message.</summary>
+    ActedCrashed,
+
+    /// <summary>A crash lost effects that had not been made durable.</summary>
+    CrashLostUnflushed,
+
+    /// <summary>A slow replica sent a message late.</summary>
+    ActedSlow,
+
+    /// <summary>A replica whose clock is far off refused a proposal's timestamp.</summary>
+    ActedClockFarOff,
+
+    /// <summary>A faulty primary proposed a batch with an invented time.</summary>
+    ActedInventTimestamps,
+
+    /// <summary>A replica noticed that its state was corrupt, and reported it.</summary>
+    ActedCorruptState,
+
+    /// <summary>A Byzantine replica voted for a wrong digest.</summary>
+    ActedWrongVotes,
+
+    ActedWrongCheckpoints,
+
+    /// <summary>A wrong replica sent a client a wrong result, or peers a wrong digest of its state.</summary>
+    ActedWrong,
+
+    /// <summary>A Byzantine replica told a peer or a client a lie of its own.</summary>
+    ActedLie,
+
+    /// <summary>A stuck replica repeated an old message.</summary>
+    ActedStuck,
+
+    /// <summary>A censor dropped a request.</summary>
+    ActedCensor,
+
+    /// <summary>A lossy replica lost a message that it should have sent.</summary>
+    ActedDrop,
+
+    /// <summary>A Byzantine replica sent an old message again.</summary>
+    ActedReplay,
+
+    ActedProposeAsBackup,
+
+    /// <summary>A faulty replica sent a message in another's name.</summary>
+    ActedForge,
+
+    /// <summary>A replica damaged an envelope.</summary>
+    ActedCorrupt,
+
+    /// <summary>A primary proposed different batches to different peers.</summary>
+    ActedEquivocate,
+
+    /// <summary>A primary began a view with choices that do not follow from the VIEW-CHANGEs.</summary>
+    ActedWrongNewViews,
+
+    /// <summary>A faulty primary ordered a request again.</summary>
+    ActedOrderTwice,
+
+    /// <summary>A faulty client sent different requests with the same number.</summary>
+    ClientEquivocated,
+
+    /// <summary>A faulty client sent a request to backups only.</summary>
+    ClientAskedBackupsOnly,
+
+    /// <summary>
+    /// A faulty client sent an operation that no service understands, or bytes that are not an envelope.
+    /// </summary>
+    ClientSentGarbage,
+
+    /// <summary>A faulty client sent one request many times.</summary>
+    ClientStormed,
+
+    /// <summary>A faulty client sent a request in another client's session, or far outside its own window.</summary>
+    ClientTrespassed,
+
+    /// <summary>A request of a faulty client was executed.</summary>
+    FaultyRequestsExecuted,
+
+    /// <summary>Two running replicas had the same key.</summary>
+    ActedTwins,
+
+    /// <summary>A crashed replica started again from its disk.</summary>
+    Restarts,
+
+    /// <summary>A restarted replica had a snapshot to start from.</summary>
+    RestartsFromSnapshot,
+
+    /// <summary>A restarted replica had entered a later view than the first.</summary>
+    RestartsInLaterView,
+
+    /// <summary>A restarted replica repeated something from before the crash, and it was the same.</summary>
+    SaidAgainAfterRestart,
+
+    /// <summary>All replicas were down at the same time, and came back.</summary>
+    AllRestarted,
+
+    /// <summary>The plan cut off or stopped the current primary.</summary>
+    PrimaryTakenAway,
+
+    /// <summary>A replica lost its disk and everything on it.</summary>
+    DisksLost,
+
+    /// <summary>
+    /// A replica became faulty after one that had a corrupt state was back. Now f replicas were faulty, and the votes of
+    /// the returned one were needed.
+    /// </summary>
+    FaultyAfterReturn,
+
+    /// <summary>
+    /// A deceiver sent a vote to some peers only. The occurrences up to <see cref="LaterViewsClaimed"/> are its
+    /// other tricks.
+    /// </summary>
+    VotesToSomeOnly,
+
+    /// <summary>It sent a CHECKPOINT to some peers only.</summary>
+    CheckpointsToSomeOnly,
+
+    /// <summary>It sent a true CHECKPOINT, and then a false one for the same sequence number.</summary>
+    CheckpointsTakenBack,
+
+    /// <summary>It sent a SUSPECT to some peers only, with or without a cause.</summary>
+    SuspectsToSomeOnly,
+
+    /// <summary>It sent its NEW-VIEW to some peers only.</summary>
+    NewViewsToSomeOnly,
+
+    /// <summary>Before it sent its NEW-VIEW, it proposed other batches than that one chose.</summary>
+    ProposedBeforeNewView,
+
+    /// <summary>Its VIEW-CHANGE had none of its votes.</summary>
+    PastForgotten,
+
+    /// <summary>Its VIEW-CHANGE had the right digests, but with a later view.</summary>
+    PastInLaterViews,
+
+    /// <summary>Its VIEW-CHANGE had a wrong stable checkpoint, or checkpoints that nobody has.</summary>
+    PastWithFalseWindow,
+
+    /// <summary>Asked for chunks of a state, it claimed to have none.</summary>
+    ChunksWithheld,
+
+    /// <summary>Asked for chunks of a state, it sent damaged ones.</summary>
+    ChunksDamaged,
+
+    /// <summary>It told a peer that it is in a later view.</summary>
+    LaterViewsClaimed,
+
+    /// <summary>A faulty primary ordered an old request again.</summary>
+    RequestsReplayed,
+
+    /// <summary>A faulty primary proposed requests that it had damaged.</summary>
+    ActedSpoilRequests,
+
+    /// <summary>For a request in a proposal, neither the MAC nor the signature convinced a replica.</summary>
+    ProposalsDoubted,
+
+    /// <summary>A replica that had doubted a proposal crashed and started again.</summary>
+    RestartsAfterDoubt,
+
+    /// <summary>
+    /// The state of a correct replica became corrupt. The replica repaired it, and counts as correct again.
+    /// </summary>
+    StatesRepaired,
+
+    /// <summary>A replica that had just returned crashed again.</summary>
+    CrashedAfterReturn,
+
+    /// <summary>A correct replica started again from its disk while f others were faulty.</summary>
+    RestartsBesideFaulty,
+
+    /// <summary>
+    /// A shadow of a correct replica started from what was durable, and could account for everything that the replica
+    /// had sent.
+    /// </summary>
+    ShadowsStarted,
+
+    /// <summary>The process of a correct replica was suspended for a while.</summary>
+    ProcessesPaused,
+
+    /// <summary>Somebody set the wall clock of a correct replica.</summary>
+    ClocksSet,
+
+    /// <summary>A page on the disk of a running, correct replica was damaged or deleted.</summary>
+    PagesSpoiled,
+
+    /// <summary>A replica took a step after its service had met such a page, and before the repair.</summary>
+    StepsWithLostState,
+
+    /// <summary>A replica started from a saved state that had such a page.</summary>
+    RestartsWithSpoiledPages,
+
+    /// <summary>A replica fetched the pages that it had found damaged.</summary>
+    PagesRepaired,
+
+    /// <summary>The garbage collector deleted a root of a state that had been stable.</summary>
+    StatesCollected,
+
+    /// <summary>A leaf of a saved or stable state, or a parent of leaves, was looked for on the disk.</summary>
+    PagesVerified,
+
+    /// <summary>The same for a page above those, so a tree had three levels or more.</summary>
+    HighPagesVerified,
+
+    /// <summary>
+    /// A run in which each replica kept a real journal. The occurrences from here to <see cref="FinalStatesCompared"/>
+    /// occur only in such runs.
+    /// </summary>
+    DurableRuns,
+
+    /// <summary>A machine lost power at an operation of its disk.</summary>
+    PowerLost,
+
+    /// <summary>A machine lost power again while it was starting.</summary>
+    PowerLostAgain,
+
+    /// <summary>Several machines, but not all, lost power at the same moment.</summary>
+    PowerLostBySeveral,
+
+    /// <summary>All machines lost power at the same moment.</summary>
+    PowerLostByAll,
+
+    /// <summary>A replica crashed right after it had reported a transfer or a repair as done.</summary>
+    CrashedAfterReport,
+
+    /// <summary>All replicas crashed right after one had reported that.</summary>
+    AllCrashedAfterReport,
+
+    /// <summary>The end of a journal was torn, and was cut off.</summary>
+    TornTailsCut,
+
+    /// <summary>A replica started again from a snapshot.</summary>
+    SnapshotsRecovered,
+
+    /// <summary>A flipped bit kept a replica from starting, and the error named the file and the place.</summary>
+    DamageRefused,
+
+    /// <summary>A flipped bit was in an unused place, and nothing was lost.</summary>
+    DamageHarmless,
+
+    /// <summary>A VIEW-CHANGE was checked against a vote that the replica had sent before.</summary>
+    VotesAccountedFor,
+
+    /// <summary>The same, with a crash between the vote and the VIEW-CHANGE.</summary>
+    VotesAccountedForAfterRestart,
+
+    /// <summary>The final store of a correct replica was compared with the model.</summary>
+    FinalStatesCompared,
+
+    /// <summary>A run with envelopes in mode Macs. This and the following ones happen only in such runs.</summary>
+    RunsWithMacs,
+
+    SessionKeysSaid,
+
+    /// <summary>A message was dropped because its MAC used a session key that the receiver did not know.</summary>
+    SessionKeysUnknown,
+
+    /// <summary>A replica received several messages under one MAC.</summary>
+    PacksVerified,
+
+    /// <summary>A faulty client's MACs were good for some replicas and bad for others.</summary>
+    ClientSpoiledMacs,
+}
