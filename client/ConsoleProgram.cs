@@ -61,8 +61,6 @@ internal sealed class ConsoleProgram
         root.Add(PhasesVerb.Create(context));
         root.Add(FaultVerb.Create(context));
         root.Add(BenchVerb.Create(context));
-        root.Add(SimulateVerb.Create(context));
-        root.Add(CostVerb.Create(context));
         root.Add(DemoVerb.Create(context));
         root.Add(ClusterVerb.Create(context));
         root.Add(KeysVerb.Create(context));

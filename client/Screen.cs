@@ -43,15 +43,6 @@ internal static class Screen
         return table;
     }
 
-    /// <summary>Makes a table of numbers, without rows.</summary>
-    public static Table Numbers(ConsoleIo io, params ReadOnlySpan<string> columns)
-    {
-        var table = Table(io, columns);
-        foreach (var column in table.Columns)
-            column.Alignment = Justify.Right;
-        return table;
-    }
-
     /// <summary>Makes a cell or a line. The text is escaped here, because its width matters.</summary>
     public static Text Cell(object value, Color? colour = null) =>
         new(

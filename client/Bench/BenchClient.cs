@@ -11,7 +11,7 @@ internal sealed class BenchClient(IPbftClient client, OperationSource source, Ti
     public const int MaxFailuresInARow = 20;
 
     /// <summary>Connects and finds the primary, by sending one request that is not measured.</summary>
-    public Task OpenAsync(CancellationToken cancellationToken) => AskAsync(source.Next(), cancellationToken);
+    public Task OpenAsync(CancellationToken cancellationToken) => SendAsync(source.Next(), cancellationToken);
 
     /// <summary>Sends requests as long as the gate lets them begin.</summary>
     public async Task RunAsync(BenchGate gate, BenchTally tally, CancellationToken cancellationToken)
@@ -38,7 +38,7 @@ internal sealed class BenchClient(IPbftClient client, OperationSource source, Ti
             }
             catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
             {
-                return; // the request under way is not counted
+                return; // the request in flight is not counted
             }
         }
     }
@@ -54,7 +54,7 @@ internal sealed class BenchClient(IPbftClient client, OperationSource source, Ti
         {
             try
             {
-                return await AskAsync(bundle, cancellationToken);
+                return await SendAsync(bundle, cancellationToken);
             }
             catch (PbftBusyException busy) when (refusals < MaxFailuresInARow && !gate.IsOver)
             {
@@ -66,7 +66,7 @@ internal sealed class BenchClient(IPbftClient client, OperationSource source, Ti
         }
     }
 
-    private Task<BundleOutcome> AskAsync(
+    private Task<BundleOutcome> SendAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> bundle,
         CancellationToken cancellationToken
     ) => source.IsQuery ? client.QueryAsync(bundle, cancellationToken) : client.SubmitAsync(bundle, cancellationToken);

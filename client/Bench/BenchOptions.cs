@@ -7,13 +7,11 @@ namespace OrleansPbft.ClientConsole.Bench;
 /// <summary>The options of a benchmark.</summary>
 internal sealed record BenchOptions
 {
-    /// <summary>
-    /// How many clients there are, each with a key and a session of its own and one request under way.
-    /// </summary>
+    /// <summary>How many clients there are, each with its own key and session.</summary>
     public int Clients { get; init; } = 64;
 
     /// <summary>
-    /// How many callers each client has, each with one call under way. Their calls share requests if each has one
+    /// How many callers each client has, each with one call in flight. Their calls share requests if each has one
     /// operation.
     /// </summary>
     public int Concurrency { get; init; } = 1;
@@ -48,12 +46,6 @@ internal sealed record BenchOptions
     /// <summary>How many connections the clients share.</summary>
     public int Connections { get; init; } = 4;
 
-    /// <summary>
-    /// How many requests begin in a second, even if earlier ones are unanswered. Null for closed loops, in which each
-    /// client has one request under way.
-    /// </summary>
-    public OpenLoopRate? OpenLoop { get; init; }
-
     /// <summary>The seed of the clients' random choices.</summary>
     public ulong Seed { get; init; } = 1;
 
@@ -70,10 +62,6 @@ internal sealed record BenchOptions
             Concurrency >= 1 && (long)Concurrency * Clients <= 16_384,
             "--concurrency must be 1 or more, and all clients together can have 16384 callers."
         );
-        Require(
-            OpenLoop is null || Concurrency == 1,
-            "An open loop has no callers that wait. Leave out --concurrency."
-        );
         Require(Bundle is >= 1 and <= 65_535, "--bundle must be 1 to 65535.");
         Require(
             Payload is >= 0 and <= KeyValueStore.MaxValueBytes,
@@ -88,11 +76,6 @@ internal sealed record BenchOptions
         Require(Operations is null or >= 1, "--operations must be 1 or more.");
         Require(Warmup >= TimeSpan.Zero && Warmup <= TimeSpan.FromHours(1), "--warmup must be 0 to 3600 seconds.");
         Require(Connections is >= 1 and <= 256, "--connections must be 1 to 256.");
-        Require(OpenLoop is null || Reads == 0, "An open loop only writes. Leave out --reads.");
-        Require(
-            OpenLoop is null || Operations is null,
-            "An open loop ends after a time. Use --duration, not --operations."
-        );
         if (problems.Count > 0 || cluster is null)
             return problems;
 

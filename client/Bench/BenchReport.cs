@@ -35,7 +35,7 @@ internal sealed record BenchReport
 
     public required long Requests { get; init; }
 
-    /// <summary>How the requests to read were answered. Both counts are 0 if all reads were ordered.</summary>
+    /// <summary>How the read requests were answered. Both counts are 0 if all reads were ordered.</summary>
     public BenchReadRequests ReadRequests { get; init; } = new(0, 0);
 
     public double OperationsPerSecond => Seconds > 0 ? Operations / Seconds : 0;
@@ -50,9 +50,6 @@ internal sealed record BenchReport
 
     /// <summary>How often the cluster was too busy for a request, which was then sent again.</summary>
     public required long Busy { get; init; }
-
-    /// <summary>The additional results of an open loop; null for closed loops.</summary>
-    public BenchOverload? Overload { get; init; }
 
     /// <summary>Why the benchmark ended early, as a sentence; null if it did not.</summary>
     public string? EndedEarly { get; init; }
@@ -101,8 +98,6 @@ internal sealed record BenchReport
         yield return $"  operations  {Operations:N0} in {Seconds:F1} s = {OperationsPerSecond:N0} op/s ({Reads:N0} reads, {Writes:N0} writes)";
         if (Concurrency == 1)
             yield return $"  requests    {Requests:N0} = {RequestsPerSecond:N0} requests/s";
-        foreach (var line in Overload?.Lines() ?? [])
-            yield return line;
         if (ReadRequests is { Quorum: > 0 } or { Ordered: > 0 })
         {
             yield return $"  reads       {ReadRequests.Quorum:N0} requests by quorum read, {ReadRequests.Ordered:N0} ordered";
@@ -112,7 +107,7 @@ internal sealed record BenchReport
             + $"p99.9 {LatencyMs.P999:F2} ms, max {LatencyMs.Max:F2} ms per {unit}";
         var errors =
             Errors.Count == 0 ? "none" : string.Join(", ", Errors.Select(static error => $"{error.Value} {error.Key}"));
-        yield return $"  errors      {errors}; busy {Busy:N0} times{(Overload is null ? "" : ", each a final answer to a request")}";
+        yield return $"  errors      {errors}; busy {Busy:N0} times";
         if (EndedEarly is not null)
             yield return $"  ended early {EndedEarly}";
         if (DigestsAgree)
@@ -138,7 +133,7 @@ internal sealed record BenchReport
     }
 }
 
-/// <summary>How many requests to read were answered by q replicas, and how many had to be ordered.</summary>
+/// <summary>How many read requests were answered by q replicas, and how many had to be ordered.</summary>
 internal sealed record BenchReadRequests(long Quorum, long Ordered);
 
 /// <summary>Percentiles of latency, in milliseconds.</summary>

@@ -6,12 +6,6 @@ namespace OrleansPbft.ClientConsole.Bench;
 /// <summary>Runs a benchmark, from the first connection to the report.</summary>
 internal sealed class BenchRun : IAsyncDisposable
 {
-    /// <summary>
-    /// How many requests can wait in one client beside those in flight. The client refuses more at once, because they
-    /// would wait too long.
-    /// </summary>
-    private const int MaxWaitingCalls = 1;
-
     /// <summary>How long the replicas may take to execute all requests after the last one was sent.</summary>
     private static readonly TimeSpan SettleTimeout = TimeSpan.FromSeconds(15);
 
@@ -25,20 +19,18 @@ internal sealed class BenchRun : IAsyncDisposable
     private readonly List<PbftClient> _clients = [];
     private readonly List<KeyPair> _keys = [];
 
-    private BenchRun(ClusterTarget target, BenchOptions options, ConsoleIo io)
+    public BenchRun(ClusterTarget target, BenchOptions options, ConsoleIo io)
     {
         _target = target;
         _options = options;
         _io = io;
     }
 
+    public IReadOnlyList<PbftClient> Clients => _clients;
+
     /// <summary>Runs a benchmark. If it is cancelled, it ends early and reports what was measured until then.</summary>
-    /// <exception cref="UsageException">
-    /// The options contradict themselves, or exceed the limits of the cluster.
-    /// </exception>
-    /// <exception cref="PbftException">
-    /// The cluster cannot be reached, or does not answer the first requests.
-    /// </exception>
+    /// <exception cref="UsageException">The options are invalid, or exceed the limits of the cluster.</exception>
+    /// <exception cref="PbftException">The cluster is unreachable, or does not answer the first requests.</exception>
     public static async Task<BenchReport> RunAsync(
         ClusterTarget target,
         BenchOptions options,
@@ -47,12 +39,36 @@ internal sealed class BenchRun : IAsyncDisposable
         CancellationToken cancellationToken
     )
     {
-        Require(options.Problems());
-        var cluster = await target.DescribeAsync(cancellationToken);
-        Require(options.Problems(cluster));
         await using var run = new BenchRun(target, options, io);
-        run.Connect(cluster, timeout);
-        return await run.ReportAsync(await run.MeasureAsync(cancellationToken));
+        var (loops, warmup) = await run.WarmUpAsync(new() { RequestTimeout = timeout }, cancellationToken);
+
+        var began = run._time.GetTimestamp();
+        var (gate, line) = options.Requests is { } requests
+            ? (BenchGate.For(requests, run._time), new ProgressLine("measuring", null, requests * options.Bundle))
+            : (BenchGate.For(options.Duration, run._time), new ProgressLine("measuring", options.Duration, null));
+        var tallies = await loops.RunAsync(line, gate, cancellationToken);
+        var endedEarly = ClosedLoops.EndedEarly(tallies, cancellationToken.IsCancellationRequested);
+        return await run.ReportAsync(tallies, warmup, run._time.GetElapsedTime(began), endedEarly);
+    }
+
+    /// <summary>Connects the clients, and runs them for <see cref="BenchOptions.Warmup"/>.</summary>
+    public async Task<(ClosedLoops Loops, BenchTally[] Warmup)> WarmUpAsync(
+        PbftClientOptions clientOptions,
+        CancellationToken cancellationToken
+    )
+    {
+        Require(_options.Problems());
+        var cluster = await _target.DescribeAsync(cancellationToken);
+        Require(_options.Problems(cluster));
+        Connect(cluster, clientOptions);
+
+        var callers = _clients
+            .SelectMany(client => Enumerable.Repeat(client, _options.Concurrency))
+            .Select((client, index) => new BenchClient(client, new(_options, index), _time));
+        var loops = new ClosedLoops([.. callers], _io);
+        await loops.OpenAsync(cancellationToken);
+        var gate = BenchGate.For(_options.Warmup, _time);
+        return (loops, await loops.RunAsync(new("warming up", _options.Warmup, null), gate, cancellationToken));
     }
 
     public async ValueTask DisposeAsync()
@@ -71,7 +87,7 @@ internal sealed class BenchRun : IAsyncDisposable
             throw new UsageException(string.Join(' ', problems));
     }
 
-    private void Connect(ClusterInfo cluster, TimeSpan timeout)
+    private void Connect(ClusterInfo cluster, PbftClientOptions clientOptions)
     {
         // Shared, because replicas sign a batch of replies only once.
         var verifier = new SignatureVerifier(new SignatureCache());
@@ -84,14 +100,14 @@ internal sealed class BenchRun : IAsyncDisposable
             : Math.Min(_options.Connections, _options.Clients);
         _keys.Add(_target.CreateKeys());
         for (var i = 0; i < connections; i++)
-            _connections.Add(_target.Connect(cluster, i == 0 ? _keys[0] : KeyOf(), verifier));
+            _connections.Add(_target.Connect(cluster, i == 0 ? _keys[0] : NewKey(), verifier));
         for (var i = 0; i < _options.Clients; i++)
         {
-            var keys = _target.Folder is not null || i < connections ? _keys[i % connections] : KeyOf();
-            _clients.Add(_connections[i % connections].CreateClient(keys, BehaviourOf(timeout)));
+            var keys = _target.Folder is not null || i < connections ? _keys[i % connections] : NewKey();
+            _clients.Add(_connections[i % connections].CreateClient(keys, clientOptions));
         }
 
-        KeyPair KeyOf()
+        KeyPair NewKey()
         {
             var keys = KeyPair.Create();
             _keys.Add(keys);
@@ -99,50 +115,20 @@ internal sealed class BenchRun : IAsyncDisposable
         }
     }
 
-    private async Task<BenchMeasurement> MeasureAsync(CancellationToken cancellationToken)
-    {
-        var callers = _clients
-            .SelectMany(client => Enumerable.Repeat(client, _options.Concurrency))
-            .Select((client, index) => new BenchClient(client, new(_options, index), _time));
-        var loops = new ClosedLoops([.. callers], _io, _time);
-        await loops.OpenAsync(cancellationToken);
-
-        var warmup =
-            _options.Warmup > TimeSpan.Zero
-                ? await loops.RunAsync(
-                    new("warming up", _options.Warmup, null),
-                    BenchGate.For(_options.Warmup, _time),
-                    cancellationToken
-                )
-                : [];
-        if (_options.OpenLoop is { } rate)
-            return await new OpenLoopRun(_options, _clients, loops, _io, _time).MeasureAsync(
-                rate,
-                warmup,
-                cancellationToken
-            );
-
-        var began = _time.GetTimestamp();
-        var gate = _options.Requests is { } requests
-            ? BenchGate.For(requests, _time)
-            : BenchGate.For(_options.Duration, _time);
-        var line = new ProgressLine(
-            "measuring",
-            _options.Requests is null ? _options.Duration : null,
-            _options.Requests * _options.Bundle
-        );
-        var tallies = await loops.RunAsync(line, gate, cancellationToken);
-        var endedEarly = ClosedLoops.EndedEarly(tallies, cancellationToken.IsCancellationRequested);
-        return new(tallies, warmup, _time.GetElapsedTime(began), Overload: null, endedEarly);
-    }
-
-    private async Task<BenchReport> ReportAsync(BenchMeasurement measurement)
+    /// <summary>Waits for the replicas to catch up, and makes the report.</summary>
+    /// <param name="unmeasured">The counts before and after the measured time. Only their errors are reported.</param>
+    public async Task<BenchReport> ReportAsync(
+        BenchTally[] measured,
+        BenchTally[] unmeasured,
+        TimeSpan elapsed,
+        string? endedEarly
+    )
     {
         var tally = new BenchTally();
-        foreach (var measured in measurement.Tallies)
-            tally.Add(measured);
-        foreach (var unmeasured in measurement.Unmeasured)
-            tally.AddErrors(unmeasured);
+        foreach (var one in measured)
+            tally.Add(one);
+        foreach (var one in unmeasured)
+            tally.AddErrors(one);
 
         var (status, problem) = await SettleAsync();
         return new()
@@ -153,7 +139,7 @@ internal sealed class BenchRun : IAsyncDisposable
             Payload = _options.Payload,
             ReadPercent = _options.Reads,
             Connections = _connections.Count,
-            Seconds = measurement.Elapsed.TotalSeconds,
+            Seconds = elapsed.TotalSeconds,
             Reads = tally.Reads,
             Writes = tally.Writes,
             Ordered = _options.Ordered,
@@ -162,8 +148,7 @@ internal sealed class BenchRun : IAsyncDisposable
             LatencyMs = BenchLatency.Of(tally.Latency),
             Errors = tally.Errors,
             Busy = tally.Busy,
-            Overload = measurement.Overload,
-            EndedEarly = measurement.EndedEarly,
+            EndedEarly = endedEarly,
             N = _clients[0].Cluster.Cluster.Replicas,
             View = status?.View,
             Replicas = [.. (status?.Replicas ?? []).Select(BenchReplica.Of)],
@@ -171,24 +156,11 @@ internal sealed class BenchRun : IAsyncDisposable
         };
     }
 
-    private PbftClientOptions BehaviourOf(TimeSpan timeout) =>
-        _options.OpenLoop is null
-            ? new() { RequestTimeout = timeout }
-            : new()
-            {
-                RequestTimeout = timeout,
-                MaxWaitingCalls = MaxWaitingCalls,
-                SharesRequests = false,
-            };
-
     /// <summary>
     /// Waits until all replicas have executed all requests. The answers needed only f + 1 of them, so the others may be
     /// behind.
     /// </summary>
-    /// <returns>
-    /// Their status, or why it is unknown. This does not throw, because the measurements are worth a report in any
-    /// case.
-    /// </returns>
+    /// <returns>Their status, or why it is unknown: the measurements are reported in either case.</returns>
     private async Task<(StatusDocument? Status, string? Problem)> SettleAsync()
     {
         var began = _time.GetTimestamp();

@@ -27,10 +27,10 @@ internal sealed class BenchTally
     /// <summary>Writes that were answered.</summary>
     public long Writes => Volatile.Read(ref _writes);
 
-    /// <summary>Requests to read that q replicas answered.</summary>
+    /// <summary>Read requests that q replicas answered.</summary>
     public long QuorumReads => Volatile.Read(ref _quorumReads);
 
-    /// <summary>Requests to read that were ordered in the end.</summary>
+    /// <summary>Read requests that were ordered in the end.</summary>
     public long OrderedReads => Volatile.Read(ref _orderedReads);
 
     /// <summary>How often the cluster was too busy for a request, which was then sent again.</summary>
@@ -53,7 +53,7 @@ internal sealed class BenchTally
         Volatile.Write(ref _writes, _writes + writes);
     }
 
-    /// <summary>Counts how a request to read was answered.</summary>
+    /// <summary>Counts how a read request was answered.</summary>
     public void OnQuery(AnswerPath path)
     {
         ref var count = ref path == AnswerPath.Quorum ? ref _quorumReads : ref _orderedReads;

@@ -1,7 +1,7 @@
 namespace OrleansPbft.ClientConsole.Bench;
 
 /// <summary>The callers of a benchmark. Each sends its next request when the last one is answered.</summary>
-internal sealed class ClosedLoops(BenchClient[] loops, ConsoleIo io, TimeProvider time)
+internal sealed class ClosedLoops(BenchClient[] loops, ConsoleIo io)
 {
     /// <summary>How many clients connect at a time.</summary>
     private const int OpenedAtOnce = 32;
@@ -21,7 +21,7 @@ internal sealed class ClosedLoops(BenchClient[] loops, ConsoleIo io, TimeProvide
     public async Task<BenchTally[]> RunAsync(ProgressLine line, BenchGate gate, CancellationToken cancellationToken)
     {
         var tallies = CreateTallies();
-        await new BenchProgress(io, time).ShowWhileAsync(line, tallies, CountAsync(tallies, gate, cancellationToken));
+        await line.ShowWhileAsync(CountAsync(tallies, gate, cancellationToken), tallies, io);
         return tallies;
     }
 

@@ -34,9 +34,7 @@ internal sealed class LatencyHistogram
         _max = Math.Max(_max, other._max);
     }
 
-    /// <summary>Finds a percentile. It is never too low, and at most 1/128 too high.</summary>
-    /// <param name="percent">0 to 100.</param>
-    /// <returns>The duration; zero if nothing was recorded.</returns>
+    /// <summary>Finds a percentile (0 to 100), at most 1/128 too high. Zero if nothing was recorded.</summary>
     public TimeSpan Percentile(double percent)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(percent);

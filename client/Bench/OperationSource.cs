@@ -1,4 +1,5 @@
 using System.Globalization;
+using OrleansPbft.Faults;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Bench;
@@ -13,18 +14,15 @@ internal sealed class OperationSource
     private readonly byte[] _value;
     private readonly ReadOnlyMemory<byte>[] _bundle;
     private readonly bool[] _isRead;
-    private ulong _state;
+    private readonly Prng _random;
 
-    /// <summary>Makes the source of one client.</summary>
-    /// <param name="options">Which operations to make.</param>
-    /// <param name="client">Which client.</param>
     public OperationSource(BenchOptions options, int client)
     {
         _options = options;
         _value = new byte[options.Payload];
         _bundle = new ReadOnlyMemory<byte>[options.Bundle];
         _isRead = new bool[options.Bundle];
-        _state = options.Seed ^ ((ulong)(client + 1) * 0x9E3779B97F4A7C15);
+        _random = new(options.Seed ^ ((ulong)client << 32));
         for (var i = 0; i < _value.Length; i++)
             _value[i] = (byte)('a' + (i % 26));
     }
@@ -45,12 +43,11 @@ internal sealed class OperationSource
         ReadsInBundle = 0;
 
         // Reads that are not ordered go to all replicas, so they cannot share a bundle with writes.
-        bool? together = _options.Ordered || _options.Reads is 0 or 100 ? null : IsRead((uint)Draw());
+        bool? isBundleRead = _options.Ordered || _options.Reads is 0 or 100 ? null : DrawIsRead();
         for (var i = 0; i < _bundle.Length; i++)
         {
-            var draw = Draw();
-            var key = Key((int)((draw >> 32) % (ulong)_options.Keys));
-            _isRead[i] = together ?? IsRead((uint)draw);
+            var key = Key(_random.Between(0, _options.Keys - 1));
+            _isRead[i] = isBundleRead ?? DrawIsRead();
             if (_isRead[i])
             {
                 _bundle[i] = KeyValueOperation.Get(key);
@@ -71,16 +68,7 @@ internal sealed class OperationSource
             ? outcome is KeyValueOutcome.Found or KeyValueOutcome.NotFound
             : outcome is KeyValueOutcome.Written;
 
-    private bool IsRead(uint draw) => draw % 100 < (uint)_options.Reads;
+    private bool DrawIsRead() => _random.Between(0, 99) < _options.Reads;
 
     private static string Key(int index) => string.Create(CultureInfo.InvariantCulture, $"bench/{index}");
-
-    // SplitMix64: https://prng.di.unimi.it/splitmix64.c
-    private ulong Draw()
-    {
-        var mixed = _state += 0x9E3779B97F4A7C15;
-        mixed = (mixed ^ (mixed >> 30)) * 0xBF58476D1CE4E5B9;
-        mixed = (mixed ^ (mixed >> 27)) * 0x94D049BB133111EB;
-        return mixed ^ (mixed >> 31);
-    }
 }

@@ -3,22 +3,33 @@ using System.Globalization;
 namespace OrleansPbft.ClientConsole.Bench;
 
 /// <summary>
-/// Makes the text for the progress of one phase of a benchmark. Its rate is the average of the last second, so that it
-/// does not flicker.
+/// Shows the progress of one phase of a benchmark. Its rate is the average of the last second, so that it does not
+/// flicker.
 /// </summary>
-/// <param name="phase">The name of the phase.</param>
 /// <param name="duration">How long the phase takes in all; null if a number of operations ends it.</param>
 /// <param name="operations">How many operations the phase takes in all; null if the time ends it.</param>
 internal sealed class ProgressLine(string phase, TimeSpan? duration, long? operations)
 {
     private static readonly TimeSpan Window = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan RefreshInterval = TimeSpan.FromMilliseconds(250);
 
     private readonly Queue<(TimeSpan At, long Operations)> _samples = new([(TimeSpan.Zero, 0)]);
 
-    /// <summary>Makes the line for one moment. Call this at regular intervals.</summary>
-    /// <param name="elapsed">The time since the phase began.</param>
-    /// <param name="done">The operations answered since then.</param>
-    /// <param name="failed">The errors since then.</param>
+    /// <summary>Shows the progress until the work has ended, and passes its exception on.</summary>
+    public async Task ShowWhileAsync(Task work, BenchTally[] tallies, ConsoleIo io)
+    {
+        var began = io.Time.GetTimestamp();
+        while (await Task.WhenAny(work, Task.Delay(RefreshInterval, io.Time)) != work)
+        {
+            var done = tallies.Sum(static tally => tally.Reads + tally.Writes);
+            io.ShowProgress(At(io.Time.GetElapsedTime(began), done, tallies.Sum(static tally => tally.Failed)));
+        }
+
+        io.ShowProgress("");
+        await work;
+    }
+
+    /// <summary>Makes the line from the totals since the phase began. Call this at regular intervals.</summary>
     public string At(TimeSpan elapsed, long done, long failed)
     {
         // Invariant: all samples but the oldest are younger than the window.

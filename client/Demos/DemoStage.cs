@@ -18,7 +18,7 @@ internal sealed class DemoStage(
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
     private readonly List<DemoClient> _clients = [];
-    private readonly SortedSet<int> _broken = [];
+    private readonly SortedSet<int> _faulty = [];
     private readonly HashSet<(int Replica, string Sentence)> _knownEvidence = [];
 
     public Uri Endpoint => endpoint;
@@ -33,9 +33,9 @@ internal sealed class DemoStage(
     public string Key { get; private set; } = "demo";
 
     /// <summary>Makes a client with a key of its own.</summary>
-    public DemoClient OpenClient(TimeSpan? waits = null)
+    public DemoClient OpenClient(TimeSpan? timeout = null)
     {
-        var client = new DemoClient(connection, waits ?? requestTimeout, time);
+        var client = new DemoClient(connection, timeout ?? requestTimeout, time);
         if (_clients.Count == 0)
             Key = $"demo/{client.Id.ToString()[..8]}";
         _clients.Add(client);
@@ -59,13 +59,13 @@ internal sealed class DemoStage(
         var status = await StatusAsync(cancellationToken);
         if (Array.Find(status.Replicas, static replica => replica.Fault is not null) is { } faulty)
         {
-            return $"Replica {faulty.Id} is already faulty on purpose ({faulty.Fault}). Heal it first: client fault {faulty.Id} heal";
+            return $"Replica {faulty.Id} already has an injected fault ({faulty.Fault}). Heal it first: {Client.Commands.Console} fault {faulty.Id} heal";
         }
 
         status = await SettleAsync(cancellationToken);
         LearnEvidence(status); // so that only new evidence is shown
-        return Array.Find(status.Replicas, static replica => replica.State != "Normal") is { } unsound
-            ? $"Replica {unsound.Id} is {unsound.State}, so the cluster is already broken. 'status' shows details. Restart the silo for a working cluster."
+        return Array.Find(status.Replicas, static replica => replica.State != "Normal") is { } abnormal
+            ? $"Replica {abnormal.Id} is {abnormal.State}, so the cluster is already broken. 'status' shows details. Restart the silo for a working cluster."
             : null;
     }
 
@@ -116,13 +116,20 @@ internal sealed class DemoStage(
                 .Where(_knownEvidence.Add),
         ];
 
-    /// <summary>Sends a request, and shows the answer and the reply of each replica.</summary>
-    public async Task<ObservedRequest> AskAsync(
+    private async Task<ObservedRequest> SendAsync(
         DemoClient client,
         string what,
         byte[] operation,
         CancellationToken cancellationToken
-    ) => await ShowAsync(await client.AskAsync(what, operation, cancellationToken));
+    ) => await ShowAsync(await client.SendAsync(what, operation, cancellationToken));
+
+    /// <summary>Adds 1 to the scenario's entry, and shows the answer and the reply of each replica.</summary>
+    public Task<ObservedRequest> IncrementAsync(DemoClient client, CancellationToken cancellationToken) =>
+        SendAsync(client, $"add 1 to {Key}", KeyValueOperation.Increment(Key), cancellationToken);
+
+    /// <summary>Reads the scenario's entry, and shows the answer and the reply of each replica.</summary>
+    public Task<ObservedRequest> ReadAsync(DemoClient client, string who, CancellationToken cancellationToken) =>
+        SendAsync(client, $"{who} reads {Key}", KeyValueOperation.Get(Key), cancellationToken);
 
     public async Task<ObservedRequest> ShowAsync(ObservedRequest asked)
     {
@@ -130,11 +137,10 @@ internal sealed class DemoStage(
         return asked;
     }
 
-    /// <summary>Makes a replica faulty.</summary>
-    public async Task BreakAsync(int replica, string mode, CancellationToken cancellationToken)
+    public async Task InjectFaultAsync(int replica, string mode, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        _broken.Add(replica);
+        _faulty.Add(replica);
         // Not cancelled, because it could then take effect after the healing.
         var answer = await FaultAnswer.SetAsync(endpoint, replica, mode, CancellationToken.None);
         string[] warning = answer.Warning is null ? [] : [answer.Warning];
@@ -159,44 +165,34 @@ internal sealed class DemoStage(
     {
         var faults = await FaultsDocument.FetchAsync(endpoint, cancellationToken);
         var acts = new SortedDictionary<int, long>();
-        foreach (var replica in _broken.ToArray())
+        foreach (var replica in _faulty.ToArray())
         {
             acts[replica] = faults.Replicas[replica].Acts;
             await FaultAnswer.SetAsync(endpoint, replica, null, CancellationToken.None);
-            _broken.Remove(replica);
-            await narrator.ObserveAsync(
-                [$"replica {replica} is healed. It did something wrong {acts[replica]} times"],
-                new()
-                {
-                    ["kind"] = "healed",
-                    ["replica"] = replica,
-                    ["acts"] = acts[replica],
-                }
+            _faulty.Remove(replica);
+            await ObserveAsync(
+                $"replica {replica} is healed. It did something wrong {acts[replica]} times",
+                "healed",
+                ("replica", replica),
+                ("acts", acts[replica])
             );
         }
 
         return acts;
     }
 
-    /// <summary>
-    /// Heals all replicas that are still faulty, for the end of a scenario that failed or was stopped.
-    /// </summary>
+    /// <summary>Heals the replicas that a failed or stopped scenario left faulty.</summary>
     /// <returns>What failed and what to do, in a sentence; null if all are healed.</returns>
-    public async Task<string?> HealAnywayAsync()
+    public async Task<string?> HealRemainingAsync()
     {
-        if (_broken.Count == 0)
+        if (_faulty.Count == 0)
             return null;
         // All at once, because a process that was told to end has little time.
-        string?[] failures = await Task.WhenAll(_broken.Select(HealAsync));
-        foreach (var replica in _broken)
-        {
-            await narrator.ObserveAsync(
-                [$"healing replica {replica}"],
-                new() { ["kind"] = "healed", ["replica"] = replica }
-            );
-        }
+        string?[] failures = await Task.WhenAll(_faulty.Select(HealAsync));
+        foreach (var replica in _faulty)
+            await ObserveAsync($"healing replica {replica}", "healed", ("replica", replica));
 
-        _broken.Clear();
+        _faulty.Clear();
         return Array.Find(failures, static failure => failure is not null);
 
         async Task<string?> HealAsync(int replica)
@@ -208,14 +204,14 @@ internal sealed class DemoStage(
             }
             catch (PbftException failure)
             {
-                return $"Replica {replica} could not be healed: {failure.Message} If the silo still runs: client fault {replica} heal";
+                return $"Replica {replica} could not be healed: {failure.Message} If the silo still runs: {Client.Commands.Console} fault {replica} heal";
             }
         }
     }
 
     /// <summary>Deletes the scenario's entry from the store.</summary>
-    public Task TidyAsync(DemoClient client, CancellationToken cancellationToken) =>
-        client.AskAsync("tidy up", KeyValueOperation.Delete(Key), cancellationToken);
+    public Task DeleteEntryAsync(DemoClient client, CancellationToken cancellationToken) =>
+        client.SendAsync("tidy up", KeyValueOperation.Delete(Key), cancellationToken);
 
     public async ValueTask DisposeAsync()
     {

@@ -1,9 +1,7 @@
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ClientConsole.Demos;
 
 /// <summary>Shows a backup that tells everybody a different lie.</summary>
-internal sealed class LieDemo : BackupFaultDemo
+internal sealed class LieDemo : WrongDemo
 {
     public override string Name => "lie";
 
@@ -13,47 +11,30 @@ internal sealed class LieDemo : BackupFaultDemo
 
     protected override string Mode => "lie";
 
-    protected override string Does => "tells each replica and each client a different lie";
+    protected override string Misbehaviour => "tells each replica and each client a different lie";
 
-    protected override Task JudgeAsync(DemoStage stage, int victim, IReadOnlyList<ObservedRequest> asked) =>
-        stage.Narrator.CheckAsync(
-            asked.All(one => one.VerdictOn(victim) != Verdict.Equal)
-                && asked.Any(one => one.VerdictOn(victim) == Verdict.Different),
-            $"all answers of replica {victim} were different, and no client accepted them"
-        );
-
-    protected override async Task GoOnAsync(
+    protected override async Task ShowMoreAsync(
         DemoStage stage,
-        int victim,
+        int faulty,
         DemoClient client,
         DemoClient other,
         CancellationToken cancellationToken
     )
     {
         await stage.Narrator.StepAsync("Two clients read the counter. What do they get?", cancellationToken);
-        var one = await stage.AskAsync(
-            client,
-            $"one client reads {stage.Key}",
-            KeyValueOperation.Get(stage.Key),
-            cancellationToken
-        );
-        var another = await stage.AskAsync(
-            other,
-            $"another client reads {stage.Key}",
-            KeyValueOperation.Get(stage.Key),
-            cancellationToken
-        );
+        var one = await stage.ReadAsync(client, "one client", cancellationToken);
+        var another = await stage.ReadAsync(other, "another client", cancellationToken);
         await stage.Narrator.CheckAsync(
             one.Number is not null && one.Number == another.Number,
             "both clients accept the same answer"
         );
         if (
-            !one.Exchange.TryGetReplyOf(victim, out var toOne, out _)
-            || !another.Exchange.TryGetReplyOf(victim, out var toAnother, out _)
+            !one.Exchange.TryGetReplyOf(faulty, out var toOne, out _)
+            || !another.Exchange.TryGetReplyOf(faulty, out var toAnother, out _)
         )
             return;
         await stage.ObserveAsync(
-            $"replica {victim} told one client '{Wording.Of(toOne)}' and another '{Wording.Of(toAnother)}'",
+            $"replica {faulty} told one client '{Wording.Of(toOne)}' and another '{Wording.Of(toAnother)}'",
             "lies",
             ("toOne", Wording.Of(toOne)),
             ("toAnother", Wording.Of(toAnother))

@@ -6,8 +6,6 @@ namespace OrleansPbft.ClientConsole.Demos;
 /// <summary>
 /// Tells a scenario while it happens, or at the end as one JSON document. It also remembers which checks failed.
 /// </summary>
-/// <param name="io">The console.</param>
-/// <param name="isJson">Whether to write one JSON document at the end.</param>
 /// <param name="pauses">Whether each step waits for Enter.</param>
 internal sealed class Narrator(ConsoleIo io, bool isJson, bool pauses)
 {
@@ -17,7 +15,7 @@ internal sealed class Narrator(ConsoleIo io, bool isJson, bool pauses)
     private JsonArray _observations = [];
 
     /// <summary>Shows the title of the scenario.</summary>
-    public Task OpenAsync(Demo demo) => TellAsync([$"demo {demo.Name}: {demo.Summary}"], indent: "");
+    public Task OpenAsync(Demo demo) => WriteAsync([$"demo {demo.Name}: {demo.Summary}"], indent: "");
 
     /// <summary>Begins a step, and says what it will do.</summary>
     public async Task StepAsync(string what, CancellationToken cancellationToken)
@@ -32,17 +30,17 @@ internal sealed class Narrator(ConsoleIo io, bool isJson, bool pauses)
         cancellationToken.ThrowIfCancellationRequested();
         _observations = [];
         _steps.Add((JsonNode)new JsonObject { ["step"] = what, ["observations"] = _observations });
-        await TellAsync(["", $"{_steps.Count}. {what}"], indent: "");
+        await WriteAsync(["", $"{_steps.Count}. {what}"], indent: "");
     }
 
     /// <summary>Explains something.</summary>
-    public Task SayAsync(string sentence) => TellAsync([sentence], indent: "   ");
+    public Task SayAsync(string sentence) => WriteAsync([sentence], indent: "   ");
 
     /// <summary>Shows something that happened. Text from replicas cannot add lines.</summary>
     public Task ObserveAsync(IEnumerable<string> lines, JsonObject json)
     {
         _observations.Add((JsonNode)json);
-        return TellAsync(lines, indent: "   ");
+        return WriteAsync(lines, indent: "   ");
     }
 
     /// <summary>Shows whether an expectation holds, and remembers it if not.</summary>
@@ -51,7 +49,7 @@ internal sealed class Narrator(ConsoleIo io, bool isJson, bool pauses)
         _checks.Add((JsonNode)new JsonObject { ["expected"] = expectation, ["observed"] = holds });
         if (!holds)
             _unmet.Add(expectation);
-        return TellAsync([$"{(holds ? "[ok] " : "[NOT AS EXPECTED] ")}{expectation}"], indent: "   ");
+        return WriteAsync([$"{(holds ? "[ok] " : "[NOT AS EXPECTED] ")}{expectation}"], indent: "   ");
     }
 
     /// <summary>
@@ -82,7 +80,7 @@ internal sealed class Narrator(ConsoleIo io, bool isJson, bool pauses)
         return failure with { Json = json };
     }
 
-    private async Task TellAsync(IEnumerable<string> lines, string indent)
+    private async Task WriteAsync(IEnumerable<string> lines, string indent)
     {
         if (isJson)
             return;

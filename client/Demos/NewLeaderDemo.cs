@@ -1,9 +1,7 @@
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ClientConsole.Demos;
 
 /// <summary>Shows how the next primary takes over when the primary is silent.</summary>
-internal sealed class NewLeaderDemo : LiveDemo
+internal sealed class NewLeaderDemo : Demo
 {
     private const int Additions = 5;
 
@@ -21,7 +19,7 @@ internal sealed class NewLeaderDemo : LiveDemo
         var narrator = stage.Narrator;
         await narrator.StepAsync("Before: a client adds 1 to a counter.", cancellationToken);
         var client = stage.OpenClient();
-        var first = await AddAsync(stage, client, cancellationToken);
+        var first = await stage.IncrementAsync(client, cancellationToken);
         await narrator.CheckAsync(first.Number == 1, "the answer is 1");
         var before = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
         var deposed = before.Primary;
@@ -30,13 +28,11 @@ internal sealed class NewLeaderDemo : LiveDemo
             $"Replica {deposed}, the primary of view {before.View}, falls silent. The client keeps asking.",
             cancellationToken
         );
-        await stage.BreakAsync(deposed, "silent", cancellationToken);
+        await stage.InjectFaultAsync(deposed, "silent", cancellationToken);
         var numbers = new List<long?>();
-        await using (
-            var watch = ViewWatch.Start(stage.Endpoint, await stage.StatusAsync(cancellationToken), stage.Time)
-        )
+        await using (var watch = new ViewWatch(stage.Endpoint, await stage.StatusAsync(cancellationToken), stage.Time))
         {
-            var asked = await AddAsync(stage, client, cancellationToken);
+            var asked = await stage.IncrementAsync(client, cancellationToken);
             numbers.Add(asked.Number);
             await narrator.StepAsync("What the replicas did in the meantime, as they report it.", cancellationToken);
             await ShowChangesAsync(stage, watch, before, asked);
@@ -47,7 +43,7 @@ internal sealed class NewLeaderDemo : LiveDemo
             cancellationToken
         );
         for (var i = 1; i < Additions; i++)
-            numbers.Add((await AddAsync(stage, client, cancellationToken)).Number);
+            numbers.Add((await stage.IncrementAsync(client, cancellationToken)).Number);
         await narrator.CheckAsync(
             numbers.SequenceEqual(Enumerable.Range(2, Additions).Select(static number => (long?)number)),
             $"{Additions} additions, and the counter went from 1 to {Additions + 1}, so nothing was lost or executed twice"
@@ -58,14 +54,14 @@ internal sealed class NewLeaderDemo : LiveDemo
 
         await narrator.StepAsync($"Replica {deposed} is healed. It is now a backup.", cancellationToken);
         await stage.HealAsync(cancellationToken);
-        var last = await AddAsync(stage, client, cancellationToken);
+        var last = await stage.IncrementAsync(client, cancellationToken);
         await narrator.CheckAsync(last.Number == Additions + 2, $"the answer is {Additions + 2}");
         var settled = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
         await narrator.CheckAsync(
             DemoStage.IsSettled(settled),
             "all replicas are in the same view and have the same state, without a restart"
         );
-        await stage.TidyAsync(client, cancellationToken);
+        await stage.DeleteEntryAsync(client, cancellationToken);
     }
 
     private static async Task ShowChangesAsync(
@@ -90,10 +86,4 @@ internal sealed class NewLeaderDemo : LiveDemo
             ("viewChangeTimeoutSeconds", before.ViewChangeTimeoutSeconds)
         );
     }
-
-    private static Task<ObservedRequest> AddAsync(
-        DemoStage stage,
-        DemoClient client,
-        CancellationToken cancellationToken
-    ) => stage.AskAsync(client, $"add 1 to {stage.Key}", KeyValueOperation.Increment(stage.Key), cancellationToken);
 }

@@ -9,14 +9,14 @@ internal sealed class ViewWatch : IAsyncDisposable
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(50);
 
-    private readonly CancellationTokenSource _over = new();
+    private readonly CancellationTokenSource _stop = new();
     private readonly Uri _endpoint;
     private readonly TimeProvider _time;
     private readonly long _began;
     private readonly Task _watching;
     private ImmutableArray<Change> _changes = [];
 
-    private ViewWatch(Uri endpoint, StatusDocument from, TimeProvider time)
+    public ViewWatch(Uri endpoint, StatusDocument from, TimeProvider time)
     {
         _endpoint = endpoint;
         _time = time;
@@ -29,8 +29,6 @@ internal sealed class ViewWatch : IAsyncDisposable
 
     /// <summary>The changes so far, oldest first.</summary>
     public ImmutableArray<Change> Changes => _changes;
-
-    public static ViewWatch Start(Uri endpoint, StatusDocument from, TimeProvider time) => new(endpoint, from, time);
 
     /// <summary>Describes each change in a line.</summary>
     public static IEnumerable<string> Describe(IReadOnlyCollection<Change> changes) =>
@@ -65,18 +63,18 @@ internal sealed class ViewWatch : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        await _over.CancelAsync();
+        await _stop.CancelAsync();
         await _watching;
-        _over.Dispose();
+        _stop.Dispose();
     }
 
     private async Task WatchAsync(StatusDocument last)
     {
-        while (!_over.IsCancellationRequested)
+        while (!_stop.IsCancellationRequested)
         {
             try
             {
-                var now = await StatusDocument.FetchAsync(_endpoint, _over.Token);
+                var now = await StatusDocument.FetchAsync(_endpoint, _stop.Token);
                 foreach (var (before, after) in last.Replicas.Zip(now.Replicas))
                 {
                     if (before.State == after.State && before.View == after.View)
@@ -87,7 +85,7 @@ internal sealed class ViewWatch : IAsyncDisposable
                 }
 
                 last = now;
-                await Task.Delay(Interval, _time, _over.Token);
+                await Task.Delay(Interval, _time, _stop.Token);
             }
             catch (OperationCanceledException)
             {

@@ -36,18 +36,6 @@ internal static class BenchVerb
         {
             Description = "Measure this many operations instead of a time.",
         };
-        var openLoop = new Option<bool>("--open-loop")
-        {
-            Description =
-                "Begin requests at a fixed rate, even if earlier ones are unanswered, and report each client's share.",
-        };
-        var rate = new Option<string>("--rate")
-        {
-            Description =
-                "How many requests an open loop begins in a second, of all clients together. 5x means five times the rate of closed loops.",
-            HelpName = "number|5x",
-            DefaultValueFactory = static _ => "5x",
-        };
         var seed = new Option<ulong>("--seed")
         {
             Description = "The seed for the random operations.",
@@ -66,8 +54,6 @@ internal static class BenchVerb
             duration,
             warmup,
             operations,
-            openLoop,
-            rate,
             seed,
         };
         context.SetAction(verb, async (parse, cancelled) =>
@@ -89,7 +75,6 @@ internal static class BenchVerb
                 Duration = Span(parse.GetValue(duration)),
                 Warmup = Span(parse.GetValue(warmup)),
                 Operations = parse.GetValue(operations),
-                OpenLoop = parse.GetValue(openLoop) ? RateOf(parse.GetValue(rate)!) : null,
                 Seed = parse.GetValue(seed),
             };
             var report = await BenchRun.RunAsync(
@@ -103,13 +88,6 @@ internal static class BenchVerb
         });
         return verb;
     }
-
-    private static OpenLoopRate RateOf(string text) =>
-        OpenLoopRate.TryParse(text, out var rate)
-            ? rate.Value
-            : throw new UsageException(
-                $"--rate ('{text}') must be a number of requests in a second, such as 20000, or a multiple of what the cluster can do, such as 5x."
-            );
 
     private static Option<int> Number(string name, string description, int value) =>
         new(name)

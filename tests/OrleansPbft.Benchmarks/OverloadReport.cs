@@ -17,22 +17,29 @@ internal static class OverloadReport
             Clients = 100,
             Bundle = 1,
             Duration = duration,
-            OpenLoop = new(5, IsMultiple: true),
         };
         var memory = new MemoryWatch(pids);
         using var done = new CancellationTokenSource();
         var watching = memory.WatchAsync(done.Token);
-        var report = await BenchRun.RunAsync(
-            target,
-            options,
-            TimeSpan.FromSeconds(10),
-            ConsoleIo.System,
+        var io = ConsoleIo.System;
+        await using var run = new BenchRun(target, options, io);
+        // A client refuses a call at once if another one waits, because it would wait too long.
+        var (loops, warmup) = await run.WarmUpAsync(
+            new()
+            {
+                RequestTimeout = TimeSpan.FromSeconds(10),
+                MaxWaitingCalls = 1,
+                SharesRequests = false,
+            },
             CancellationToken.None
         );
+        var (report, overload) = await new OpenLoopRun(run, options, loops, io).MeasureAsync(multiple: 5, warmup);
         await done.CancelAsync();
         await watching;
         var result = report.ToResult();
         Console.WriteLine(result.Text);
+        foreach (var line in overload.Lines())
+            Console.WriteLine(line);
         memory.Print();
         return result.ExitCode;
     }

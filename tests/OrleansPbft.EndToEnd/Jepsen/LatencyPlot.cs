@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Security;
 using System.Text;
-using OrleansPbft.ClientConsole.Cost;
+using OrleansPbft.Simulator.Commands;
 
 namespace OrleansPbft.EndToEnd.Jepsen;
 

@@ -29,10 +29,8 @@ public sealed class ConsoleProgramTests
     [InlineData("fault list all", "takes no mode")]
     [InlineData("fault 2 lie now", "now")]
     [InlineData("demo frob", "The scenarios are four-steps, silent,")]
-    [InlineData("demo lie --generals 7", "has no generals")]
+    [InlineData("demo lie --traitors 1", "has no generals")]
     [InlineData("demo lie --pause", "on a terminal")]
-    [InlineData("demo generals --generals 3", "4 to 64")]
-    [InlineData("demo generals --generals 4 --traitors 4", "0 to 3")]
     [InlineData("demo generals --traitors -1", "0 or more")]
     [InlineData("bench --clients=0 --reads=200", "--reads")]
     [InlineData("stauts", "'stauts'. Did you mean 'status'?")]
@@ -118,7 +116,6 @@ public sealed class ConsoleProgramTests
                     "status",
                     "bench",
                     "demo",
-                    "cost",
                     "completion",
                 ],
             verb => Assert.Contains($"\n  {verb} ", output, StringComparison.Ordinal)

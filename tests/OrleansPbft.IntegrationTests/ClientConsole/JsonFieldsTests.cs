@@ -29,12 +29,8 @@ public sealed class JsonFieldsTests(TestCluster cluster) : IClassFixture<TestClu
     [InlineData("phases", "phases --once")]
     [InlineData("bench", "bench --clients 2 --bundle 4 --operations 16 --warmup 0")]
     [InlineData("bench", "bench --clients 2 --bundle 4 --operations 16 --warmup 0 --reads 50")]
-    [InlineData("simulate", "simulate --seeds 1..2 --byzantine 0 --ops 5")]
-    [InlineData("simulate --seed", "simulate --seed 3 --byzantine 0 --ops 5")]
-    [InlineData("cost", "cost --from 4 --to 4 --batch 2 --requests 4")]
     [InlineData("demo", "demo")]
     [InlineData("demo SCENARIO", "demo four-steps")]
-    [InlineData("demo SCENARIO", "demo generals --generals 4 --seed 1")]
     [InlineData("completion", "completion zsh")]
     public async Task A_verb_answers_with_the_members_that_are_documented(string row, string line)
     {

@@ -61,7 +61,7 @@ public sealed class CheckerTests
     [InlineData(3, 331, false)]
     public void Agreed_time_fails_when_too_few_honest_clocks_are_near_a_timestamp(int honest, int seconds, bool passes)
     {
-        var clocks = Enumerable.Repeat(new Cluster.LoopOptions(), honest).ToArray();
+        var clocks = Enumerable.Repeat(new Simulator.Cluster.LoopOptions(), honest).ToArray();
         clocks[1] = new() { ClockOffset = TimeSpan.FromMinutes(5) };
         var checker = new AgreedTimeChecker(new() { Cluster = new(4) }, clocks);
         var now = VirtualTime.Start.Plus(TimeSpan.FromHours(1));

@@ -1,4 +1,5 @@
 using System.Threading.Channels;
+using OrleansPbft.Benchmarks;
 using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Bench;
 using OrleansPbft.Tests;
@@ -8,47 +9,6 @@ namespace OrleansPbft.ClientConsole.Tests.Bench;
 public sealed class OpenLoopTests
 {
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
-
-    [Theory]
-    [InlineData("5x", 5, true, 5_000)]
-    [InlineData("0.5x", 0.5, true, 500)]
-    [InlineData("20000", 20_000, false, 20_000)]
-    [InlineData("2.5", 2.5, false, 2.5)]
-    public void A_rate_is_a_number_or_a_multiple(string text, double value, bool isMultiple, double perSecond)
-    {
-        Assert.True(OpenLoopRate.TryParse(text, out var rate));
-        Assert.Equal(new(value, isMultiple), rate.Value);
-        Assert.Equal(perSecond, rate.Value.PerSecond(capacity: 1_000));
-    }
-
-    [Theory]
-    [InlineData("")]
-    [InlineData("x")]
-    [InlineData("0")]
-    [InlineData("-5")]
-    [InlineData("5 x")]
-    [InlineData("1e3")]
-    [InlineData("NaN")]
-    [InlineData("99999999")]
-    public void An_invalid_rate_is_refused(string text) => Assert.False(OpenLoopRate.TryParse(text, out _));
-
-    [Fact]
-    public void An_open_loop_accepts_neither_reads_nor_a_number_of_operations()
-    {
-        Assert.Empty(new BenchOptions { OpenLoop = new(5, true) }.Problems());
-        Assert.Equal(
-            [
-                "An open loop only writes. Leave out --reads.",
-                "An open loop ends after a time. Use --duration, not --operations.",
-            ],
-            new BenchOptions
-            {
-                OpenLoop = new(5, true),
-                Reads = 1,
-                Operations = 9,
-            }.Problems()
-        );
-    }
 
     /// <summary>
     /// Requests begin on schedule, even if none is answered. Their latency counts from the scheduled time.
@@ -152,14 +112,14 @@ public sealed class OpenLoopTests
     [Fact]
     public void Recovery_is_the_first_second_with_90_percent_of_the_rate_before()
     {
-        Assert.Equal(2, OpenLoopRun.RecoveredAfter([10, 899, 900, 100], capacity: 1000));
-        Assert.Null(OpenLoopRun.RecoveredAfter([10, 899], capacity: 1000));
+        Assert.Equal(2, OverloadResult.RecoveredAfter([10, 899, 900, 100], capacity: 1000));
+        Assert.Null(OverloadResult.RecoveredAfter([10, 899], capacity: 1000));
     }
 
     [Fact]
     public void The_report_shows_the_offered_load_the_shares_and_the_recovery()
     {
-        var lines = new BenchOverload
+        var lines = new OverloadResult
         {
             CapacityPerSecond = 1000,
             OfferedPerSecond = 5000,

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
 
-namespace OrleansPbft.ClientConsole.Cost;
+namespace OrleansPbft.Simulator.Commands;
 
 /// <summary>One panel of a plot over n. Lines show the formula, and dots the measurements.</summary>
 /// <param name="Title">The title.</param>

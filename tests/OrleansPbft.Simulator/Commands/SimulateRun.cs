@@ -2,9 +2,8 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Text;
 using System.Text.Json.Nodes;
-using OrleansPbft.Simulator;
 
-namespace OrleansPbft.ClientConsole.Simulate;
+namespace OrleansPbft.Simulator.Commands;
 
 /// <summary>Runs simulations, and shows their progress and results.</summary>
 internal static class SimulateRun
@@ -17,7 +16,7 @@ internal static class SimulateRun
     private static readonly TimeSpan ShowEvery = TimeSpan.FromMilliseconds(250);
 
     /// <summary>Runs all seeds, and then makes the first failing plan smaller.</summary>
-    public static VerbResult Sweep(SimulateOptions options, ConsoleIo io, CancellationToken cancelled)
+    public static CommandResult Sweep(SimulateOptions options, CommandIo io, CancellationToken cancelled)
     {
         var watch = Stopwatch.StartNew();
         var shown = TimeSpan.Zero;
@@ -56,7 +55,7 @@ internal static class SimulateRun
     }
 
     /// <summary>Runs one plan, and writes what happens if there should be a trace.</summary>
-    public static VerbResult One(SimulationPlan plan, SimulateOptions options, TextWriter trace)
+    public static CommandResult One(SimulationPlan plan, SimulateOptions options, TextWriter trace)
     {
         if (options.Trace)
             trace.Write(plan.ToString());
@@ -77,7 +76,7 @@ internal static class SimulateRun
         }
     }
 
-    private static VerbResult Result(SimulationPlan plan, SimulationReport? report, string? violation)
+    private static CommandResult Result(SimulationPlan plan, SimulationReport? report, string? violation)
     {
         var json = new JsonObject
         {
@@ -87,14 +86,11 @@ internal static class SimulateRun
             ["occurrences"] = report is null ? null : Occurrences(report),
         };
         return report is null
-            ? VerbResult.Done([.. LinesOf(violation!), .. LinesOf($"{plan}replay: {plan.Replay}")], json) with
-            {
-                ExitCode = ExitCode.Failure,
-            }
-            : VerbResult.Done(LinesOf($"{plan}{report}every property holds"), json);
+            ? new(Passed: false, $"{violation}\n{plan}replay: {plan.Replay}", json)
+            : new(Passed: true, $"{plan}{report}every property holds", json);
     }
 
-    private static VerbResult Describe(
+    private static CommandResult Describe(
         SimulationSweep sweep,
         SimulationPlan? smallest,
         TimeSpan elapsed,
@@ -183,15 +179,8 @@ internal static class SimulateRun
             CultureInfo.InvariantCulture,
             $"{missing.Count:N0} of {report.Expected.Count} kinds of events never happened"
         );
-        var isGood = sweep.Failures.Count == 0 && sweep.Runs == sweep.Wanted;
-        return VerbResult.Done(LinesOf(text.ToString()), json) with
-        {
-            ExitCode = isGood ? ExitCode.Done : ExitCode.Failure,
-        };
+        return new(Passed: sweep.Failures.Count == 0 && sweep.Runs == sweep.Wanted, text.ToString(), json);
     }
-
-    /// <summary>Splits text into lines. The text comes from this program, so its line ends can be trusted.</summary>
-    private static string[] LinesOf(string text) => text.ReplaceLineEndings("\n").Split('\n');
 
     private static JsonObject Occurrences(SimulationReport report)
     {

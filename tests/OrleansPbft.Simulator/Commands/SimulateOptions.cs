@@ -1,7 +1,6 @@
 using System.Globalization;
-using OrleansPbft.Simulator;
 
-namespace OrleansPbft.ClientConsole.Simulate;
+namespace OrleansPbft.Simulator.Commands;
 
 /// <summary>The options of simulations.</summary>
 /// <param name="First">The first seed.</param>

@@ -1,14 +1,13 @@
 using System.CommandLine;
-using OrleansPbft.ClientConsole.Cost;
 using OrleansPbft.Core;
 using OrleansPbft.Simulator.Costs;
 
-namespace OrleansPbft.ClientConsole.Verbs;
+namespace OrleansPbft.Simulator.Commands;
 
 /// <summary>cost: measures what one request costs in a simulated cluster, and compares it with the formula.</summary>
-internal static class CostVerb
+internal static class CostCommand
 {
-    public static Command Create(VerbContext context)
+    public static Command Create(CommandIo io)
     {
         var from = Number("--from", "The smallest n: 4 or more.", 4);
         var to = Number("--to", "The largest n: at most 64. n grows in steps of 3.", 31);
@@ -35,7 +34,7 @@ internal static class CostVerb
             HelpName = "mode",
         };
         var svg = new Option<FileInfo?>("--svg") { Description = "Also write a plot to this file.", HelpName = "file" };
-        var verb = new Command("cost", "Count the messages and bytes for a request.")
+        var command = new Command("cost", "Count the messages and bytes for a request.")
         {
             from,
             to,
@@ -44,8 +43,9 @@ internal static class CostVerb
             seed,
             authentication,
             svg,
+            io.Json,
         };
-        context.SetAction(verb, (parse, cancelled) =>
+        io.SetAction(command, (parse, cancelled) =>
         {
             var options = new CostOptions
             {
@@ -58,15 +58,15 @@ internal static class CostVerb
             };
             var plans = options.Plans();
             return Task.Run(
-                () => Measure(context.Io, options, plans, parse.GetValue(svg), cancelled),
+                () => Measure(io, options, plans, parse.GetValue(svg), cancelled),
                 CancellationToken.None
             );
         });
-        return verb;
+        return command;
     }
 
-    private static VerbResult Measure(
-        ConsoleIo io,
+    private static CommandResult Measure(
+        CommandIo io,
         CostOptions options,
         IReadOnlyList<CostPlan> plans,
         FileInfo? svg,

@@ -2,7 +2,7 @@ using System.Globalization;
 using OrleansPbft.Core;
 using OrleansPbft.Simulator.Costs;
 
-namespace OrleansPbft.ClientConsole.Cost;
+namespace OrleansPbft.Simulator.Commands;
 
 /// <summary>The clusters to measure.</summary>
 internal sealed record CostOptions

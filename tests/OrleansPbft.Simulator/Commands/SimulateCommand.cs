@@ -1,18 +1,16 @@
 using System.CommandLine;
-using OrleansPbft.ClientConsole.Simulate;
 using OrleansPbft.Core;
-using OrleansPbft.Simulator;
 
-namespace OrleansPbft.ClientConsole.Verbs;
+namespace OrleansPbft.Simulator.Commands;
 
 /// <summary>
 /// simulate: runs whole clusters in this process with virtual time and random faults, and checks every property.
 /// </summary>
-internal static class SimulateVerb
+internal static class SimulateCommand
 {
     private const int ShrinkRuns = 200;
 
-    public static Command Create(VerbContext context)
+    public static Command Create(CommandIo io)
     {
         var seed = new Option<ulong?>("--seed") { Description = "Run this seed.", HelpName = "number" };
         var seeds = new Option<string?>("--seeds")
@@ -71,7 +69,7 @@ internal static class SimulateVerb
             HelpName = "runs",
             DefaultValueFactory = static _ => ShrinkRuns,
         };
-        var verb = new Command("simulate", "Check simulated clusters with random faults.")
+        var command = new Command("simulate", "Check simulated clusters with random faults.")
         {
             seed,
             seeds,
@@ -87,8 +85,9 @@ internal static class SimulateVerb
             trace,
             filter,
             shrink,
+            io.Json,
         };
-        context.SetAction(verb, (parse, cancelled) =>
+        io.SetAction(command, (parse, cancelled) =>
         {
             var changes = new PlanChanges
             {
@@ -121,7 +120,7 @@ internal static class SimulateVerb
             var (first, last) = SimulateOptions.ReadSeeds(range ?? single ?? "1..200");
             // Printed first, so that a stopped run can be repeated.
             if (wanted is not null)
-                context.Io.Errors.WriteLine($"seeds {first}..{last}");
+                io.Errors.WriteLine($"seeds {first}..{last}");
             var count = parse.GetValue(jobs) ?? Environment.ProcessorCount;
             if (count < 1)
                 throw new UsageException("--jobs must be 1 or more.");
@@ -135,23 +134,16 @@ internal static class SimulateVerb
                 parse.GetValue(shrink)
             );
             if (!isOne)
-                return Task.Run(() => SimulateRun.Sweep(options, context.Io, cancelled), CancellationToken.None);
+                return Task.Run(() => SimulateRun.Sweep(options, io, cancelled), CancellationToken.None);
 
             // A trace goes to standard output. If the answer there is JSON, the trace goes to standard error.
             var one = parse.GetValue(plan) is { } text
                 ? SimulationPlan.Parse(text)
                 : SimulationPlan.Draw(first, changes);
-            return Task.Run(
-                () =>
-                    SimulateRun.One(
-                        one,
-                        options,
-                        context.Options.IsJson(parse) ? context.Io.Errors : context.Io.Output
-                    ),
-                CancellationToken.None
-            );
+            var traceTo = parse.GetValue(io.Json) ? io.Errors : io.Output;
+            return Task.Run(() => SimulateRun.One(one, options, traceTo), CancellationToken.None);
         });
-        return verb;
+        return command;
     }
 
     private static Option<int?> Number(string name, string description) =>

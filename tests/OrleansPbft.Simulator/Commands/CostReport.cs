@@ -2,96 +2,86 @@ using System.Globalization;
 using System.Text.Json.Nodes;
 using OrleansPbft.Core;
 using OrleansPbft.Simulator.Costs;
-using Spectre.Console;
-using Spectre.Console.Rendering;
 
-namespace OrleansPbft.ClientConsole.Cost;
+namespace OrleansPbft.Simulator.Commands;
 
 /// <summary>Shows the measurements beside the formula, as tables and as JSON.</summary>
 internal sealed class CostReport(CostOptions options, IReadOnlyList<CostPoint> points)
 {
+    private const int ColumnsWithFormula = 124;
+
     /// <summary>The default K. This many batches share the cost of one checkpoint.</summary>
     private static readonly int DefaultInterval = new ProtocolOptions { Cluster = new(4) }.CheckpointInterval;
 
     private bool IsEqual => points.All(static point => point.Differences.Count == 0);
 
-    /// <summary>Makes the result of the verb. It is a failure if measurement and formula differ.</summary>
-    public VerbResult ToResult(ConsoleIo io, string? svg)
+    /// <summary>Makes the result of the command. It is a failure if measurement and formula differ.</summary>
+    public CommandResult ToResult(CommandIo io, string? svg)
     {
-        var parts = new List<IRenderable>
-        {
-            new Text(
-                "The cost of one request, with equal delays and without faults or loss.\n"
-                    + $"{options.Requests} requests or more in each cluster, each a put of {points[0].OperationBytes} bytes.\n"
-                    + $"Its result has {points[0].ResultsBytes} bytes. Messages of a replica to itself do not count.\n"
-                    + "formula for messages: the request, n replies, and 1/b of n - 1 PRE-PREPAREs,\n"
-                    + "  (n - 1)² PREPAREs and n(n - 1) COMMITs.\n"
-                    + $"checkpoint: the request's share of n(n - 1) CHECKPOINTs every {DefaultInterval} batches,\n"
-                    + "  not included in the messages.\n"
-            ),
-        };
+        List<string> parts =
+        [
+            "The cost of one request, with equal delays and without faults or loss.",
+            $"{options.Requests} requests or more in each cluster, each a put of {points[0].OperationBytes} bytes.",
+            $"Its result has {points[0].ResultsBytes} bytes. Messages of a replica to itself do not count.",
+            "formula for messages: the request, n replies, and 1/b of n - 1 PRE-PREPAREs,",
+            "  (n - 1)² PREPAREs and n(n - 1) COMMITs.",
+            $"checkpoint: the request's share of n(n - 1) CHECKPOINTs every {DefaultInterval} batches,",
+            "  not included in the messages.",
+            "",
+        ];
         foreach (var mode in points.GroupBy(static point => point.Plan.Authentication))
         {
-            parts.Add(new Text($"mode {mode.Key}"));
+            parts.Add($"mode {mode.Key}");
             parts.Add(TableOf(io, mode));
-            parts.Add(new Text(""));
+            parts.Add("");
         }
 
         if (options.From == points.Max(static point => point.Plan.Replicas))
             AddKinds(io, parts);
         foreach (var point in points.Where(static point => point.Differences.Count > 0))
-            parts.Add(Screen.Cell(Difference(point), Screen.Bad));
+            parts.Add(Difference(point));
         parts.Add(
-            Screen.Cell(
-                IsEqual
-                    ? $"the measurements match the formula, by kind and to the byte, in all {points.Count} clusters"
-                    : "the measurements do not match the formula, see above",
-                IsEqual ? Screen.Good : Screen.Bad
-            )
+            IsEqual
+                ? $"the measurements match the formula, by kind and to the byte, in all {points.Count} clusters"
+                : "the measurements do not match the formula, see above"
         );
         if (svg is not null)
-            parts.Add(new Text($"plot: {svg}"));
-        return VerbResult.Drawn(io, parts, ToJson(svg)) with { ExitCode = IsEqual ? ExitCode.Done : ExitCode.Failure };
+            parts.Add($"plot: {svg}");
+        return new(IsEqual, string.Join('\n', parts), ToJson(svg));
     }
 
-    private static Table TableOf(ConsoleIo io, IEnumerable<CostPoint> points)
+    private static string TableOf(CommandIo io, IEnumerable<CostPoint> points)
     {
         string[] counts = ["messages", "bytes", "signatures", "MACs", "delays"];
-        var table = Screen.Numbers(
-            io,
+        var table = new TextTable(
             ["n", "f", "batch", .. counts.SelectMany(name => Beside(io, name, "formula")), "checkpoint"]
         );
         foreach (var point in points)
         {
             var (measured, formula) = (point.NormalCase, point.NormalCaseFormula);
             table.AddRow([
-                Screen.Cell(point.Plan.Replicas),
-                Screen.Cell(new ClusterSize(point.Plan.Replicas).MaxFaulty),
-                Screen.Cell(point.Plan.Batch),
+                point.Plan.Replicas,
+                new ClusterSize(point.Plan.Replicas).MaxFaulty,
+                point.Plan.Batch,
                 .. Beside(io, Cell(measured.Messages), Cell(formula.Messages)),
                 .. Beside(io, Cell(measured.Bytes), Cell(formula.Bytes)),
                 .. Beside(io, Cell(measured.Signatures), Cell(formula.Signatures)),
                 .. Beside(io, Cell(measured.Macs), Cell(formula.Macs)),
-                .. Beside(
-                    io,
-                    Screen.Cell(Number(point.LatencyDelays)),
-                    Screen.Cell(CostFormula.LatencyDelays(point.Plan.Batch))
-                ),
-                Screen.Cell(Number(CheckpointPerRequest(point))),
+                .. Beside(io, Number(point.LatencyDelays), Number(CostFormula.LatencyDelays(point.Plan.Batch))),
+                Number(CheckpointPerRequest(point)),
             ]);
 
-            Text Cell(long count) => Screen.Cell(Number((double)count / point.Requests));
+            string Cell(long count) => Number((double)count / point.Requests);
         }
 
-        return table;
+        return table.ToString();
     }
 
     /// <summary>Adds a table with each kind of message. This is for reports with only one n.</summary>
-    private void AddKinds(ConsoleIo io, List<IRenderable> parts)
+    private void AddKinds(CommandIo io, List<string> parts)
     {
-        parts.Add(new Text("for each request, by kind"));
-        var table = Screen.Numbers(
-            io,
+        parts.Add("for each request, by kind");
+        var table = new TextTable(
             [
                 "mode",
                 "batch",
@@ -113,28 +103,26 @@ internal sealed class CostReport(CostOptions options, IReadOnlyList<CostPoint> p
                 var share =
                     kind == MessageKind.Checkpoint ? (double)DefaultInterval * point.Plan.Batch : point.Requests;
                 table.AddRow([
-                    Screen.Cell(point.Plan.Authentication),
-                    Screen.Cell(point.Plan.Batch),
-                    Screen.Cell(kind),
+                    point.Plan.Authentication,
+                    point.Plan.Batch,
+                    kind,
                     .. Beside(io, Cell(measured.Messages), Cell(formula.Messages)),
                     .. Beside(io, Cell(measured.Bytes), Cell(formula.Bytes)),
                     Cell(measured.Signatures),
                     Cell(measured.Macs),
                 ]);
 
-                Text Cell(long count) => Screen.Cell(Number(count / share));
+                string Cell(long count) => Number(count / share);
             }
         }
 
-        parts.Add(table);
-        parts.Add(new Text(""));
+        parts.Add(table.ToString());
+        parts.Add("");
     }
 
-    /// <summary>
-    /// Puts the formula beside a measurement. A terminal has no room for it, but the report says if they differ.
-    /// </summary>
-    private static T[] Beside<T>(ConsoleIo io, T measured, T formula) =>
-        io.WritesTerminal ? [measured] : [measured, formula];
+    /// <summary>Puts the formula beside a measurement, if there is room. The last line says if they differ.</summary>
+    private static string[] Beside(CommandIo io, string measured, string formula) =>
+        io.Columns < ColumnsWithFormula ? [measured] : [measured, formula];
 
     private JsonObject ToJson(string? svg) =>
         new()

@@ -1,4 +1,4 @@
-namespace OrleansPbft.ClientConsole.Cost;
+namespace OrleansPbft.Simulator.Commands;
 
 /// <summary>One line of a plot, with its dots.</summary>
 /// <param name="Colour">The number of its colour, from 0.</param>

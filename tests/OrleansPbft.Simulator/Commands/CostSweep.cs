@@ -1,7 +1,7 @@
 using System.Globalization;
 using OrleansPbft.Simulator.Costs;
 
-namespace OrleansPbft.ClientConsole.Cost;
+namespace OrleansPbft.Simulator.Commands;
 
 /// <summary>
 /// Measures many clusters, several at the same time, and shows the progress. The results have the order of the plans.
@@ -10,7 +10,7 @@ internal static class CostSweep
 {
     /// <summary>Measures all plans.</summary>
     /// <exception cref="OperationCanceledException">It was cancelled.</exception>
-    public static IReadOnlyList<CostPoint> Run(IReadOnlyList<CostPlan> plans, ConsoleIo io, CancellationToken cancelled)
+    public static IReadOnlyList<CostPoint> Run(IReadOnlyList<CostPlan> plans, CommandIo io, CancellationToken cancelled)
     {
         var points = new CostPoint[plans.Count];
         var done = 0;

@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace OrleansPbft.ClientConsole.Cost;
+namespace OrleansPbft.Simulator.Commands;
 
 /// <summary>The scale of an axis.</summary>
 /// <param name="Min">The value at the beginning.</param>

@@ -3,7 +3,7 @@ using System.Text;
 using OrleansPbft.Core;
 using OrleansPbft.Simulator.Costs;
 
-namespace OrleansPbft.ClientConsole.Cost;
+namespace OrleansPbft.Simulator.Commands;
 
 /// <summary>
 /// Draws the measurements as SVG, with panels for messages, bytes, signatures, MACs and latency. The same points always

@@ -1,7 +1,7 @@
-namespace OrleansPbft.ClientConsole.Bench;
+namespace OrleansPbft.Benchmarks;
 
 /// <summary>The additional results of an open loop.</summary>
-internal sealed record BenchOverload
+internal sealed record OverloadResult
 {
     /// <summary>The requests per second that closed loops of the same clients reached just before.</summary>
     public required double CapacityPerSecond { get; init; }
@@ -23,6 +23,13 @@ internal sealed record BenchOverload
     /// within 20 s.
     /// </summary>
     public required int? RecoveredAfterSeconds { get; init; }
+
+    /// <summary>Finds the first second in which 90 % of the capacity was answered; null if there is none.</summary>
+    public static int? RecoveredAfter(List<long> answeredPerSecond, double capacity)
+    {
+        var second = answeredPerSecond.FindIndex(answered => answered >= 0.9 * capacity);
+        return second < 0 ? null : second;
+    }
 
     /// <summary>The lines of the report.</summary>
     public IEnumerable<string> Lines()

@@ -1,16 +1,16 @@
-using OrleansPbft.ClientConsole.Tests.Support;
+using OrleansPbft.Simulator.Commands;
 
-namespace OrleansPbft.ClientConsole.Tests;
+namespace OrleansPbft.Simulation.Tests.Commands;
 
 /// <summary>
 /// Simulations from the command line: what they print, how they end, and that the printed command repeats a failure.
 /// </summary>
-public sealed class SimulateVerbTests
+public sealed class SimulateCommandTests
 {
     [Fact]
     public async Task A_sweep_ends_with_its_counts()
     {
-        var run = await ConsoleRun.OfAsync("simulate", "--seeds", "1..6", "--byzantine", "0", "--ops", "20");
+        var run = await SimulatorRun.OfAsync("simulate", "--seeds", "1..6", "--byzantine", "0", "--ops", "20");
 
         Assert.Equal((ExitCode.Done, ""), (run.ExitCode, run.Errors));
         Assert.Contains("6 runs in ", run.Output, StringComparison.Ordinal);
@@ -23,8 +23,8 @@ public sealed class SimulateVerbTests
     [Fact]
     public async Task New_seeds_are_printed_first_and_differ_each_time()
     {
-        var one = await ConsoleRun.OfAsync("simulate", "--new", "2", "--byzantine", "0", "--ops", "5");
-        var another = await ConsoleRun.OfAsync("simulate", "--new", "2", "--byzantine", "0", "--ops", "5");
+        var one = await SimulatorRun.OfAsync("simulate", "--new", "2", "--byzantine", "0", "--ops", "5");
+        var another = await SimulatorRun.OfAsync("simulate", "--new", "2", "--byzantine", "0", "--ops", "5");
 
         Assert.Matches(@"^seeds \d+\.\.\d+\n$", one.Errors);
         Assert.NotEqual(one.Errors, another.Errors);
@@ -34,7 +34,7 @@ public sealed class SimulateVerbTests
     [Fact]
     public async Task A_replica_that_could_copy_only_a_part_of_its_saved_state_fetches_the_rest()
     {
-        var run = await ConsoleRun.OfAsync("simulate", "--plan", "seed=539547987813,byzantine=0,ops=5");
+        var run = await SimulatorRun.OfAsync("simulate", "--plan", "seed=539547987813,byzantine=0,ops=5");
 
         Assert.Equal(ExitCode.Done, run.ExitCode);
     }
@@ -42,7 +42,7 @@ public sealed class SimulateVerbTests
     [Fact]
     public async Task Two_Byzantine_replicas_of_four_make_a_sweep_fail_and_the_printed_command_repeats_it()
     {
-        var sweep = await ConsoleRun.OfAsync(
+        var sweep = await SimulatorRun.OfAsync(
             "simulate",
             "--seeds",
             "1..12",
@@ -58,19 +58,23 @@ public sealed class SimulateVerbTests
         Assert.Equal(ExitCode.Failure, sweep.ExitCode);
         Assert.InRange(sweep.Json.GetProperty("failed").GetInt32(), 1, 12);
         var replay = sweep.Json.GetProperty("smallest").GetString()!;
-        Assert.StartsWith("dotnet run --project client -- simulate --plan seed=", replay, StringComparison.Ordinal);
+        Assert.StartsWith(
+            "dotnet run --project tests/OrleansPbft.Simulator -- simulate --plan seed=",
+            replay,
+            StringComparison.Ordinal
+        );
 
-        var again = await ConsoleRun.OfAsync("simulate", "--plan", replay.Split(' ')[^1]);
+        var again = await SimulatorRun.OfAsync("simulate", "--plan", replay.Split(' ')[^1]);
 
         Assert.Equal(ExitCode.Failure, again.ExitCode);
-        Assert.Contains(replay, again.Errors, StringComparison.Ordinal);
+        Assert.Contains(replay, again.Output, StringComparison.Ordinal);
     }
 
     [Fact]
     public async Task The_number_of_jobs_does_not_change_the_result()
     {
-        var one = await ConsoleRun.OfAsync("simulate", "--seeds", "1..8", "--byzantine", "0", "--jobs", "1", "--json");
-        var three = await ConsoleRun.OfAsync(
+        var one = await SimulatorRun.OfAsync("simulate", "--seeds", "1..8", "--byzantine", "0", "--jobs", "1", "--json");
+        var three = await SimulatorRun.OfAsync(
             "simulate",
             "--seeds",
             "1..8",
@@ -90,7 +94,7 @@ public sealed class SimulateVerbTests
     [Fact]
     public async Task A_trace_shows_only_the_lines_that_match_the_filters()
     {
-        var run = await ConsoleRun.OfAsync(
+        var run = await SimulatorRun.OfAsync(
             "simulate",
             "--seed",
             "3",
@@ -137,7 +141,7 @@ public sealed class SimulateVerbTests
     [InlineData("--minutes must be", "--seed", "1", "--minutes", "0")]
     public async Task Invalid_simulation_options_are_refused(string reason, params string[] arguments)
     {
-        var run = await ConsoleRun.OfAsync(["simulate", .. arguments]);
+        var run = await SimulatorRun.OfAsync(["simulate", .. arguments]);
 
         Assert.Equal(ExitCode.Usage, run.ExitCode);
         Assert.Contains(reason, run.Errors, StringComparison.Ordinal);

@@ -1,7 +1,8 @@
 using OrleansPbft.Client;
+using OrleansPbft.ClientConsole.Bench;
 using OrleansPbft.Core;
 
-namespace OrleansPbft.ClientConsole.Bench;
+namespace OrleansPbft.Benchmarks;
 
 /// <summary>
 /// One client of an open loop. Its requests begin on schedule, no matter how many are still unanswered.

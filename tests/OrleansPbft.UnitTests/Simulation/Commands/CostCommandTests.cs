@@ -1,14 +1,14 @@
 using System.Xml.Linq;
-using OrleansPbft.ClientConsole.Tests.Support;
+using OrleansPbft.Simulator.Commands;
 using OrleansPbft.Tests;
 
-namespace OrleansPbft.ClientConsole.Tests;
+namespace OrleansPbft.Simulation.Tests.Commands;
 
 /// <summary>
 /// The cost of a request, from the command line: the measured numbers match the formula, and the plot and
 /// docs/internals/cost.md show them.
 /// </summary>
-public sealed class CostVerbTests : IDisposable
+public sealed class CostCommandTests : IDisposable
 {
     private static readonly XNamespace Svg = "http://www.w3.org/2000/svg";
 
@@ -18,10 +18,10 @@ public sealed class CostVerbTests : IDisposable
     public async Task The_json_output_has_the_measurements_and_the_formula_and_is_reproducible()
     {
         string[] arguments = ["cost", "--from", "4", "--to", "7", "--batch", "1,3", "--requests", "6", "--json"];
-        var run = await ConsoleRun.OfAsync(arguments);
+        var run = await SimulatorRun.OfAsync(arguments);
 
         Assert.Equal(ExitCode.Done, run.ExitCode);
-        Assert.Equal(run.Output, (await ConsoleRun.OfAsync(arguments)).Output);
+        Assert.Equal(run.Output, (await SimulatorRun.OfAsync(arguments)).Output);
         Assert.True(run.Json.GetProperty("equal").GetBoolean());
         var points = run.Json.GetProperty("points").EnumerateArray().ToArray();
         Assert.Equal(8, points.Length);
@@ -64,7 +64,7 @@ public sealed class CostVerbTests : IDisposable
     [Fact]
     public async Task The_text_has_a_row_for_each_cluster_and_for_each_kind_of_message()
     {
-        var run = await ConsoleRun.OfAsync(
+        var run = await SimulatorRun.OfAsync(
             "cost",
             "--from",
             "4",
@@ -93,7 +93,7 @@ public sealed class CostVerbTests : IDisposable
     public async Task The_plot_is_svg_with_a_dot_for_each_number_and_names_for_its_axes()
     {
         var path = Path.Combine(_directory.FullName, "cost.svg");
-        var run = await ConsoleRun.OfAsync(
+        var run = await SimulatorRun.OfAsync(
             "cost",
             "--from",
             "4",
@@ -107,7 +107,7 @@ public sealed class CostVerbTests : IDisposable
             path
         );
         var first = await File.ReadAllTextAsync(path, TestContext.Current.CancellationToken);
-        await ConsoleRun.OfAsync(
+        await SimulatorRun.OfAsync(
             "cost",
             "--from",
             "4",
@@ -160,7 +160,7 @@ public sealed class CostVerbTests : IDisposable
     [Trait("Category", "Long")]
     public async Task The_cost_page_matches_the_measurements()
     {
-        var run = await ConsoleRun.OfAsync("cost", "--from", "4", "--to", "7");
+        var run = await SimulatorRun.OfAsync("cost", "--from", "4", "--to", "7");
         var page = Rows(
                 await File.ReadAllTextAsync(
                     Path.Combine(Repository.Root, "docs", "internals", "cost.md"),
@@ -185,7 +185,7 @@ public sealed class CostVerbTests : IDisposable
     [InlineData("1 to 8192 requests can be measured, not 0", "--requests", "0")]
     public async Task Invalid_cost_options_are_refused(string reason, params string[] arguments)
     {
-        var run = await ConsoleRun.OfAsync(["cost", .. arguments]);
+        var run = await SimulatorRun.OfAsync(["cost", .. arguments]);
 
         Assert.Equal((ExitCode.Usage, ""), (run.ExitCode, run.Output));
         Assert.Contains(reason, run.Errors, StringComparison.Ordinal);
