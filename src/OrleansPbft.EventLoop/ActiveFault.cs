@@ -61,10 +61,10 @@ internal sealed class ActiveFault
     }
 
     /// <summary>Returns true when a machine gets to see an input.</summary>
-    public bool Takes(in Input input)
+    public bool Accepts(in Input input)
     {
         lock (_gate)
-            return _behaviour.Takes(input);
+            return _behaviour.Accepts(input);
     }
 
     /// <summary>Sends what the faulty replica sends in place of a message.</summary>

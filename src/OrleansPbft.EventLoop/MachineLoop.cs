@@ -214,7 +214,7 @@ internal abstract class MachineLoop
             {
                 if (inputs++ == 0)
                     TellWallClock();
-                if (arrival.IsMessage && fault?.Takes(arrival.Input) == false)
+                if (arrival.IsMessage && fault?.Accepts(arrival.Input) == false)
                     continue;
                 if (arrival.Input.Kind == InputKind.Tick)
                     _wakeAt = Instant.Never;

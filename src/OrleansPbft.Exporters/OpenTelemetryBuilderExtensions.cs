@@ -17,8 +17,6 @@ internal static class OpenTelemetryBuilderExtensions
         TelemetryResource resource
     )
     {
-        ArgumentNullException.ThrowIfNull(settings);
-        ArgumentNullException.ThrowIfNull(resource);
         builder.ConfigureResource(resource.Describe);
         if (settings.Traces)
             builder.WithTracing(static traces => Listen(traces, PbftTelemetry.Name));
@@ -34,9 +32,6 @@ internal static class OpenTelemetryBuilderExtensions
     /// A builder for this source alone, because everything that a builder exports has the same resource.
     /// </param>
     /// <param name="source">The source: a replica, or the clients of the process.</param>
-    /// <param name="resource">Describes who exports the spans.</param>
-    /// <param name="byOtlp">True to send the spans by OTLP, as the environment variables say.</param>
-    /// <param name="onConsole">True to print the spans.</param>
     public static void ExportSpans(
         this IOpenTelemetryBuilder builder,
         string source,
@@ -45,7 +40,6 @@ internal static class OpenTelemetryBuilderExtensions
         bool onConsole
     )
     {
-        ArgumentNullException.ThrowIfNull(resource);
         builder
             .ConfigureResource(resource.Describe)
             .WithTracing(traces =>
@@ -53,17 +47,15 @@ internal static class OpenTelemetryBuilderExtensions
                 Listen(traces, source);
                 if (onConsole)
                     traces.AddProcessor(
-                        new BatchActivityExportProcessor(new InTurn(), scheduledDelayMilliseconds: 500)
+                        new BatchActivityExportProcessor(new SerializedExporter(), scheduledDelayMilliseconds: 500)
                     );
             });
         if (byOtlp)
             builder.UseOtlpExporter();
     }
 
-    /// <summary>
-    /// Prints one span at a time. Each replica has a thread that prints, and their lines must not mix.
-    /// </summary>
-    private sealed class InTurn() : ConsoleActivityExporter(new())
+    /// <summary>Prints one span at a time, so that the lines of the replicas' threads do not mix.</summary>
+    private sealed class SerializedExporter() : ConsoleActivityExporter(new())
     {
         private static readonly Lock Gate = new();
 
@@ -74,7 +66,7 @@ internal static class OpenTelemetryBuilderExtensions
         }
     }
 
-    // Whoever begins a trace decides whether it is recorded (TraceSampling). All other spans follow their parents.
+    // The root span decides whether a trace is recorded (TraceSampling). All other spans follow their parents.
     private static void Listen(TracerProviderBuilder traces, string source) =>
         traces.AddSource(source).SetSampler(new ParentBasedSampler(new AlwaysOffSampler()));
 }

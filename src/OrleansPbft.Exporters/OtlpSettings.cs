@@ -17,11 +17,9 @@ internal sealed class OtlpSettings
 
     private readonly List<string> _problems = [];
 
-    /// <summary>Reads and checks the settings.</summary>
-    /// <param name="configuration">A configuration that includes the environment variables.</param>
+    /// <summary>Reads and checks the settings. The configuration must include the environment variables.</summary>
     public OtlpSettings(IConfiguration configuration)
     {
-        ArgumentNullException.ThrowIfNull(configuration);
         CheckEndpoint(configuration, Endpoint);
         CheckProtocol(configuration, $"{Prefix}PROTOCOL");
         foreach (var signal in Signals)
@@ -52,8 +50,7 @@ internal sealed class OtlpSettings
     /// <summary>True if anything is exported.</summary>
     public bool Any => Traces || Metrics || Logs;
 
-    /// <summary>What is wrong, as sentences for the person who set the variables. The exporter itself would
-    /// say nothing, and export elsewhere or not at all.</summary>
+    /// <summary>The invalid variables, as sentences. The exporter itself would silently ignore them.</summary>
     public IReadOnlyList<string> Problems => _problems;
 
     private static bool IsWanted(IConfiguration configuration, string signal) =>

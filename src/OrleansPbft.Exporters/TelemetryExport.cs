@@ -21,19 +21,18 @@ internal sealed class TelemetryExport : IDisposable
     /// <summary>How long a process that ends waits until the rest is exported.</summary>
     public static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(2);
 
-    private readonly List<Func<int, bool>> _ends = [];
+    private readonly List<Func<int, bool>> _shutdowns = [];
     private readonly ServiceProvider? _own;
 
     /// <summary>Exports what the services of a host are configured to export.</summary>
-    /// <param name="services">The host's services.</param>
     public TelemetryExport(IServiceProvider services)
     {
         if (services.GetService<TracerProvider>() is { } traces)
-            _ends.Add(traces.Shutdown);
+            _shutdowns.Add(traces.Shutdown);
         if (services.GetService<MeterProvider>() is { } metrics)
-            _ends.Add(metrics.Shutdown);
+            _shutdowns.Add(metrics.Shutdown);
         if (services.GetService<LoggerProvider>() is { } logs)
-            _ends.Add(logs.Shutdown);
+            _shutdowns.Add(logs.Shutdown);
     }
 
     private TelemetryExport(ServiceProvider own)
@@ -41,10 +40,8 @@ internal sealed class TelemetryExport : IDisposable
 
     /// <summary>Starts an export that is independent of any host.</summary>
     /// <param name="configuration">A configuration that includes the environment variables.</param>
-    /// <param name="configure">Configures what is exported, and where to.</param>
     public static TelemetryExport Start(IConfiguration configuration, Action<IOpenTelemetryBuilder> configure)
     {
-        ArgumentNullException.ThrowIfNull(configure);
         var services = new ServiceCollection().AddSingleton(configuration);
         configure(services.AddOpenTelemetry());
         return new(services.BuildServiceProvider());
@@ -56,8 +53,8 @@ internal sealed class TelemetryExport : IDisposable
         // All exporters stop at the same time, and each may take the whole time-out. Those that need longer
         // end with the process, which their threads do not keep alive.
         var milliseconds = (int)StopTimeout.TotalMilliseconds;
-        var ended = Task.WhenAll(_ends.Select(end => Task.Run(() => end(milliseconds))));
-        _ends.Clear();
+        var ended = Task.WhenAll(_shutdowns.Select(shutdown => Task.Run(() => shutdown(milliseconds))));
+        _shutdowns.Clear();
         if (ended.Wait(milliseconds))
             _own?.Dispose();
     }

@@ -4,10 +4,7 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.Exporters;
 
-/// <summary>
-/// Says who exports. OpenTelemetry calls this the resource. It is the same on all traces, metrics and logs of a
-/// process.
-/// </summary>
+/// <summary>The OpenTelemetry resource: the attributes on all traces, metrics and logs of a process.</summary>
 /// <param name="ServiceName">The attribute <c>service.name</c>, unless <c>OTEL_SERVICE_NAME</c> gives another.</param>
 internal sealed record TelemetryResource(string ServiceName)
 {

@@ -8,7 +8,6 @@ namespace OrleansPbft.Exporters;
 /// Writes to a terminal, but keeps the text from controlling it. Much of what a person reads there comes from silos,
 /// replicas and clients, and any of them may lie.
 /// </summary>
-/// <param name="terminal">The terminal.</param>
 internal sealed partial class TerminalWriter(TextWriter terminal) : TextWriter(CultureInfo.InvariantCulture)
 {
     /// <summary>
@@ -22,7 +21,6 @@ internal sealed partial class TerminalWriter(TextWriter terminal) : TextWriter(C
     /// </summary>
     public TextWriter Unescaped => terminal;
 
-    /// <inheritdoc/>
     public override Encoding Encoding => terminal.Encoding;
 
     /// <summary>
@@ -30,7 +28,7 @@ internal sealed partial class TerminalWriter(TextWriter terminal) : TextWriter(C
     /// tabs stay. The meaning of JSON does not change.
     /// </summary>
     public static string Escape(string text) =>
-        Steering()
+        ControlCharacters()
             .Replace(text, static found =>
                 string.Create(CultureInfo.InvariantCulture, $"\\u{(int)found.ValueSpan[0]:x4}")
             );
@@ -41,26 +39,20 @@ internal sealed partial class TerminalWriter(TextWriter terminal) : TextWriter(C
     /// </summary>
     public static string EscapeLine(string text) => Escape(text.ReplaceLineEndings("\\n"));
 
-    /// <inheritdoc/>
     public override void Write(char value) => Write(value.ToString());
 
-    /// <inheritdoc/>
     public override void Write(char[] buffer, int index, int count) => Write(new string(buffer, index, count));
 
-    /// <inheritdoc/>
     public override void Write(string? value) => terminal.Write(Escape(value ?? ""));
 
-    /// <inheritdoc/>
     public override void WriteLine() => terminal.WriteLine();
 
-    /// <inheritdoc/>
     public override void WriteLine(string? value) =>
         terminal.WriteLine(IsByLine ? EscapeLine(value ?? "") : Escape(value ?? ""));
 
-    /// <inheritdoc/>
     public override void Flush() => terminal.Flush();
 
     // Control characters, format characters, and the separators of lines and paragraphs.
     [GeneratedRegex(@"(?!\r\n)[\p{Cc}\p{Cf}\p{Zl}\p{Zp}-[\n\t]]")]
-    private static partial Regex Steering();
+    private static partial Regex ControlCharacters();
 }

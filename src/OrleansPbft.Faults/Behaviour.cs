@@ -6,24 +6,18 @@ namespace OrleansPbft.Faults;
 
 /// <summary>Turns the input and output of a correct replica into those of a faulty one.</summary>
 /// <remarks>
-/// <para>It decorates the host's input and output. The machines inside stay correct and do not know about it. This base
-/// class behaves correctly; each mode overrides what it does wrong. Messages that a mode does not know pass through
-/// unchanged.</para> <para>It is deterministic: the same calls and the same seed give the same envelopes. Its memory is
-/// bounded. Not thread-safe.</para>
+/// <para>
+/// It decorates the host's input and output, so the state machines stay correct. This base class changes nothing, and
+/// each mode overrides what it does wrong.
+/// </para>
+/// <para>The same calls and the same seed give the same envelopes. Its memory is bounded. Not thread-safe.</para>
 /// </remarks>
-internal abstract class Behaviour
+internal abstract class Behaviour(BehaviourContext context)
 {
-    /// <summary>How many messages in a thousand are affected by modes that affect only some.</summary>
+    /// <summary>Modes that affect messages at random affect 300 in 1,000.</summary>
     protected const int SomePerMille = 300;
 
     private readonly List<Reply> _replies = [];
-
-    /// <summary>Makes a behaviour.</summary>
-    protected Behaviour(BehaviourContext context)
-    {
-        ArgumentNullException.ThrowIfNull(context);
-        Context = context;
-    }
 
     /// <summary>How often it did something that a correct replica does not do.</summary>
     public long Acts { get; private set; }
@@ -34,14 +28,11 @@ internal abstract class Behaviour
     /// <summary>True if the host should stop driving its machines.</summary>
     public virtual bool IsPaused => false;
 
-    /// <summary>What the behaviour knows about its replica.</summary>
-    protected BehaviourContext Context { get; }
+    protected BehaviourContext Context { get; } = context;
 
     /// <summary>Makes the behaviour for a fault.</summary>
-    public static Behaviour Of(Fault fault, BehaviourContext context)
-    {
-        ArgumentNullException.ThrowIfNull(fault);
-        return fault.Mode switch
+    public static Behaviour Of(Fault fault, BehaviourContext context) =>
+        fault.Mode switch
         {
             FaultMode.Silent => new Silent(context),
             FaultMode.Stuck => new Stuck(context),
@@ -57,25 +48,17 @@ internal abstract class Behaviour
             FaultMode.Crash => new Crash(context),
             _ => throw new ArgumentException($"{fault.Mode} is not a fault.", nameof(fault)),
         };
-    }
 
-    /// <summary>
-    /// Called for each envelope that comes in from a peer or a client, before anything in it is authenticated.
-    /// </summary>
+    /// <summary>Called for each envelope from a peer or a client, before it is authenticated.</summary>
     public virtual void OnReceived(ReadOnlyMemory<byte> envelope) { }
 
-    /// <summary>
-    /// True if the replica's machines, its <see cref="Replica"/> and its <see cref="Leader"/>, get to see an input.
-    /// </summary>
-    public virtual bool Takes(in Input input) => true;
+    /// <summary>False if the input is hidden from the <see cref="Replica"/> and its <see cref="Leader"/>.</summary>
+    public virtual bool Accepts(in Input input) => true;
 
     /// <summary>Adds the envelopes that leave instead of a message.</summary>
     /// <param name="to">The receivers that the correct machine chose.</param>
-    /// <param name="effect">The message.</param>
-    /// <param name="envelopes">Gets the envelopes, in order.</param>
     public void Send(ReplicaSet to, in Effect effect, ICollection<PeerEnvelope> envelopes)
     {
-        ArgumentNullException.ThrowIfNull(envelopes);
         // A replica never lies to itself.
         if (to.Contains(Context.Self))
             envelopes.Add(new(Context.Self, Context.Signer.Sign(effect)));
@@ -84,17 +67,13 @@ internal abstract class Behaviour
             Distort(others, effect, envelopes);
     }
 
-    /// <summary>Adds the envelopes that leave instead of another party's envelope that is passed on.</summary>
-    public void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, ICollection<PeerEnvelope> envelopes)
-    {
-        ArgumentNullException.ThrowIfNull(envelopes);
+    /// <summary>Adds the envelopes that leave instead of another party's envelope that is relayed.</summary>
+    public void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, ICollection<PeerEnvelope> envelopes) =>
         DistortRelay(to, envelope, envelopes);
-    }
 
     /// <summary>Adds the envelopes that leave instead of replies. They are authenticated together.</summary>
     public void Reply(ReadOnlySpan<Reply> replies, ICollection<ClientEnvelope> envelopes)
     {
-        ArgumentNullException.ThrowIfNull(envelopes);
         _replies.Clear();
         foreach (var reply in replies)
         {
@@ -104,35 +83,34 @@ internal abstract class Behaviour
 
         if (_replies.Count == 0)
             return;
-        var told = CollectionsMarshal.AsSpan(_replies);
-        var signedReplies = Context.Signer.Sign(told);
+        var sent = CollectionsMarshal.AsSpan(_replies);
+        var signedReplies = Context.Signer.Sign(sent);
         for (var i = 0; i < signedReplies.Length; i++)
         {
             if (OnLeaving(signedReplies[i]) is { } leaving)
-                envelopes.Add(new(told[i].Request.Client, leaving));
+                envelopes.Add(new(sent[i].Request.Client, leaving));
         }
 
-        AddReplies(told, envelopes);
+        AddReplies(sent, envelopes);
     }
 
     /// <summary>Adds the envelopes that leave instead of replies to reads.</summary>
     public void Reply(ReadOnlySpan<ReadReply> replies, ICollection<ClientEnvelope> envelopes)
     {
-        ArgumentNullException.ThrowIfNull(envelopes);
-        var told = new List<ReadReply>(replies.Length);
+        var sent = new List<ReadReply>(replies.Length);
         foreach (var reply in replies)
         {
             if (Distort(reply) is { } distorted)
-                told.Add(distorted);
+                sent.Add(distorted);
         }
 
-        if (told.Count == 0)
+        if (sent.Count == 0)
             return;
-        var signedReplies = Context.Signer.Sign(CollectionsMarshal.AsSpan(told));
+        var signedReplies = Context.Signer.Sign(CollectionsMarshal.AsSpan(sent));
         for (var i = 0; i < signedReplies.Length; i++)
         {
             if (OnLeaving(signedReplies[i]) is { } leaving)
-                envelopes.Add(new(told[i].Client, leaving));
+                envelopes.Add(new(sent[i].Client, leaving));
         }
     }
 
@@ -158,7 +136,7 @@ internal abstract class Behaviour
     protected virtual ReadReply? Distort(ReadReply reply) => reply;
 
     /// <summary>Adds envelopes that clients get in addition to the replies that were just sent.</summary>
-    protected virtual void AddReplies(ReadOnlySpan<Reply> told, ICollection<ClientEnvelope> envelopes) { }
+    protected virtual void AddReplies(ReadOnlySpan<Reply> sent, ICollection<ClientEnvelope> envelopes) { }
 
     /// <summary>
     /// Called last for every envelope to others. Returns the envelope, another one to send instead, or null to lose it.
@@ -168,7 +146,6 @@ internal abstract class Behaviour
     /// <summary>Sends an envelope, unless <see cref="OnLeaving"/> loses it.</summary>
     protected void Post(ReplicaId to, ReadOnlyMemory<byte> envelope, ICollection<PeerEnvelope> envelopes)
     {
-        ArgumentNullException.ThrowIfNull(envelopes);
         if (OnLeaving(envelope) is { } leaving)
             envelopes.Add(new(to, leaving));
     }
@@ -177,7 +154,7 @@ internal abstract class Behaviour
     protected int DistanceTo(ReplicaId peer) =>
         (peer.Index - Context.Self.Index + Context.Cluster.Replicas) % Context.Cluster.Replicas;
 
-    /// <summary>Notes that the replica did something that a correct one does not do.</summary>
+    /// <summary>Counts an action that no correct replica takes.</summary>
     protected void Act()
     {
         Acts++;

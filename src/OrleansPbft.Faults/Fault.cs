@@ -30,7 +30,6 @@ internal sealed record Fault
         ),
     ];
 
-    /// <summary>The mode.</summary>
     public FaultMode Mode { get; }
 
     /// <summary>The client whose requests are dropped. Only for <see cref="FaultMode.Censor"/>.</summary>
@@ -57,11 +56,7 @@ internal sealed record Fault
             : throw new ArgumentOutOfRangeException(nameof(rate), rate, "The rate must be from 0 to 1.");
 
     /// <summary>Reads what <see cref="ToString"/> writes.</summary>
-    /// <param name="text">The text, as people write it.</param>
-    /// <param name="fault">The fault.</param>
-    /// <param name="problem">
-    /// If the text is not valid, a sentence for the person who wrote it. It names the nearest mode, and all modes.
-    /// </param>
+    /// <param name="problem">Why the text is invalid. For an unknown mode it lists the valid ones.</param>
     public static bool TryParse(
         string? text,
         [NotNullWhen(true)] out Fault? fault,
@@ -90,28 +85,17 @@ internal sealed record Fault
 
     private static (Fault? Fault, string? Problem) Read(FaultMode mode, string? argument)
     {
+        var invariant = CultureInfo.InvariantCulture;
         switch (mode)
         {
             case FaultMode.Censor:
-                return
-                    argument?.Length == 2 * ClientId.Bytes
-                    && UInt128.TryParse(
-                        argument,
-                        NumberStyles.AllowHexSpecifier,
-                        CultureInfo.InvariantCulture,
-                        out var client
-                    )
+                var isId = UInt128.TryParse(argument, NumberStyles.AllowHexSpecifier, invariant, out var client);
+                return isId && argument!.Length == 2 * ClientId.Bytes
                     ? (Censor(new(client)), null)
                     : (null, "censor needs the client's id: censor: and 32 hexadecimal digits.");
             case FaultMode.Drop:
-                return
-                    double.TryParse(
-                        argument,
-                        NumberStyles.AllowDecimalPoint,
-                        CultureInfo.InvariantCulture,
-                        out var rate
-                    )
-                    && rate <= 1
+                var isNumber = double.TryParse(argument, NumberStyles.AllowDecimalPoint, invariant, out var rate);
+                return isNumber && rate <= 1
                     ? (Drop(rate), null)
                     : (null, "drop needs a rate from 0 to 1, for example drop:0.3.");
             default:
@@ -131,13 +115,11 @@ internal sealed record Fault
         return $"'{name}' is not a fault mode.{suggestion} The modes are {string.Join(", ", Forms)}.";
     }
 
-    /// <summary>
-    /// How many letters must be added, removed or changed to turn one word into the other (Levenshtein distance).
-    /// </summary>
+    /// <summary>The Levenshtein distance, ignoring case.</summary>
     private static int Distance(string known, string written)
     {
         if (written.Length > 2 * known.Length)
-            return written.Length; // surely not meant, and it may be very long
+            return written.Length; // no near match; this bounds the work for long input
         var row = Enumerable.Range(0, known.Length + 1).ToArray();
         foreach (var letter in written)
         {

@@ -41,12 +41,12 @@ internal enum FaultMode : byte
     Slow,
 
     /// <summary>
-    /// It drops one client's requests. So it never orders them as the primary, and never passes them on as a backup.
+    /// It drops one client's requests. So it never orders them as the primary, and never forwards them as a backup.
     /// </summary>
     Censor,
 
     /// <summary>
-    /// It also sends votes and replies in the names of others, authenticated with its own key. Nobody may believe them.
+    /// It also sends votes and replies in others' names, authenticated with its own key. Receivers must reject them.
     /// </summary>
     Forge,
 

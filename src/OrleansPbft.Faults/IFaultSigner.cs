@@ -22,9 +22,7 @@ internal interface IFaultSigner
     /// <summary>Authenticates this replica's replies to reads. The envelopes are in the order of the replies.</summary>
     byte[][] Sign(ReadOnlySpan<ReadReply> replies);
 
-    /// <summary>
-    /// Authenticates a vote in another replica's name, with this replica's key. Nobody may believe it.
-    /// </summary>
+    /// <summary>Authenticates a vote in another replica's name, with this replica's key.</summary>
     byte[] Forge(in Vote vote);
 
     /// <summary>Authenticates a reply in another replica's name, with this replica's key.</summary>

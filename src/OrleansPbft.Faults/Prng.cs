@@ -11,7 +11,6 @@ internal sealed class Prng
     private ulong _c;
     private ulong _d;
 
-    /// <summary>Starts the sequence of a seed.</summary>
     public Prng(ulong seed)
     {
         _a = SplitMix(ref seed);
@@ -46,12 +45,6 @@ internal sealed class Prng
 
     /// <summary>True with a probability of <paramref name="rate"/>, from 0 (never) to 1 (always).</summary>
     public bool Happens(double rate) => (Next() >> 11) * (1.0 / (1UL << 53)) < rate;
-
-    /// <summary>Picks one of several at random.</summary>
-    public T Pick<T>(params ReadOnlySpan<T> choices) => choices[Between(0, choices.Length - 1)];
-
-    /// <summary>Makes another generator. What one of them draws does not change what the other draws.</summary>
-    public Prng Fork() => new(Next());
 
     private long Between(long min, long max)
     {

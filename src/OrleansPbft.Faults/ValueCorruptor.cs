@@ -2,12 +2,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Faults;
 
-/// <summary>Makes false values from true ones. The same true value always gives the same
-/// false one, so that Byzantine replicas can agree with each other.</summary>
+/// <summary>Falsifies values deterministically, so that Byzantine replicas can agree with each other.</summary>
 internal static class ValueCorruptor
 {
     /// <summary>Makes a digest that differs from <paramref name="truth"/>.</summary>
-    /// <param name="truth">The right digest.</param>
     /// <param name="variant">Which false digest to make. Each number from 0 to 127 gives another one.</param>
     public static Digest Of(Digest truth, int variant = 0)
     {
@@ -19,7 +17,6 @@ internal static class ValueCorruptor
     }
 
     /// <summary>Makes results that differ from <paramref name="truth"/>. Often they can still be decoded.</summary>
-    /// <param name="truth">The right results.</param>
     /// <param name="variant">Which false results to make. Each number from 0 to 254 gives others.</param>
     public static byte[] Of(ReadOnlyMemory<byte> truth, int variant = 0)
     {
@@ -31,44 +28,17 @@ internal static class ValueCorruptor
     }
 
     /// <summary>Makes a reply to a read with other results.</summary>
-    public static ReadReply With(this ReadReply reply, ReadOnlyMemory<byte> results)
-    {
-        ArgumentNullException.ThrowIfNull(reply);
-        return new(
-            reply.View,
-            reply.Client,
-            reply.Number,
-            reply.Executed,
-            reply.Prepared,
-            reply.Status,
-            results,
-            reply.Sender
-        );
-    }
+    public static ReadReply With(this ReadReply reply, ReadOnlyMemory<byte> results) =>
+        new(reply.View, reply.Client, reply.Number, reply.Executed, reply.Prepared, reply.Status, results, reply.Sender);
 
-    /// <summary>Makes a reply to a read that claims another age.</summary>
-    public static ReadReply At(this ReadReply reply, SequenceNumber executed, SequenceNumber prepared)
-    {
-        ArgumentNullException.ThrowIfNull(reply);
-        return new(
-            reply.View,
-            reply.Client,
-            reply.Number,
-            executed,
-            prepared,
-            reply.Status,
-            reply.Results,
-            reply.Sender
-        );
-    }
+    /// <summary>Makes a reply to a read that claims other sequence numbers.</summary>
+    public static ReadReply At(this ReadReply reply, SequenceNumber executed, SequenceNumber prepared) =>
+        new(reply.View, reply.Client, reply.Number, executed, prepared, reply.Status, reply.Results, reply.Sender);
 
     /// <summary>Makes a reply with other results.</summary>
-    public static Reply With(this Reply reply, ReadOnlyMemory<byte> results)
-    {
-        ArgumentNullException.ThrowIfNull(reply);
-        return new(reply.View, reply.Request, reply.Sequence, reply.Status, results, reply.Sender)
+    public static Reply With(this Reply reply, ReadOnlyMemory<byte> results) =>
+        new(reply.View, reply.Request, reply.Sequence, reply.Status, results, reply.Sender)
         {
             RequestDigest = reply.RequestDigest,
         };
-    }
 }

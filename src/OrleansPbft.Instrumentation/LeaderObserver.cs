@@ -12,12 +12,10 @@ namespace OrleansPbft.Instrumentation;
 /// Observes the leader of one replica, and writes the "order" spans. Such a span lasts from a request's arrival to the
 /// proposal that holds it, and the proposal carries its trace context.
 /// </summary>
-/// <param name="timelines">The timelines of its replica.</param>
 /// <param name="events">The events of its replica; null if no history is kept.</param>
-/// <param name="clock">Its clock.</param>
 internal sealed class LeaderObserver(ReplicaTimelines timelines, ReplicaEvents? events, HostClock clock) : ILoopObserver
 {
-    // The most further requests of a batch that get a span in their own traces.
+    // After the first request of a batch, at most this many get a span in their own traces.
     private const int MaxOthers = 16;
 
     private readonly RequestTraces _waiting = new(PbftTelemetry.SourceOf(timelines.Replica), beginsTraces: true);
@@ -87,8 +85,9 @@ internal sealed class LeaderObserver(ReplicaTimelines timelines, ReplicaEvents? 
                 phase,
                 links
             );
-            if (written++ == 0 && span is not null)
+            if (written == 0 && span is not null)
                 (first, links) = (span, [new(span.Context)]);
+            written++;
         }
 
         return Spans.TraceParentOf(first);

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Globalization;
 using Microsoft.Extensions.Logging;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
@@ -11,13 +12,10 @@ using OrleansPbft.Instrumentation.Timelines;
 namespace OrleansPbft.Instrumentation;
 
 /// <summary>
-/// Tells people what the replicas of this process did lately: message sequence diagrams, events, and rates. The
-/// protocol does not depend on it.
+/// The recent history of this process's replicas: message sequence diagrams, events, and rates. The protocol does not
+/// depend on it.
 /// </summary>
-/// <remarks>
-/// Thread-safe, and limited in size. It knows only the replicas of this process. The silo of another organisation has
-/// its own history.
-/// </remarks>
+/// <remarks>Thread-safe, and bounded in size.</remarks>
 internal sealed class ProtocolHistory
 {
     /// <summary>How many of the newest sequence numbers are kept.</summary>
@@ -42,10 +40,7 @@ internal sealed class ProtocolHistory
     private readonly ReplicaEvents[] _differences; // by replica, also those of other processes
 
     /// <summary>Allocates everything that the history will need.</summary>
-    /// <param name="options">n, and K.</param>
-    /// <param name="hosted">The replicas of this process.</param>
     /// <param name="isKept">Whether to keep a history. Spans and metrics work without one.</param>
-    /// <param name="time">Its clock.</param>
     internal ProtocolHistory(ProtocolOptions options, ImmutableArray<ReplicaId> hosted, bool isKept, TimeProvider time)
     {
         _cluster = options.Cluster;
@@ -75,7 +70,6 @@ internal sealed class ProtocolHistory
     private DiagramScope Scope => new(_cluster, _hosted, _clock.Now.Microseconds);
 
     /// <summary>Lists the newest traces.</summary>
-    /// <param name="limit">The most traces to list; 1 or more.</param>
     /// <param name="kind">The <see cref="TraceDocument.Kind"/> to list; null for all.</param>
     public TraceListDocument List(int limit, string? kind = null)
     {
@@ -98,7 +92,6 @@ internal sealed class ProtocolHistory
     /// </param>
     public TraceDocument? Find(string id)
     {
-        ArgumentNullException.ThrowIfNull(id);
         if (id == TraceDocument.Last)
             return FindNewest() is { } newest ? Find(newest.Id) : null;
         if (!TryParse(id, out var kind, out var key) || !IsKnown(kind, key))
@@ -119,7 +112,6 @@ internal sealed class ProtocolHistory
     }
 
     /// <summary>Gets the newest events, newest last.</summary>
-    /// <param name="limit">The most events to get.</param>
     public EventDocument[] NewestEvents(int limit) => Describe(_events.Newest(limit));
 
     /// <summary>Gets the events after a given one, oldest first, as far as they are still kept.</summary>
@@ -127,13 +119,12 @@ internal sealed class ProtocolHistory
     /// <param name="limit">The most events to get. If there are more, these are the oldest.</param>
     public EventDocument[] EventsAfter(long id, int limit) => Describe(_events.After(id, limit));
 
-    /// <summary>Measures how fast the replicas here are.</summary>
+    /// <summary>Measures the throughput and latency of this process's replicas.</summary>
     public LiveDocument Measure() => _rates.Measure(_clock.Now);
 
     /// <summary>
     /// Measures how long the flushes of one replica's journal took in the last ten seconds; null if there were none.
     /// </summary>
-    /// <param name="replica">A replica of this process.</param>
     public LatencyDocument? MeasureFlushes(int replica) =>
         _timelines[replica]?.Rates is { } rates ? RateReport.MeasureFlushes(rates, _clock.Now) : null;
 
@@ -145,9 +136,10 @@ internal sealed class ProtocolHistory
     /// </summary>
     internal void Compare(Reply reply, ILogger log)
     {
-        if (!IsKept || _answers.Compare(reply) is not var (operation, other))
+        if (!IsKept || _answers.Compare(reply) is not { } difference)
             return;
-        var isTold = _differences[reply.Sender.Index]
+        var (operation, other) = difference;
+        var isRecorded = _differences[reply.Sender.Index]
             .Add(
                 EventKind.AnsweredDifferently,
                 _clock.Now,
@@ -157,7 +149,7 @@ internal sealed class ProtocolHistory
                 operation
             );
         // A replica that lies must not fill the log.
-        if (isTold)
+        if (isRecorded)
             log.AnsweredDifferently(reply.Sender, operation, reply.Sequence, other);
     }
 
@@ -173,24 +165,15 @@ internal sealed class ProtocolHistory
     /// <summary>Reads an id such as n17, v3 or c128.</summary>
     private static bool TryParse(string id, out string kind, out long key)
     {
-        kind =
-            id.Length == 0
-                ? ""
-                : id[0] switch
-                {
-                    'n' => TraceDocument.RequestKind,
-                    'v' => TraceDocument.ViewChangeKind,
-                    'c' => TraceDocument.CheckpointKind,
-                    _ => "",
-                };
+        kind = id switch
+        {
+            ['n', ..] => TraceDocument.RequestKind,
+            ['v', ..] => TraceDocument.ViewChangeKind,
+            ['c', ..] => TraceDocument.CheckpointKind,
+            _ => "",
+        };
         key = 0;
-        return kind.Length > 0
-            && long.TryParse(
-                id.AsSpan(1),
-                System.Globalization.NumberStyles.None,
-                System.Globalization.CultureInfo.InvariantCulture,
-                out key
-            );
+        return kind.Length > 0 && long.TryParse(id.AsSpan(1), NumberStyles.None, CultureInfo.InvariantCulture, out key);
     }
 
     /// <summary>Lists everything that can be drawn, and when it began at the first replica here.</summary>

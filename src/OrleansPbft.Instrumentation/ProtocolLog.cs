@@ -88,7 +88,7 @@ internal static partial class ProtocolLog
     [LoggerMessage(
         2017,
         LogLevel.Error,
-        "{Replica} answered operation {Operation} of a request at {Sequence} otherwise than {Other}. Is the service deterministic?"
+        "{Replica} answered operation {Operation} of a request at {Sequence} differently from {Other}. Is the service deterministic?"
     )]
     public static partial void AnsweredDifferently(
         this ILogger log,
@@ -139,7 +139,7 @@ internal static partial class ProtocolLog
         SequenceNumber sequence
     );
 
-    /// <summary>Says where a replica stands once it has read its journal.</summary>
+    /// <summary>Logs a replica's view and last sequence number after it has read its journal.</summary>
     public static void Began(
         this ILogger log,
         ReplicaId replica,
@@ -147,7 +147,7 @@ internal static partial class ProtocolLog
         ReplicaId primary,
         SequenceNumber sequence
     ) =>
-        log.OfView(
+        log.LogViewChange(
             new(2020, nameof(Began)),
             LogLevel.Information,
             "{Replica} begins in {View}, whose primary is {Primary}, after {Sequence}",
@@ -157,9 +157,9 @@ internal static partial class ProtocolLog
             sequence
         );
 
-    /// <summary>Says that a view has begun because the last primary's term was over.</summary>
+    /// <summary>Logs that a view has begun because the last primary's term was over.</summary>
     public static void Rotated(this ILogger log, ReplicaId replica, View view, ReplicaId primary) =>
-        log.OfView(
+        log.LogViewChange(
             new(2022, nameof(Rotated)),
             LogLevel.Debug,
             "{Replica} is in {View} after the planned rotation to {Primary}",
@@ -175,7 +175,7 @@ internal static partial class ProtocolLog
         ReplicaId primary,
         SuspicionCause cause
     ) =>
-        log.OfView(
+        log.LogViewChange(
             new(2008, nameof(Suspected)),
             LogLevel.Warning,
             "{Replica} suspects {View}, whose primary is {Primary}: {Cause}",
@@ -186,7 +186,7 @@ internal static partial class ProtocolLog
         );
 
     private static void ViewGivenUp(this ILogger log, ReplicaId replica, View view) =>
-        log.OfView(
+        log.LogViewChange(
             new(2021, nameof(ViewGivenUp)),
             LogLevel.Warning,
             "{Replica} has given up {View}, and leaves it once a quorum has",
@@ -195,7 +195,7 @@ internal static partial class ProtocolLog
         );
 
     private static void ViewChangeStarted(this ILogger log, ReplicaId replica, View view) =>
-        log.OfView(
+        log.LogViewChange(
             new(2009, nameof(ViewChangeStarted)),
             LogLevel.Warning,
             "{Replica} changes to {View}",
@@ -211,7 +211,7 @@ internal static partial class ProtocolLog
         SequenceNumber start,
         long reproposals
     ) =>
-        log.OfView(
+        log.LogViewChange(
             new(2010, nameof(ViewEntered)),
             LogLevel.Information,
             "{Replica} is in {View}, whose primary is {Primary}. It starts after {Start} and proposes {Reproposals} batches again",
@@ -219,12 +219,11 @@ internal static partial class ProtocolLog
         );
 
     /// <summary>
-    /// Logs with code that all these messages share, and that <see cref="Began"/> has run before. Each generated
-    /// message has 25 methods of its own. To compile them took two fifths of a process's first view change, while
-    /// clients waited (ADR 0031).
+    /// Logs without generated code, which has 25 methods for each message. Compiling those took 40 % of a process's
+    /// first view change (ADR 0031). This path is already compiled by then, because <see cref="Began"/> uses it.
     /// </summary>
 #pragma warning disable CA1848, CA2254 // Generated messages are what this avoids. The callers' templates are constant, and they log only a few times in a view.
-    private static void OfView(this ILogger log, EventId id, LogLevel level, string template, params object[] values) =>
+    private static void LogViewChange(this ILogger log, EventId id, LogLevel level, string template, params object[] values) =>
         log.Log(level, id, template, values);
 #pragma warning restore CA1848, CA2254
 }

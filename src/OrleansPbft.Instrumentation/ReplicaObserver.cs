@@ -34,21 +34,13 @@ internal sealed class ReplicaObserver : ILoopObserver
     private readonly RequestTraces _requests;
     private readonly MaintenanceSpans _maintenance;
 
-    // In the current turn of the loop: which slots were executed, and when.
+    // In the current iteration of the loop: which slots were executed, and when.
     private readonly List<(long After, long Last, long Began, long Ended)> _executions = [];
     private SequenceNumber _executedBefore; // the last executed number before the current step
     private View? _rotatesTo;
     private (Instant Began, Instant Ended)? _recovered;
 
     /// <summary>Prepares to observe a replica that has not started yet.</summary>
-    /// <param name="id">Which replica.</param>
-    /// <param name="machine">Its machine.</param>
-    /// <param name="cluster">Its cluster.</param>
-    /// <param name="options">K, and n.</param>
-    /// <param name="history">Keeps its timelines.</param>
-    /// <param name="metrics">The metrics of this process.</param>
-    /// <param name="clock">Its clock.</param>
-    /// <param name="log">Its log.</param>
     public ReplicaObserver(
         ReplicaId id,
         Replica machine,
@@ -80,21 +72,19 @@ internal sealed class ReplicaObserver : ILoopObserver
     /// <summary>Observes the replica's leader.</summary>
     public LeaderObserver Leader { get; }
 
-    /// <summary>How far the peers are.</summary>
+    /// <summary>The progress of the peers.</summary>
     public PeerProgress Peers { get; }
 
     // True if a history, a metric or a span needs the durations of phases.
     private bool TimesSlots => _events is not null || _metrics.TimesPhases || _source.HasListeners();
 
     /// <summary>
-    /// Takes note of how long the replica took to recover from its journal. The span is written at the replica's first
+    /// Records how long the replica took to recover from its journal. The span is written at the replica's first
     /// step, because nobody listens before.
     /// </summary>
     public void OnRecovered(Instant began, Instant ended) => _recovered = (began, ended);
 
-    /// <summary>
-    /// Records that the replica was made faulty on purpose, or healed if <paramref name="fault"/> is null.
-    /// </summary>
+    /// <summary>Records an injected fault, or its end if <paramref name="fault"/> is null.</summary>
     public void OnFaultSet(string? fault) =>
         _events?.Add(
             fault is null ? EventKind.Healed : EventKind.MadeFaulty,
@@ -178,7 +168,7 @@ internal sealed class ReplicaObserver : ILoopObserver
 
     public void OnDrained() => _executions.Clear();
 
-    /// <summary>Takes note of the slots that one step executed. Their reports come later.</summary>
+    /// <summary>Records the slots that one step executed. Their reports come later.</summary>
     public void OnExecuted(SequenceNumber after, SequenceNumber last, Instant began, Instant ended) =>
         _executions.Add((after.Value, last.Value, began.Microseconds, ended.Microseconds));
 
@@ -287,7 +277,7 @@ internal sealed class ReplicaObserver : ILoopObserver
         );
     }
 
-    /// <summary>When the current turn of the loop executed a slot; default if it did not.</summary>
+    /// <summary>When the current iteration of the loop executed a slot; default if it did not.</summary>
     private (long Began, long Ended) ExecutionOf(long sequence)
     {
         foreach (var (after, last, began, ended) in _executions)
@@ -308,7 +298,7 @@ internal sealed class ReplicaObserver : ILoopObserver
     }
 
     /// <summary>
-    /// Writes the span for a request that is passed on to a peer, and returns the trace context to send along.
+    /// Writes the span for a request that is forwarded to a peer, and returns the trace context to send along.
     /// </summary>
     private string? OnForwarding(Request? request, ReplicaId to, Instant now)
     {

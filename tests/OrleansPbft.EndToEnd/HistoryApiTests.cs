@@ -83,7 +83,7 @@ public sealed class HistoryApiTests(FaultySiloFixture fixture) : IClassFixture<F
         var made = JsonDocument.Parse(await DataOfAsync(lines, "MadeFaulty")).RootElement;
 
         Assert.Equal(
-            (1, "fault", "replica 1 was made faulty on purpose: slow"),
+            (1, "fault", "replica 1 has an injected fault: slow"),
             (
                 made.GetProperty("replica").GetInt32(),
                 made.GetProperty("severity").GetString(),

@@ -8,7 +8,7 @@ namespace OrleansPbft.Faults.Modes;
 /// </summary>
 internal sealed class Censor(BehaviourContext context, ClientId client) : Behaviour(context)
 {
-    public override bool Takes(in Input input)
+    public override bool Accepts(in Input input)
     {
         var isTheirs = input.Kind switch
         {

@@ -1,7 +1,7 @@
 namespace OrleansPbft.Faults.Modes;
 
 /// <summary>
-/// <see cref="FaultMode.Corrupt"/>: flips one bit in some of the envelopes that it sends or passes on.
+/// <see cref="FaultMode.Corrupt"/>: flips one bit in some of the envelopes that it sends or relays.
 /// </summary>
 internal sealed class Corrupt(BehaviourContext context) : Behaviour(context)
 {

@@ -10,34 +10,26 @@ internal sealed class Equivocate(BehaviourContext context) : Behaviour(context)
 {
     private const int MaxRemembered = 1024;
 
-    private readonly Dictionary<(View View, SequenceNumber Sequence), Other> _others = [];
+    private readonly Dictionary<(View View, SequenceNumber Sequence), ConflictingBatch> _conflicts = [];
     private readonly Queue<(View View, SequenceNumber Sequence)> _order = [];
 
     protected override void Distort(ReplicaSet to, in Effect effect, ICollection<PeerEnvelope> envelopes)
     {
         if (
             effect.IsVote
-            && _others.TryGetValue((effect.Vote.View, effect.Vote.Sequence), out var other)
+            && _conflicts.TryGetValue((effect.Vote.View, effect.Vote.Sequence), out var other)
             && other.IsVotedFor
         )
         {
-            Split(
-                to,
-                Context.Signer.Sign(effect),
-                Context.Signer.Sign(effect.Vote with { Digest = other.Digest }),
-                envelopes
-            );
+            var vote = effect.Vote with { Digest = other.Digest };
+            Split(to, Context.Signer.Sign(effect), Context.Signer.Sign(vote), envelopes);
         }
         else if (!effect.IsVote && effect.Message is PrePrepare proposal)
         {
             var batch = AnotherBatch(proposal.Batch);
             Remember((proposal.View, proposal.Sequence), new(batch.Digest, Context.Random.Chance(500)));
-            Split(
-                to,
-                Context.Signer.Sign(effect),
-                Context.Signer.Sign(new PrePrepare(proposal.View, proposal.Sequence, batch, proposal.Sender)),
-                envelopes
-            );
+            var conflicting = new PrePrepare(proposal.View, proposal.Sequence, batch, proposal.Sender);
+            Split(to, Context.Signer.Sign(effect), Context.Signer.Sign(conflicting), envelopes);
         }
         else
         {
@@ -57,21 +49,20 @@ internal sealed class Equivocate(BehaviourContext context) : Behaviour(context)
         }
     }
 
-    /// <summary>A batch that is as good as the given one, but not the same: with its requests in another order, or
-    /// with another time if there is only one request.</summary>
+    /// <summary>A valid batch with another digest: its requests are reversed, or its time is 1 µs later.</summary>
     private static Batch AnotherBatch(Batch batch) =>
         batch.Requests.Length > 1
             ? BatchEncoding.Encode(batch.Timestamp, [.. batch.Requests.Reverse()])
             : BatchEncoding.Encode(new(batch.Timestamp.Microseconds + 1), batch.Requests);
 
-    private void Remember((View View, SequenceNumber Sequence) place, Other other)
+    private void Remember((View View, SequenceNumber Sequence) slot, ConflictingBatch other)
     {
-        if (!_others.TryAdd(place, other))
+        if (!_conflicts.TryAdd(slot, other))
             return;
-        _order.Enqueue(place);
+        _order.Enqueue(slot);
         if (_order.Count > MaxRemembered)
-            _others.Remove(_order.Dequeue());
+            _conflicts.Remove(_order.Dequeue());
     }
 
-    private readonly record struct Other(Digest Digest, bool IsVotedFor);
+    private readonly record struct ConflictingBatch(Digest Digest, bool IsVotedFor);
 }

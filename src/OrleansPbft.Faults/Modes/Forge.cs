@@ -15,38 +15,19 @@ internal sealed class Forge(BehaviourContext context) : Behaviour(context)
             if (!Context.Random.Chance(SomePerMille))
                 continue;
             Act();
-            Post(
-                peer,
-                Context.Signer.Forge(
-                    effect.Vote with
-                    {
-                        Sender = Victim(),
-                        Digest = ValueCorruptor.Of(effect.Vote.Digest),
-                    }
-                ),
-                envelopes
-            );
+            var forged = effect.Vote with { Sender = Victim(), Digest = ValueCorruptor.Of(effect.Vote.Digest) };
+            Post(peer, Context.Signer.Forge(forged), envelopes);
         }
     }
 
-    protected override void AddReplies(ReadOnlySpan<Reply> told, ICollection<ClientEnvelope> envelopes)
+    protected override void AddReplies(ReadOnlySpan<Reply> sent, ICollection<ClientEnvelope> envelopes)
     {
         if (Context.Cluster.Replicas == 1)
             return;
-        foreach (var reply in told)
+        foreach (var reply in sent)
         {
             Act();
-            var forged = new Reply(
-                reply.View,
-                reply.Request,
-                reply.Sequence,
-                reply.Status,
-                ValueCorruptor.Of(reply.Results),
-                Victim()
-            )
-            {
-                RequestDigest = reply.RequestDigest,
-            };
+            var forged = reply.With(ValueCorruptor.Of(reply.Results)) with { Sender = Victim() };
             envelopes.Add(new(reply.Request.Client, Context.Signer.Forge(forged)));
         }
     }

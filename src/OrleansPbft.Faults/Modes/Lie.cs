@@ -69,26 +69,26 @@ internal sealed class Lie(BehaviourContext context) : Behaviour(context)
             return Context.Signer.Sign(effect.Vote with { Digest = ValueCorruptor.Of(effect.Vote.Digest, peer.Index) });
         return effect.Message is Checkpoint checkpoint
             ? Context.Signer.Sign(checkpoint with { Digest = ValueCorruptor.Of(checkpoint.Digest, peer.Index) })
-            : Context.Signer.Sign(Twist((ViewChange)effect.Message, peer));
+            : Context.Signer.Sign(Falsify((ViewChange)effect.Message, peer));
     }
 
     /// <summary>
     /// Makes a VIEW-CHANGE with a false log. To every second peer the replica claims that it never prepared anything,
     /// to the others something wrong.
     /// </summary>
-    private ViewChange Twist(ViewChange truth, ReplicaId peer)
+    private ViewChange Falsify(ViewChange truth, ReplicaId peer)
     {
         var forgets = DistanceTo(peer) % 2 == 0;
         return new(
             truth.View,
             truth.Certificate,
-            forgets ? [] : Twist(truth.Prepared, peer),
-            forgets ? [] : Twist(truth.PrePrepared, peer),
+            forgets ? [] : Falsify(truth.Prepared, peer),
+            forgets ? [] : Falsify(truth.PrePrepared, peer),
             truth.Sender
         );
     }
 
-    private static ImmutableArray<LogEntry> Twist(ImmutableArray<LogEntry> truth, ReplicaId peer) =>
+    private static ImmutableArray<LogEntry> Falsify(ImmutableArray<LogEntry> truth, ReplicaId peer) =>
         [
             .. truth
                 .Select(entry => entry with { Digest = ValueCorruptor.Of(entry.Digest, peer.Index) })

@@ -29,7 +29,7 @@ internal sealed class Replay(BehaviourContext context) : Behaviour(context)
         }
     }
 
-    protected override void AddReplies(ReadOnlySpan<Reply> told, ICollection<ClientEnvelope> envelopes)
+    protected override void AddReplies(ReadOnlySpan<Reply> sent, ICollection<ClientEnvelope> envelopes)
     {
         if (_oldReplies.Count > 0 && Context.Random.Chance(SomePerMille))
         {

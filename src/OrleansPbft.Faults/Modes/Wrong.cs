@@ -6,7 +6,7 @@ namespace OrleansPbft.Faults.Modes;
 internal sealed class Wrong(BehaviourContext context) : Behaviour(context)
 {
     // Announces more results than there are bytes.
-    private static readonly byte[] Nonsense = [.. Enumerable.Repeat((byte)0xFF, 16)];
+    private static readonly byte[] Malformed = [.. Enumerable.Repeat((byte)0xFF, 16)];
 
     protected override void Distort(ReplicaSet to, in Effect effect, ICollection<PeerEnvelope> envelopes)
     {
@@ -30,7 +30,7 @@ internal sealed class Wrong(BehaviourContext context) : Behaviour(context)
             0 => reply with { Sequence = reply.Sequence.Plus(1) },
             1 => reply with { Status = ReplyStatus.SessionExpired, Results = default },
             2 => reply with { View = reply.View.Next, Status = ReplyStatus.NotPrimary, Results = default },
-            3 => reply.With(Nonsense),
+            3 => reply.With(Malformed),
             _ => reply.With(ValueCorruptor.Of(reply.Results)),
         };
     }
@@ -43,7 +43,7 @@ internal sealed class Wrong(BehaviourContext context) : Behaviour(context)
             0 => reply.At(reply.Executed.Plus(1), reply.Prepared.Plus(1)), // claims to have executed more than it has
             1 => reply.At(new(WireLimits.MaxNumber), new(WireLimits.MaxNumber)),
             2 => reply.At(reply.Executed, SequenceNumber.Zero),
-            3 => reply.With(Nonsense),
+            3 => reply.With(Malformed),
             _ => reply.With(ValueCorruptor.Of(reply.Results)),
         };
     }

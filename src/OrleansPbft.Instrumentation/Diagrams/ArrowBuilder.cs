@@ -19,10 +19,8 @@ internal sealed class ArrowBuilder(DiagramScope scope)
 {
     private readonly List<Arrow> _arrows = [];
 
-    /// <summary>The arrows so far.</summary>
     public IReadOnlyList<Arrow> All => _arrows;
 
-    /// <summary>Adds an arrow as it is.</summary>
     public void Add(string kind, int from, int to, long sent, long arrived, string? mark = null, string? note = null) =>
         _arrows.Add(new(kind, from, to, sent, arrived, mark, note));
 
@@ -30,9 +28,6 @@ internal sealed class ArrowBuilder(DiagramScope scope)
     /// Adds a message from one replica to another, and marks it if it is missing, late or false. Adds nothing if
     /// nothing is known about it.
     /// </summary>
-    /// <param name="kind">The kind of message.</param>
-    /// <param name="from">Its sender.</param>
-    /// <param name="to">Its receiver.</param>
     /// <param name="sender">What its sender recorded about such messages; null if that is not known here.</param>
     /// <param name="receiver">What its receiver recorded; null if that is not known here.</param>
     /// <param name="view">The view that the message must be for.</param>
@@ -50,10 +45,10 @@ internal sealed class ArrowBuilder(DiagramScope scope)
     )
     {
         var own = sender?.Own is { } sent && sent.View == view ? sent : default;
-        var again = DiagramScope.Earlier(own.ResentAt, sender?.Peers[to].ResentAt ?? 0);
+        var resentAt = DiagramScope.Earlier(own.ResentAt, sender?.Peers[to].ResentAt ?? 0);
         var arrival = receiver?.Peers[from] is { } received && received.View == view ? received : default;
         if (arrival.At != 0)
-            AddArrived(kind, from, to, own.At, again, arrival, findLie?.Invoke(arrival));
+            AddArrived(kind, from, to, own.At, resentAt, arrival, findLie?.Invoke(arrival));
         else
             AddAwaited(kind, from, to, own.At, dueAt);
     }
@@ -64,14 +59,14 @@ internal sealed class ArrowBuilder(DiagramScope scope)
     /// </summary>
     public void AddAwaited(string kind, int from, int to, long sentAt, long dueAt = 0)
     {
-        if (!scope.Knows(to))
+        if (!scope.IsHosted(to))
         {
             if (sentAt != 0)
                 Add(kind, from, to, sentAt, 0, TraceMessageDocument.Unseen);
             return;
         }
 
-        if (!scope.Knows(from))
+        if (!scope.IsHosted(from))
             return;
         if (scope.IsOverdue(sentAt))
             Add(kind, from, to, sentAt, 0, TraceMessageDocument.Missing, "it never arrived");
@@ -86,30 +81,19 @@ internal sealed class ArrowBuilder(DiagramScope scope)
         int from,
         int to,
         long sentAt,
-        long againAt,
+        long resentAt,
         in ReceivedMessage arrival,
         string? lie
     )
     {
-        var isAgain = againAt != 0 && arrival.At >= againAt;
+        var isResent = resentAt != 0 && arrival.At >= resentAt;
         var mark =
             lie is not null ? TraceMessageDocument.Lying
-            : !scope.Knows(from) ? TraceMessageDocument.Unseen
-            : isAgain ? TraceMessageDocument.Resent
+            : !scope.IsHosted(from) ? TraceMessageDocument.Unseen
+            : isResent ? TraceMessageDocument.Resent
             : null;
-        var note = lie
-            ?? (arrival.From != from ? $"passed on by replica {arrival.From}" : null)
-            ?? (mark == TraceMessageDocument.Resent ? "sent again, in case it was lost" : null);
-        Add(
-            kind,
-            from,
-            to,
-            isAgain ? againAt
-                : sentAt <= arrival.At ? sentAt
-                : 0,
-            arrival.At,
-            mark,
-            note
-        );
+        var note = lie ?? (arrival.From != from ? $"relayed by replica {arrival.From}" : null);
+        var sent = sentAt <= arrival.At ? sentAt : 0; // a later time belongs to another copy
+        Add(kind, from, to, isResent ? resentAt : sent, arrival.At, mark, note);
     }
 }

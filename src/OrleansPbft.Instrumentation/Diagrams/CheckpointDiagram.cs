@@ -7,11 +7,7 @@ namespace OrleansPbft.Instrumentation.Diagrams;
 internal static class CheckpointDiagram
 {
     /// <summary>Draws the checkpoint at one sequence number from the timelines of all replicas.</summary>
-    /// <param name="scope">The cluster, and the replicas whose timelines are here.</param>
-    /// <param name="sequence">n.</param>
-    /// <param name="timelines">
-    /// One for each replica; null for replicas of other processes, and for those that know nothing of it.
-    /// </param>
+    /// <param name="timelines">By replica; null if it is in another process, or has no record of it.</param>
     public static Diagram Draw(DiagramScope scope, long sequence, CheckpointTimeline?[] timelines)
     {
         var known = timelines.OfType<CheckpointTimeline>().ToArray();
@@ -31,7 +27,7 @@ internal static class CheckpointDiagram
             Sequence = sequence,
             Title = $"checkpoint at n {sequence}",
             Digest = DigestStart.Show(agreed),
-            Complete = known.Count(static one => one.StableAt != 0) >= scope.Enough,
+            Complete = known.Count(static one => one.StableAt != 0) >= scope.CompletionQuorum,
         };
         for (var from = 0; from < timelines.Length; from++)
         {

@@ -5,49 +5,38 @@ using OrleansPbft.Instrumentation.Events;
 namespace OrleansPbft.Instrumentation.Diagrams;
 
 /// <summary>
-/// Collects a message sequence diagram, and makes the document of it. Times are in microseconds since 1970.
+/// Builds a message sequence diagram. Its properties are those of <see cref="TraceDocument"/>, and times are in
+/// microseconds since 1970.
 /// </summary>
 internal sealed class Diagram(DiagramScope scope)
 {
-    // The most events that a diagram shows, the newest.
+    // A diagram shows only the newest events.
     private const int MaxEvents = 64;
 
     private readonly List<(int Replica, string Phase, long Began, long Ended)> _phases = [];
 
-    /// <summary>The arrows.</summary>
     public ArrowBuilder Arrows { get; } = new(scope);
 
-    /// <summary>See <see cref="TraceDocument.Id"/>.</summary>
     public required string Id { get; init; }
 
-    /// <summary>See <see cref="TraceDocument.Kind"/>.</summary>
     public required string Kind { get; init; }
 
-    /// <summary>See <see cref="TraceDocument.View"/>.</summary>
     public required long View { get; init; }
 
-    /// <summary>See <see cref="TraceDocument.Sequence"/>.</summary>
     public required long Sequence { get; init; }
 
-    /// <summary>See <see cref="TraceDocument.Title"/>.</summary>
     public required string Title { get; init; }
 
-    /// <summary>See <see cref="TraceDocument.Primary"/>.</summary>
     public int? Primary { get; init; }
 
-    /// <summary>See <see cref="TraceDocument.Digest"/>.</summary>
     public string? Digest { get; init; }
 
-    /// <summary>See <see cref="TraceDocument.Requests"/>.</summary>
     public int? Requests { get; init; }
 
-    /// <summary>See <see cref="TraceDocument.Client"/>.</summary>
     public string? Client { get; init; }
 
-    /// <summary>See <see cref="TraceDocument.TraceId"/>.</summary>
     public string? TraceId { get; init; }
 
-    /// <summary>See <see cref="TraceDocument.Complete"/>.</summary>
     public required bool Complete { get; init; }
 
     /// <summary>Adds a phase of a replica. Adds nothing if the phase did not begin.</summary>

@@ -5,8 +5,6 @@ namespace OrleansPbft.Instrumentation.Diagrams;
 /// <summary>
 /// The cluster that a diagram is about, the replicas whose timelines are in this process, and the time of drawing.
 /// </summary>
-/// <param name="Cluster">n, f, q.</param>
-/// <param name="Hosted">The replicas whose timelines are here.</param>
 /// <param name="Now">Now, in microseconds since 1970.</param>
 internal sealed record DiagramScope(ClusterSize Cluster, ReplicaSet Hosted, long Now)
 {
@@ -17,15 +15,12 @@ internal sealed record DiagramScope(ClusterSize Cluster, ReplicaSet Hosted, long
     public const long GraceUs = 100_000;
 
     /// <summary>How many replicas here must have finished before a diagram is complete.</summary>
-    public int Enough => Math.Min(Cluster.Quorum, Hosted.Count);
+    public int CompletionQuorum => Math.Min(Cluster.Quorum, Hosted.Count);
 
     /// <summary>True if the timelines of a replica are here.</summary>
-    public bool Knows(int replica) => Hosted.Contains(new(replica));
+    public bool IsHosted(int replica) => Hosted.Contains(new(replica));
 
-    /// <summary>
-    /// True if something that was due at this time is now later than the grace time allows. False for 0, which means
-    /// never.
-    /// </summary>
+    /// <summary>True if <see cref="GraceUs"/> has passed since a due time. False for 0, which means never.</summary>
     public bool IsOverdue(long dueAt) => dueAt != 0 && Now - dueAt > GraceUs;
 
     /// <summary>The earlier of two times, where 0 means never.</summary>

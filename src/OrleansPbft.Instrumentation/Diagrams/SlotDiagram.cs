@@ -1,4 +1,4 @@
-using System.Numerics;
+using System.Diagnostics;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.EventLoop;
@@ -40,7 +40,7 @@ internal sealed class SlotDiagram
             var isKept = slots[i] is { ExecutedAt: not 0 } slot && slot.First.Id == Batch.First.Id;
             _requests[i] =
                 isKept ? slots[i]!.First
-                : scope.Knows(i) ? findRequest(i, Batch.First.Id)
+                : scope.IsHosted(i) ? findRequest(i, Batch.First.Id)
                 : default;
         }
 
@@ -54,11 +54,7 @@ internal sealed class SlotDiagram
     private SlotTimeline? Batch { get; }
 
     /// <summary>Draws one sequence number from the timelines of all replicas.</summary>
-    /// <param name="scope">The cluster, and the replicas whose timelines are here.</param>
-    /// <param name="sequence">n.</param>
-    /// <param name="slots">
-    /// One for each replica; null for replicas of other processes, and for those that know nothing of it.
-    /// </param>
+    /// <param name="slots">By replica; null if it is in another process, or has no record of it.</param>
     /// <param name="findRequest">Finds how a request reached a replica.</param>
     /// <param name="viewsOf">Finds what each replica knows about the change to a view.</param>
     public static Diagram Draw(
@@ -78,7 +74,7 @@ internal sealed class SlotDiagram
             Kind = TraceDocument.RequestKind,
             View = _view.Number,
             Sequence = sequence,
-            Title = $"n {sequence} in view {_view.Number}: {Say(client)}",
+            Title = $"n {sequence} in view {_view.Number}: {DescribeBatch(client)}",
             Primary = _primary,
             Digest = DigestStart.Show(_agreed),
             Requests = Batch?.Requests,
@@ -86,7 +82,7 @@ internal sealed class SlotDiagram
             TraceId = _known
                 .Select(static slot => SampledTraceOf(slot.TraceParent))
                 .FirstOrDefault(static id => id is not null),
-            Complete = _known.Count(static slot => slot.ExecutedAt != 0) >= _scope.Enough,
+            Complete = _known.Count(static slot => slot.ExecutedAt != 0) >= _scope.CompletionQuorum,
         };
         AddRequests(diagram.Arrows);
         for (var to = 0; to < _slots.Length; to++)
@@ -105,7 +101,7 @@ internal sealed class SlotDiagram
                 );
         }
 
-        // Its PRE-PREPARE was its vote.
+        // The primary sends no PREPARE: its PRE-PREPARE is its vote.
         AddVotes(
             diagram.Arrows,
             "prepare",
@@ -165,7 +161,7 @@ internal sealed class SlotDiagram
             );
     }
 
-    private string Say(string? client) =>
+    private string DescribeBatch(string? client) =>
         Batch?.Requests switch
         {
             null => "an unknown batch",
@@ -174,17 +170,22 @@ internal sealed class SlotDiagram
             _ => $"{Batch.Requests} requests, the first of {client}{Called}",
         };
 
-    /// <summary>The method that the first request calls, behind a colon; empty for other requests. Keys are not for everybody to see.</summary>
+    /// <summary>The grain method that the first request calls, if any. The key may be confidential.</summary>
     private string Called => GrainCall.NameIn(Batch!.Operation, withKey: false) is { } name ? $": {name}" : "";
 
     private static string? SampledTraceOf(string? traceParent) =>
-        traceParent is { Length: 55 } && (traceParent[^1] - '0') % 2 == 1 ? traceParent[3..35] : null;
+        ActivityContext.TryParse(traceParent, null, out var trace) && trace.TraceFlags.HasFlag(ActivityTraceFlags.Recorded)
+            ? trace.TraceId.ToString()
+            : null;
 
     private bool IsOfView(long at, long view) => at != 0 && view == _view.Number;
 
     /// <summary>The proposal as a replica received it; default if it did not.</summary>
-    private ReceivedMessage ProposalTo(SlotTimeline slot) =>
-        slot.Proposals.Peers[_primary] is var proposal && IsOfView(proposal.At, proposal.View) ? proposal : default;
+    private ReceivedMessage ProposalTo(SlotTimeline slot)
+    {
+        var proposal = slot.Proposals.Peers[_primary];
+        return IsOfView(proposal.At, proposal.View) ? proposal : default;
+    }
 
     private long FirstOf(Func<SlotTimeline, long> timeOf) =>
         _known
@@ -201,31 +202,25 @@ internal sealed class SlotDiagram
             var request = _requests[i];
             if (request.FromClientAt != 0)
                 arrows.Add("request", TraceMessageDocument.Client, i, 0, request.FromClientAt);
-            if (request.PassedOnAt != 0)
+            if (request.RelayedAt != 0)
             {
-                var at = _requests[request.PassedOnTo];
-                if ((at.ForwardedBy & (1UL << i)) != 0)
+                var at = _requests[request.RelayedTo];
+                if (at.ForwardedBy.Contains(new(i)))
                     arrows.Add(
                         "forward",
                         i,
-                        request.PassedOnTo,
-                        request.PassedOnAt,
-                        Math.Max(request.PassedOnAt, at.ForwardedAt)
+                        request.RelayedTo,
+                        request.RelayedAt,
+                        Math.Max(request.RelayedAt, at.ForwardedAt)
                     );
                 else
-                    arrows.AddAwaited("forward", i, request.PassedOnTo, request.PassedOnAt);
+                    arrows.AddAwaited("forward", i, request.RelayedTo, request.RelayedAt);
             }
 
-            for (var others = request.ForwardedBy & ~_scope.Hosted.Bits; others != 0; others &= others - 1)
+            foreach (var sender in request.ForwardedBy)
             {
-                arrows.Add(
-                    "forward",
-                    BitOperations.TrailingZeroCount(others),
-                    i,
-                    0,
-                    request.ForwardedAt,
-                    TraceMessageDocument.Unseen
-                );
+                if (!_scope.IsHosted(sender.Index))
+                    arrows.Add("forward", sender.Index, i, 0, request.ForwardedAt, TraceMessageDocument.Unseen);
             }
         }
     }
@@ -266,7 +261,7 @@ internal sealed class SlotDiagram
             _slots[from]?.Proposals.Peers[to].ResentAt ?? 0,
             proposal.At,
             mark,
-            lie ?? "passed on, because the primary's own had not arrived"
+            lie ?? "relayed, because the primary's own had not arrived"
         );
 
         string? FindLie(ReceivedMessage arrival) =>
@@ -321,10 +316,10 @@ internal sealed class SlotDiagram
         {
             if (_slots[i] is { RepliedAt: not 0 } slot)
             {
-                var (mark, note) = Judge(slot, result);
+                var (mark, note) = MarkOf(slot, result);
                 arrows.Add("reply", i, TraceMessageDocument.Client, slot.RepliedAt, 0, mark, note);
             }
-            else if (_scope.Knows(i) && _scope.IsOverdue(dueAt))
+            else if (_scope.IsHosted(i) && _scope.IsOverdue(dueAt))
             {
                 arrows.Add(
                     "reply",
@@ -339,35 +334,28 @@ internal sealed class SlotDiagram
         }
     }
 
-    private static (string? Mark, string? Note) Judge(SlotTimeline slot, int result) =>
+    private static (string? Mark, string? Note) MarkOf(SlotTimeline slot, int result) =>
         slot.ReplyFate switch
         {
-            ReplyFate.Withheld => (TraceMessageDocument.Missing, "held back on purpose"),
-            ReplyFate.Altered => (TraceMessageDocument.Lying, "a false result, on purpose"),
+            ReplyFate.Withheld => (TraceMessageDocument.Missing, "withheld by an injected fault"),
+            ReplyFate.Altered => (TraceMessageDocument.Lying, "falsified by an injected fault"),
             _ when slot.ReplyHash != result => (TraceMessageDocument.Lying, "a different result than the others"),
             _ => (null, null),
         };
 
     private void AddPhases(Diagram diagram, int replica, SlotTimeline slot)
     {
-        var proposedAt =
-            slot.Proposals.Peers[_scope.Cluster.PrimaryOf(new(slot.View)).Index] is var proposal
-            && proposal.View == slot.View
-                ? proposal.At
-                : 0;
-        var began = proposedAt != 0 ? proposedAt : slot.PrePreparedAt;
-        // Includes the wait to be ordered.
-        if (replica == _primary && _requests[replica].ArrivedAt is var requested and not 0)
-            began = DiagramScope.Earlier(began, requested);
+        var proposal = slot.Proposals.Peers[_scope.Cluster.PrimaryOf(new(slot.View)).Index];
+        var began = proposal.At != 0 && proposal.View == slot.View ? proposal.At : slot.PrePreparedAt;
+        // At the primary, the phase includes the wait to be ordered.
+        if (replica == _primary)
+            began = DiagramScope.Earlier(began, _requests[replica].ArrivedAt);
         diagram.AddPhase(replica, "pre-prepare", began, slot.PrePreparedAt);
-        if (slot.PreparedAt != 0 || slot.CommittedAt == 0)
+        var isCommittedUnprepared = slot is { PreparedAt: 0, CommittedAt: not 0 }; // by the votes of others
+        if (!isCommittedUnprepared)
             diagram.AddPhase(replica, "prepare", slot.PrePreparedAt, slot.PreparedAt);
-        diagram.AddPhase(
-            replica,
-            "commit",
-            slot.PreparedAt != 0 || slot.CommittedAt == 0 ? slot.PreparedAt : slot.PrePreparedAt,
-            slot.CommittedAt
-        );
+        var commitBegan = isCommittedUnprepared ? slot.PrePreparedAt : slot.PreparedAt;
+        diagram.AddPhase(replica, "commit", commitBegan, slot.CommittedAt);
         diagram.AddPhase(replica, "execute", slot.CommittedAt, slot.ExecutedAt);
         if (slot is { ExecutedAt: not 0, RepliedAt: not 0 })
             diagram.AddPhase(replica, "reply", slot.ExecutedAt, slot.RepliedAt);

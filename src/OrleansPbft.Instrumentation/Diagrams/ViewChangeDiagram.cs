@@ -9,11 +9,7 @@ namespace OrleansPbft.Instrumentation.Diagrams;
 internal static class ViewChangeDiagram
 {
     /// <summary>Draws the change to one view from the timelines of all replicas.</summary>
-    /// <param name="scope">The cluster, and the replicas whose timelines are here.</param>
-    /// <param name="view">The new view.</param>
-    /// <param name="timelines">
-    /// One for each replica; null for replicas of other processes, and for those that know nothing of it.
-    /// </param>
+    /// <param name="timelines">By replica; null if it is in another process, or has no record of it.</param>
     public static Diagram Draw(DiagramScope scope, View view, ViewTimeline?[] timelines)
     {
         var known = timelines.OfType<ViewTimeline>().ToArray();
@@ -26,15 +22,15 @@ internal static class ViewChangeDiagram
             Sequence = 0,
             Title = TitleOf(view, primary, known),
             Primary = primary,
-            Complete = known.Count(static one => one.EnteredAt != 0) >= scope.Enough,
+            Complete = known.Count(static one => one.EnteredAt != 0) >= scope.CompletionQuorum,
         };
         var enteredAt = known.Aggregate(0L, static (first, one) => DiagramScope.Earlier(first, one.EnteredAt));
         for (var from = 0; from < timelines.Length; from++)
         {
             var own = timelines[from];
-            var said = own?.ViewChanges.Own.Content ?? 0;
-            if (said == 0)
-                said = DiagramScope.MostCommon(
+            var content = own?.ViewChanges.Own.Content ?? 0;
+            if (content == 0)
+                content = DiagramScope.MostCommon(
                     known
                         .Select(one => one.ViewChanges.Peers[from])
                         .Where(static one => one.At != 0)
@@ -64,7 +60,7 @@ internal static class ViewChangeDiagram
             diagram.AddPhase(from, "change", own.StartedAt, own.EnteredAt);
 
             string? FindLie(ReceivedMessage arrival) =>
-                arrival.Contradicts || (said != 0 && arrival.Content != said)
+                arrival.Contradicts || (content != 0 && arrival.Content != content)
                     ? "tells others something different"
                     : null;
         }
@@ -73,10 +69,6 @@ internal static class ViewChangeDiagram
     }
 
     /// <summary>Adds the NEW-VIEW to one replica.</summary>
-    /// <param name="arrows">The arrows to add it to.</param>
-    /// <param name="primary">Its sender.</param>
-    /// <param name="to">Its receiver.</param>
-    /// <param name="timelines">One for each replica.</param>
     /// <param name="note">A remark if the message arrived normally; null for none.</param>
     public static void AddNewView(ArrowBuilder arrows, int primary, int to, ViewTimeline?[] timelines, string? note)
     {

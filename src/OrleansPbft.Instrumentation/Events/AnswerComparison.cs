@@ -3,14 +3,11 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Instrumentation.Events;
 
-/// <summary>
-/// Compares what replicas answer to the same request. A service that is not deterministic gives itself away here.
-/// Thread-safe.
-/// </summary>
+/// <summary>Compares the replicas' replies to each request, to detect a nondeterministic service. Thread-safe.</summary>
 internal sealed class AnswerComparison
 {
     private const int RequestsKept = 4096; // several full batches
-    private const int MaxResultBytes = 8 << 10; // of larger ones, only the checkpoints are compared
+    private const int MaxResultBytes = 8 << 10; // a larger difference shows only at the next checkpoint
 
     private readonly Lock _gate = new();
     private readonly GenerationalMap<RequestId, (ReplicaId By, ReadOnlyMemory<byte> Results)> _first = new(
@@ -18,9 +15,7 @@ internal sealed class AnswerComparison
     );
 
     /// <summary>Remembers the first answer to a request, and compares the others with it.</summary>
-    /// <returns>
-    /// The first operation with another result, from 1, and who gave the first answer; null if there is none.
-    /// </returns>
+    /// <returns>The first operation that differs, from 1, and who answered first; null if none differs.</returns>
     public (int Operation, ReplicaId Other)? Compare(Reply reply)
     {
         if (reply.Status != ReplyStatus.Executed || reply.Results.Length > MaxResultBytes)

@@ -21,14 +21,14 @@ internal static class EventFormatter
             Text = $"replica {what.Replica} {Say(what)}",
         };
 
-    /// <summary>Says what happened to the replica, as a sentence without its subject.</summary>
+    /// <summary>Describes an event, as a sentence without its subject.</summary>
     public static string Say(in RecordedEvent what)
     {
         var text = SayOnce(what);
-        return what.Held > 0 ? $"{text} (and {what.Held} more like this since the last report)" : text;
+        return what.Suppressed > 0 ? $"{text} (and {what.Suppressed} more like this since the last report)" : text;
     }
 
-    /// <summary>Says why a replica suspects its view.</summary>
+    /// <summary>Describes why a replica suspects its view.</summary>
     public static string Say(SuspicionCause cause) =>
         cause switch
         {
@@ -42,7 +42,7 @@ internal static class EventFormatter
             _ => "for no known reason",
         };
 
-    /// <summary>Says what a replica did wrong.</summary>
+    /// <summary>Describes what a replica did wrong.</summary>
     public static string Say(EvidenceKind kind) =>
         kind switch
         {
@@ -88,12 +88,12 @@ internal static class EventFormatter
                 $"had other values at n {what.Sequence} than the others, probably in {what.Detail}. "
                     + "If the machine is sound, the code that writes them is not deterministic: it may use only its arguments, its state and the context",
             EventKind.Accused => $"accuses replica {what.About} of {Say((EvidenceKind)what.Amount)}{Place(what)}",
-            EventKind.MadeFaulty => $"was made faulty on purpose: {what.Detail}",
+            EventKind.MadeFaulty => $"has an injected fault: {what.Detail}",
             EventKind.Healed => "was healed",
             EventKind.AnsweredDifferently =>
-                $"answered operation {what.Amount} of a request at n {what.Sequence} otherwise than replica {what.About}. "
+                $"answered operation {what.Amount} of a request at n {what.Sequence} differently from replica {what.About}. "
                     + "If neither is faulty, the service is not deterministic: it may use only the command, its state and the context",
-            EventKind.Halted => $"stopped for good: {what.Detail}",
+            EventKind.Halted => $"halted: {what.Detail}",
             _ => "did something",
         };
 

@@ -5,7 +5,6 @@ namespace OrleansPbft.Instrumentation.Events;
 /// <summary>
 /// Keeps the newest events of all replicas of this process, in the order in which they were added. Thread-safe.
 /// </summary>
-/// <param name="capacity">How many are kept.</param>
 internal sealed class EventLog(int capacity)
 {
     private readonly RecordedEvent[] _events = new RecordedEvent[capacity];
@@ -68,15 +67,13 @@ internal sealed class EventLog(int capacity)
 /// Adds the events of one replica to the log. Frequent kinds of events are added at most once a second, with a count,
 /// so that they do not push out rare ones.
 /// </summary>
-/// <param name="replica">Which replica.</param>
-/// <param name="log">The log of all replicas.</param>
 internal sealed class ReplicaEvents(ReplicaId replica, EventLog log)
 {
     private const long IntervalUs = 1_000_000;
 
     private readonly Lock _gate = new();
-    private readonly long[] _toldAt = new long[(int)EventKind.Halted + 1]; // by kind; guarded by _gate
-    private readonly long[] _held = new long[(int)EventKind.Halted + 1]; // by kind; guarded by _gate
+    private readonly long[] _recordedAt = new long[(int)EventKind.Halted + 1]; // by kind; guarded by _gate
+    private readonly long[] _suppressed = new long[(int)EventKind.Halted + 1]; // by kind; guarded by _gate
 
     /// <summary>
     /// Adds an event, or only counts it if its kind is frequent and one was added less than a second ago.
@@ -94,26 +91,26 @@ internal sealed class ReplicaEvents(ReplicaId replica, EventLog log)
     {
         lock (_gate)
         {
-            if (!MayTell(kind, at.Microseconds, out var held))
+            if (!TryAdmit(kind, at.Microseconds, out var suppressed))
                 return false;
-            log.Add(new(0, at.Microseconds, replica.Index, kind, view, sequence, about, amount, held, detail));
+            log.Add(new(0, at.Microseconds, replica.Index, kind, view, sequence, about, amount, suppressed, detail));
             return true;
         }
     }
 
     /// <summary>Decides whether to add an event now, and says how many were only counted before it.</summary>
-    private bool MayTell(EventKind kind, long at, out long held)
+    private bool TryAdmit(EventKind kind, long at, out long suppressed)
     {
-        held = 0;
+        suppressed = 0;
         if (!IsFrequent(kind))
             return true;
-        if (_toldAt[(int)kind] != 0 && at < _toldAt[(int)kind] + IntervalUs)
+        if (_recordedAt[(int)kind] != 0 && at < _recordedAt[(int)kind] + IntervalUs)
         {
-            _held[(int)kind]++;
+            _suppressed[(int)kind]++;
             return false;
         }
 
-        (held, _held[(int)kind], _toldAt[(int)kind]) = (_held[(int)kind], 0, at);
+        (suppressed, _suppressed[(int)kind], _recordedAt[(int)kind]) = (_suppressed[(int)kind], 0, at);
         return true;
     }
 

@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Instrumentation.Events;
 
 /// <summary>
-/// The kinds of events. Those of <see cref="ProtocolEventKind"/> that interest people have the same names and numbers
+/// The kinds of events. Those of <see cref="ProtocolEventKind"/> that are shown have the same names and numbers
 /// here. The host adds the rest.
 /// </summary>
 internal enum EventKind : byte
@@ -31,7 +31,7 @@ internal enum EventKind : byte
     MadeFaulty,
     Healed,
     AnsweredDifferently,
-    Halted, // the last one: others are counted up to it
+    Halted, // must stay the last: it sizes arrays
 }
 
 /// <summary>
@@ -39,14 +39,10 @@ internal enum EventKind : byte
 /// </summary>
 /// <param name="Id">Its number, from 1. The log sets it.</param>
 /// <param name="At">When it happened, in microseconds since 1970.</param>
-/// <param name="Replica">The replica that it happened at.</param>
-/// <param name="Kind">What happened.</param>
-/// <param name="View">v.</param>
 /// <param name="Sequence">n, or 0.</param>
 /// <param name="About">The replica it concerns.</param>
-/// <param name="Amount">Its meaning depends on the kind.</param>
-/// <param name="Held">How many more of this kind happened here since the last one in the log.</param>
-/// <param name="Detail">More text, if the kind has any.</param>
+/// <param name="Amount">As in <see cref="ProtocolEvent"/>, the <see cref="EvidenceKind"/>, or an operation.</param>
+/// <param name="Suppressed">How many more of this kind happened here since the last one in the log.</param>
 internal readonly record struct RecordedEvent(
     long Id,
     long At,
@@ -56,6 +52,6 @@ internal readonly record struct RecordedEvent(
     long Sequence,
     int About,
     long Amount,
-    long Held = 0,
+    long Suppressed = 0,
     string? Detail = null
 );

@@ -2,7 +2,7 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.Instrumentation.Health;
 
-/// <summary>Knows how fast and how full the disk of one journal is. Thread-safe.</summary>
+/// <summary>Tracks the flush times and the free space of one journal's disk. Thread-safe.</summary>
 /// <param name="directory">A directory on that disk.</param>
 internal sealed class DiskMonitor(string directory)
 {
@@ -22,7 +22,7 @@ internal sealed class DiskMonitor(string directory)
         }
     }
 
-    /// <summary>Describes the disk, with the space that was measured after the last call. The file system may hang, so this does not wait for it.</summary>
+    /// <summary>Describes the disk. Its space is measured in the background, because a file system may hang.</summary>
     public DiskHealthDocument Describe(TimeSpan flushWait)
     {
         lock (_flushes)
@@ -48,7 +48,7 @@ internal sealed class DiskMonitor(string directory)
         }
         catch (Exception unknown) when (unknown is IOException or UnauthorizedAccessException or ArgumentException)
         {
-            return default; // as for a share of Windows
+            return default; // unknown, as for a Windows network share
         }
     }
 

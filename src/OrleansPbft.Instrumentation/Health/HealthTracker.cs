@@ -4,7 +4,7 @@ using OrleansPbft.EventLoop;
 
 namespace OrleansPbft.Instrumentation.Health;
 
-/// <summary>Where a replica stands after a turn of its loop.</summary>
+/// <summary>A replica's progress after an iteration of its loop.</summary>
 internal readonly record struct ReplicaProgress(
     ReplicaCondition Condition,
     View View,
@@ -13,10 +13,10 @@ internal readonly record struct ReplicaProgress(
     Instant AgreedTime
 );
 
-/// <summary>Judges the health of one replica by the HEALTH messages that it exchanges with its peers (ADR 0051).</summary>
+/// <summary>Derives one replica's health from the HEALTH messages of its peers (ADR 0051).</summary>
 /// <remarks>
-/// Promise: while a quorum of correct replicas works, each of them is ready, whatever the others say. That holds because
-/// a peer can only add itself to the available ones, and cannot take another away. Thread-safe.
+/// Invariant: while a quorum of correct replicas works, each of them is ready, whatever the others send. That holds
+/// because a peer can only add itself to the available ones, and cannot take another away. Thread-safe.
 /// </remarks>
 internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, HostClock clock)
 {
@@ -29,7 +29,7 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
     /// <summary>How long requests may wait while nothing is executed.</summary>
     public static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(10);
 
-    /// <summary>By how many seconds the delays of two HEALTH messages may differ, if they are to show a clock.</summary>
+    /// <summary>A clock offset counts only if two HEALTH messages in a row agree on it this closely.</summary>
     private const double MaxJitterSeconds = 0.25;
 
     private readonly ClusterSize _cluster = options.Cluster;
@@ -51,7 +51,7 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
         }
     }
 
-    /// <summary>Takes note of a turn of the replica's loop.</summary>
+    /// <summary>Records an iteration of the replica's loop.</summary>
     /// <returns>The HEALTH to send to all peers; null if none is due.</returns>
     public HealthMessage? OnProgress(in ReplicaProgress own)
     {
@@ -69,14 +69,14 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
             return new(own.View, own.LastExecuted, self)
             {
                 At = Instant.Max(default, clock.WallNow),
-                Hears = Select(peer => Recent(peer, now) is not null),
+                Hears = PeersWhere(peer => Recent(peer, now) is not null),
                 Condition = own.Condition,
                 IsStalled = IsStalled(now),
             };
         }
     }
 
-    /// <summary>Takes a peer's HEALTH, and compares it with where this replica stands as it arrives.</summary>
+    /// <summary>Records a peer's HEALTH, and compares it with this replica's progress.</summary>
     public void OnHeard(HealthMessage health, View view, SequenceNumber lastExecuted)
     {
         var (now, peer) = (clock.Now, health.Sender);
@@ -86,7 +86,7 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
         {
             var before = Recent(peer, now);
             if (before is null)
-                _sendAt = now; // it waits to learn that it is heard
+                _sendAt = now; // answer at once: the peer counts this replica only when it is heard
             var isInSync =
                 health.View == view
                 && (health.Condition, _own.Condition) is (ReplicaCondition.Normal, ReplicaCondition.Normal)
@@ -105,7 +105,7 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
         }
     }
 
-    /// <summary>Notes evidence against a peer. It may still vote, but counts as one of the f.</summary>
+    /// <summary>Records evidence against a peer. It may still vote, but counts as one of the f.</summary>
     public void OnAccused(ReplicaId peer)
     {
         lock (_gate)
@@ -119,14 +119,14 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
             _peers[peer.Index] = null;
     }
 
-    /// <summary>Judges the replica now.</summary>
+    /// <summary>Describes the replica's health now.</summary>
     /// <param name="obstacle">Why its host cannot let it vote, as the rest of a sentence; null if it can.</param>
     public ReplicaHealthDocument Describe(string? obstacle)
     {
         var now = clock.Now;
         lock (_gate)
         {
-            var isAhead = Select(peer => StaysBehind(peer, now)).Count >= _cluster.Quorum;
+            var isAhead = PeersWhere(peer => StaysBehind(peer, now)).Count >= _cluster.Quorum;
             obstacle ??= _own.Condition switch
             {
                 ReplicaCondition.Diverged => "had another state than its peers, and is fetching theirs",
@@ -134,28 +134,28 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
                 _ when isAhead => $"has executed up to {_own.LastExecuted.Value}, but a quorum stays behind that",
                 _ => null,
             };
-            var peers = Select(peer => StateOf(peer, now) == PeerHealthDocument.Available);
+            var peers = PeersWhere(peer => StateOf(peer, now) == PeerHealthDocument.Available);
             var available = peers.Count + (obstacle is null ? 1 : 0);
-            var stalled = Select(peer => Recent(peer, now)?.Health.IsStalled == true).Count + (IsStalled(now) ? 1 : 0);
+            var stalled = PeersWhere(peer => Recent(peer, now)?.Health.IsStalled == true).Count + (IsStalled(now) ? 1 : 0);
             obstacle ??=
-                available < _cluster.Quorum ? $"has no quorum: {Count(available, now)}"
+                available < _cluster.Quorum ? $"has no quorum: {DescribeAvailability(available, now)}"
                 : stalled >= _cluster.Quorum
                     ? $"and its peers have executed nothing for {StallTimeout.TotalSeconds:0} s, although requests wait"
                 : null;
             var median = MedianClock(now);
-            var inSync = Select(peer => IsInSync(peer, now) && !_accused.Contains(peer));
+            var inSync = PeersWhere(peer => IsInSync(peer, now) && !_accused.Contains(peer));
             var reserve = available - _cluster.Quorum;
-            var accused = Select(peer => peers.Contains(peer) && _accused.Contains(peer)).Count;
+            var accused = PeersWhere(peer => peers.Contains(peer) && _accused.Contains(peer)).Count;
             var isSafeToStop =
-                Select(peer => inSync.Contains(peer) && HasQuorumIn(inSync, peer)).Count >= _cluster.Quorum;
+                PeersWhere(peer => inSync.Contains(peer) && HasQuorumIn(inSync, peer)).Count >= _cluster.Quorum;
             return new()
             {
                 IsReady = obstacle is null,
-                Detail = $"Replica {self.Index} {obstacle ?? $"is ready: {Count(available, now)}"}.",
+                Detail = $"Replica {self.Index} {obstacle ?? $"is ready: {DescribeAvailability(available, now)}"}.",
                 FaultTolerance = Math.Min(reserve, isSafeToStop ? Math.Max(0, reserve - accused) : 0),
                 IsSafeToStop = isSafeToStop,
                 IsAheadOfQuorum = isAhead,
-                ClockOffsetSeconds = 0 - median,
+                ClockOffsetSeconds = 0 - median, // -median would be -0
                 MaxClockSkewSeconds = options.MaxTimestampSkew.TotalSeconds,
                 AgreedTimeOffsetSeconds = Math.Max(0, SecondsBetween(clock.WallNow, _own.AgreedTime)),
                 Peers =
@@ -179,8 +179,8 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
     private static double SecondsBetween(Instant from, Instant to) =>
         ((double)to.Microseconds - from.Microseconds) / 1e6;
 
-    private ReplicaSet Select(Func<ReplicaId, bool> isMeant) =>
-        Others.Where(isMeant).Aggregate(ReplicaSet.Empty, static (all, peer) => all.With(peer));
+    private ReplicaSet PeersWhere(Func<ReplicaId, bool> predicate) =>
+        Others.Where(predicate).Aggregate(ReplicaSet.Empty, static (all, peer) => all.With(peer));
 
     private Heard? Recent(ReplicaId peer, Instant now) =>
         _peers[peer.Index] is { } heard && now.Since(heard.At) <= Timeout ? heard : null;
@@ -201,7 +201,7 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
     private bool HasQuorumIn(ReplicaSet peers, ReplicaId peer)
     {
         var one = _peers[peer.Index]!;
-        return Select(other => other == peer || (peers.Contains(other) && VotesWith(other, _peers[other.Index]!))).Count
+        return PeersWhere(other => other == peer || (peers.Contains(other) && VotesWith(other, _peers[other.Index]!))).Count
             >= _cluster.Quorum;
 
         bool VotesWith(ReplicaId id, Heard other) =>
@@ -214,15 +214,15 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
         Recent(peer, now) switch
         {
             null => PeerHealthDocument.Silent,
-            { Health.Hears: var hears } when !hears.Contains(self) => PeerHealthDocument.OneWay,
+            { } heard when !heard.Health.Hears.Contains(self) => PeerHealthDocument.OneWay,
             { Health.Condition: ReplicaCondition.Behind or ReplicaCondition.Diverged } heard =>
                 heard.Health.Condition.ToString(),
-            { ClockAhead: var ahead } when Math.Abs(ahead) > options.MaxTimestampSkew.TotalSeconds =>
+            { } heard when Math.Abs(heard.ClockAhead) > options.MaxTimestampSkew.TotalSeconds =>
                 PeerHealthDocument.ClockSkew,
             _ => IsInSync(peer, now) ? PeerHealthDocument.Available : PeerHealthDocument.OutOfSync,
         };
 
-    private string Count(int available, Instant now)
+    private string DescribeAvailability(int available, Instant now)
     {
         var others =
             from peer in Others
@@ -242,17 +242,15 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
         return (clocks[(clocks.Length - 1) / 2] + clocks[clocks.Length / 2]) / 2;
     }
 
-    /// <summary>A peer's last HEALTH.</summary>
-    /// <param name="Health">What it said.</param>
-    /// <param name="At">When that arrived.</param>
-    /// <param name="InSyncAt">When it was last in this replica's view, and near it; null for not since it is heard.</param>
+    /// <summary>A peer's last HEALTH, and when it arrived.</summary>
+    /// <param name="InSyncAt">When it was last in this replica's view, and at most K away; null for never.</param>
     /// <param name="ClockAhead">How many seconds its clock was ahead of this one.</param>
     private sealed record Heard(HealthMessage Health, Instant At, Instant? InSyncAt, double ClockAhead)
     {
         /// <summary>The last <see cref="ClockAhead"/> that the one before it has confirmed; null if none has.</summary>
         public double? SteadyClockAhead { get; init; }
 
-        /// <summary>Since when it says that it has executed this much.</summary>
+        /// <summary>When its last executed sequence number changed.</summary>
         public Instant ExecutedAt { get; init; }
     }
 }

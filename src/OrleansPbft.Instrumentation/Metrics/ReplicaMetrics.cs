@@ -6,20 +6,13 @@ namespace OrleansPbft.Instrumentation.Metrics;
 
 /// <summary>
 /// The values of one replica's gauges. They are not read from its status, because that waits for the replica's loop and
-/// hashes its state.
+/// hashes its state. They are as of the last iteration of that loop.
 /// </summary>
-/// <param name="Replica">Which one.</param>
-/// <param name="State">Its state, in a word.</param>
-/// <param name="View">v. This and the next five values are as of the last turn of the replica's loop.</param>
-/// <param name="LastExecuted">The last sequence number executed.</param>
-/// <param name="StableCheckpoint">h.</param>
 /// <param name="Pending">Requests that wait to be executed.</param>
 /// <param name="InFlight">Sequence numbers that were proposed or voted on, and are not executed yet.</param>
-/// <param name="Sessions">Open sessions.</param>
 /// <param name="Received">Envelopes that wait to be verified.</param>
 /// <param name="Verified">Verified inputs that wait for the machine.</param>
 /// <param name="Outgoing">Effects that wait to be authenticated.</param>
-/// <param name="Peers">How far its peers are.</param>
 internal sealed record ReplicaGauges(
     int Replica,
     string State,
@@ -119,7 +112,6 @@ internal sealed class ReplicaMetrics : IDisposable
     public bool TimesPhases => _phases.Enabled;
 
     /// <summary>Adds the gauges, which are read on demand.</summary>
-    /// <param name="replicas">Reads the gauges of the replicas of this process.</param>
     /// <param name="leaders">Reads how many requests wait at the leaders of this process.</param>
     public void Observe(Func<IEnumerable<ReplicaGauges>> replicas, Func<IEnumerable<(int Replica, int Queued)>> leaders)
     {
@@ -179,7 +171,6 @@ internal sealed class ReplicaMetrics : IDisposable
     }
 
     /// <summary>Adds the gauges of health, which are read on demand.</summary>
-    /// <param name="replicas">Judges the replicas of this process.</param>
     public void ObserveHealth(Func<IEnumerable<(int Replica, ReplicaHealthDocument Health)>> replicas)
     {
         Gauge("pbft.replica.ready", "{replica}", "1 while a replica can vote and has a quorum, else 0.", static one =>

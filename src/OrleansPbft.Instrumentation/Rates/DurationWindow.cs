@@ -2,7 +2,7 @@ using HdrHistogram;
 
 namespace OrleansPbft.Instrumentation.Rates;
 
-/// <summary>Counts durations for each of the last seconds, exact to a sixteenth. Not thread-safe.</summary>
+/// <summary>Counts durations for each of the last seconds, with an error of at most 1/16. Not thread-safe.</summary>
 internal sealed class DurationWindow
 {
     // Longer durations count as this one: two hours.
@@ -10,7 +10,6 @@ internal sealed class DurationWindow
 
     private readonly (long Second, IntHistogram Durations)[] _seconds;
 
-    /// <summary>Allocates the counts.</summary>
     /// <param name="seconds">How many seconds to keep, including the current one.</param>
     public DurationWindow(int seconds)
     {
@@ -23,8 +22,6 @@ internal sealed class DurationWindow
     public static LongHistogram MakeSum() => new(LongestUs, numberOfSignificantValueDigits: 1);
 
     /// <summary>Counts a duration.</summary>
-    /// <param name="nowUs">Now, in microseconds.</param>
-    /// <param name="tookUs">How long it took, in microseconds.</param>
     public void Add(long nowUs, long tookUs)
     {
         var second = nowUs / 1_000_000;
@@ -38,10 +35,7 @@ internal sealed class DurationWindow
         kept.Durations.RecordValue(Math.Clamp(tookUs, 0, LongestUs));
     }
 
-    /// <summary>Adds the durations of some seconds to a sum.</summary>
-    /// <param name="sum">The sum.</param>
-    /// <param name="first">The first second.</param>
-    /// <param name="last">The last second. There must not be more seconds than are kept.</param>
+    /// <summary>Adds the durations of an inclusive range of seconds to a sum, as far as they are kept.</summary>
     public void SumTo(LongHistogram sum, long first, long last)
     {
         for (var second = first; second <= last; second++)

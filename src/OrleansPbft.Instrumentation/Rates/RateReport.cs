@@ -4,20 +4,18 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Instrumentation.Rates;
 
-/// <summary>Reports how fast the cluster is, from the counts of this process's replicas.</summary>
-/// <param name="replicas">The counts of each replica.</param>
+/// <summary>Reports throughput and latency, from the counts of this process's replicas.</summary>
 internal sealed class RateReport(ReplicaRates[] replicas)
 {
     private const int RecentSeconds = 10;
     private const int HistorySeconds = 120;
     private const long SecondUs = 1_000_000;
 
-    /// <summary>Makes the report.</summary>
     public LiveDocument Measure(Instant now)
     {
         var current = now.Microseconds / SecondUs;
         var last = current - 1; // the last complete second
-        var furthest = replicas.Length == 0 ? null : replicas.MaxBy(static replica => replica.Executed);
+        var furthest = replicas.MaxBy(static replica => replica.Executed);
         var work = furthest?.WorkOf(last) ?? default;
         var recent = DurationWindow.MakeSum();
         foreach (var replica in replicas)

@@ -8,7 +8,6 @@ namespace OrleansPbft.Instrumentation.Rates;
 /// Counts what one replica executed in each second of the last two minutes, and how long requests, phases and flushes
 /// took. It allocates only at the start.
 /// </summary>
-/// <param name="replica">Which replica.</param>
 /// <param name="gate">
 /// The lock of its timelines. Callers of the Add methods must hold it, except for flushes. All other members take it
 /// themselves.
@@ -29,7 +28,6 @@ internal sealed class ReplicaRates(ReplicaId replica, Lock gate)
     private readonly DurationWindow _flushes = new(PhaseSecondsKept);
     private long _executed;
 
-    /// <summary>Which replica.</summary>
     public int Replica => replica.Index;
 
     /// <summary>The last executed sequence number that held a request.</summary>
@@ -72,9 +70,10 @@ internal sealed class ReplicaRates(ReplicaId replica, Lock gate)
     public SecondOfWork WorkOf(long number)
     {
         lock (gate)
-            return _seconds[number % SecondsKept] is var second && second.Number == number
-                ? second
-                : new() { Number = number };
+        {
+            var second = _seconds[number % SecondsKept];
+            return second.Number == number ? second : new() { Number = number };
+        }
     }
 
     /// <summary>Adds the latencies of requests in some seconds to a sum.</summary>

@@ -4,7 +4,6 @@ namespace OrleansPbft.Instrumentation.Timelines;
 /// <param name="replicas">n; 0 if no messages are recorded.</param>
 internal sealed class CheckpointTimeline(int replicas) : Timeline
 {
-    /// <summary>The CHECKPOINTs.</summary>
     public MessageExchange Checkpoints { get; private set; } = new(replicas);
 
     /// <summary>When the replica reached the checkpoint.</summary>

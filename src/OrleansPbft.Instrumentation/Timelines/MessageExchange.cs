@@ -28,13 +28,13 @@ internal sealed class MessageExchange(int replicas)
 /// <summary>A message that a replica sent to all others. Times are in microseconds since 1970; 0 means never.</summary>
 internal struct SentMessage
 {
-    /// <summary>When it was sent, or would have been sent if the replica were not faulty on purpose.</summary>
+    /// <summary>When it was sent, or would have been sent without an injected fault.</summary>
     public long At;
 
     /// <summary>The view it was for.</summary>
     public long View;
 
-    /// <summary>The beginning of the digest that it named, or a hash of what it said.</summary>
+    /// <summary>The beginning of the digest that it named, or a hash of its content.</summary>
     public ulong Content;
 
     /// <summary>When it was sent to all again.</summary>
@@ -61,23 +61,23 @@ internal struct ReceivedMessage
     /// <summary>The view it was for.</summary>
     public long View;
 
-    /// <summary>The beginning of the digest that it named, or a hash of what it said.</summary>
+    /// <summary>The beginning of the digest that it named, or a hash of its content.</summary>
     public ulong Content;
 
     /// <summary>
-    /// When this replica sent its own message of this kind to the peer again, or passed on another replica's.
+    /// When this replica sent its own message of this kind to the peer again, or relayed another replica's.
     /// </summary>
     public long ResentAt;
 
-    /// <summary>Who delivered it: the peer itself, or another replica that passed it on.</summary>
+    /// <summary>Who delivered it: the peer itself, or another replica that relayed it.</summary>
     public int From;
 
     /// <summary>True if the peer also sent a different message in the same view.</summary>
     public bool Contradicts;
 
     /// <summary>
-    /// Records that a message arrived. The first one of the latest view counts. A peer that lies spoils only its own
-    /// entry.
+    /// Records that a message arrived. The first one of the latest view counts. A Byzantine peer affects only its
+    /// own entry.
     /// </summary>
     public void OnArrived(long at, long view, ulong content, int from)
     {

@@ -48,8 +48,6 @@ internal sealed class ReplicaTimelines
     private long _reportedView; // the machine's view in its last report
 
     /// <summary>Allocates the timelines.</summary>
-    /// <param name="replica">The replica that they belong to.</param>
-    /// <param name="options">n, and K.</param>
     /// <param name="forDiagrams">
     /// Whether to record messages and rates too. Otherwise there are only the times of phases, for spans and metrics.
     /// </param>
@@ -69,10 +67,9 @@ internal sealed class ReplicaTimelines
         Rates = new(replica, _gate);
     }
 
-    /// <summary>The replica that they belong to.</summary>
     public ReplicaId Replica { get; }
 
-    /// <summary>How fast the replica is; null if the timelines are not for diagrams.</summary>
+    /// <summary>The replica's throughput and latencies; null if the timelines are not for diagrams.</summary>
     public ReplicaRates? Rates { get; }
 
     /// <summary>The view that the replica is in, or changes to.</summary>
@@ -86,13 +83,10 @@ internal sealed class ReplicaTimelines
     }
 
     /// <summary>Records an authentic input that the machine is about to handle.</summary>
-    /// <param name="arrival">The input, when it came, and who delivered it.</param>
-    /// <param name="view">The view that the replica is in.</param>
-    /// <param name="executed">The last sequence number that it executed.</param>
     public void OnArrived(in Arrival arrival, View view, SequenceNumber executed)
     {
         var kind = arrival.Input.Kind;
-        if (kind != InputKind.PrePrepare && (_requests is null || !IsNoted(kind)))
+        if (kind != InputKind.PrePrepare && (_requests is null || !IsRecorded(kind)))
             return;
         var at = arrival.At.Microseconds;
         lock (_gate)
@@ -126,13 +120,13 @@ internal sealed class ReplicaTimelines
             return;
         var at = now.Microseconds;
         var message = effect.AsInput();
-        if (!IsNoted(message.Kind))
+        if (!IsRecorded(message.Kind))
             return;
         lock (_gate)
         {
             if (message.Kind == InputKind.Request)
             {
-                _requests.OnPassedOn(message.Request.Id, effect.To.Index, at);
+                _requests.OnRelayed(message.Request.Id, effect.To.Index, at);
                 return;
             }
 
@@ -148,7 +142,6 @@ internal sealed class ReplicaTimelines
     }
 
     /// <summary>Records the end of a phase of a slot.</summary>
-    /// <param name="what">Which slot and phase.</param>
     /// <param name="execution">When the slot was executed; default if it was not.</param>
     /// <param name="now">When the report of the end was handled.</param>
     /// <returns>The phase; null if the slot was already executed, or is too old or too far ahead.</returns>
@@ -251,9 +244,7 @@ internal sealed class ReplicaTimelines
     }
 
     /// <summary>Records that a checkpoint became stable.</summary>
-    /// <returns>
-    /// When the replica took it; null if it became stable before the replica reached it, or was stable already.
-    /// </returns>
+    /// <returns>When the replica took it; null if it has not, or if it was stable already.</returns>
     public Instant? OnCheckpointStable(in ProtocolEvent what, Instant now)
     {
         lock (_gate)
@@ -332,7 +323,7 @@ internal sealed class ReplicaTimelines
             return _requests?.Find(id) ?? default;
     }
 
-    private static bool IsNoted(InputKind kind) =>
+    private static bool IsRecorded(InputKind kind) =>
         kind
             is InputKind.Vote
                 or InputKind.Request
@@ -365,7 +356,8 @@ internal sealed class ReplicaTimelines
         foreach (var request in batch.Requests)
         {
             operations += request.Operations.Length;
-            if (_requests.Find(request.Id).ArrivedAt is var arrived and not 0)
+            var arrived = _requests.Find(request.Id).ArrivedAt;
+            if (arrived != 0)
                 Rates!.AddRequest(at, at - arrived);
         }
 

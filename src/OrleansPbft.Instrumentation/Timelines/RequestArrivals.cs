@@ -5,7 +5,6 @@ namespace OrleansPbft.Instrumentation.Timelines;
 /// <summary>How one request reached one replica. Times are in microseconds since 1970; 0 means never.</summary>
 internal struct RequestArrival
 {
-    /// <summary>Which request.</summary>
     public RequestId Id;
 
     /// <summary>When it came from its client.</summary>
@@ -14,14 +13,14 @@ internal struct RequestArrival
     /// <summary>When the first copy came from another replica.</summary>
     public long ForwardedAt;
 
-    /// <summary>The replicas that passed it on to this one: bit i is replica i.</summary>
-    public ulong ForwardedBy;
+    /// <summary>The replicas that forwarded it to this one.</summary>
+    public ReplicaSet ForwardedBy;
 
-    /// <summary>When this replica passed it on.</summary>
-    public long PassedOnAt;
+    /// <summary>When this replica relayed it.</summary>
+    public long RelayedAt;
 
-    /// <summary>The replica that it passed it on to.</summary>
-    public int PassedOnTo;
+    /// <summary>The replica that it relayed it to.</summary>
+    public int RelayedTo;
 
     /// <summary>When it first came, from anyone; 0 if it did not.</summary>
     public readonly long ArrivedAt =>
@@ -41,11 +40,11 @@ internal sealed class RequestArrivals(int capacity)
     private readonly RequestArrival[] _arrivals = new RequestArrival[capacity];
 
     /// <summary>
-    /// Records the arrival of a request. The origin is the replica that passed it on, or below 0 for the client.
+    /// Records the arrival of a request. The origin is the replica that forwarded it, or below 0 for the client.
     /// </summary>
     public void OnArrived(in RequestId id, int origin, long at)
     {
-        ref var arrival = ref Take(id);
+        ref var arrival = ref GetOrReplace(id);
         if (origin < 0)
         {
             if (arrival.FromClientAt == 0)
@@ -55,27 +54,27 @@ internal sealed class RequestArrivals(int capacity)
 
         if (arrival.ForwardedAt == 0)
             arrival.ForwardedAt = at;
-        arrival.ForwardedBy |= 1UL << origin;
+        arrival.ForwardedBy = arrival.ForwardedBy.With(new(origin));
     }
 
-    /// <summary>Records that this replica passed a request on.</summary>
-    public void OnPassedOn(in RequestId id, int to, long at)
+    /// <summary>Records that this replica relayed a request.</summary>
+    public void OnRelayed(in RequestId id, int to, long at)
     {
-        ref var arrival = ref Take(id);
-        if (arrival.PassedOnAt == 0)
-            (arrival.PassedOnAt, arrival.PassedOnTo) = (at, to);
+        ref var arrival = ref GetOrReplace(id);
+        if (arrival.RelayedAt == 0)
+            (arrival.RelayedAt, arrival.RelayedTo) = (at, to);
     }
 
     /// <summary>Finds how a request arrived. The times are 0 if that is not known.</summary>
     public RequestArrival Find(in RequestId id)
     {
-        ref readonly var arrival = ref _arrivals[PlaceOf(id)];
+        ref readonly var arrival = ref _arrivals[IndexOf(id)];
         return arrival.Id == id ? arrival : new() { Id = id };
     }
 
-    private ref RequestArrival Take(in RequestId id)
+    private ref RequestArrival GetOrReplace(in RequestId id)
     {
-        ref var arrival = ref _arrivals[PlaceOf(id)];
+        ref var arrival = ref _arrivals[IndexOf(id)];
         if (arrival.Id != id)
             arrival = new() { Id = id };
         return ref arrival;
@@ -83,7 +82,7 @@ internal sealed class RequestArrivals(int capacity)
 
     // A client's id is part of a digest and so already random. Sessions and numbers are consecutive, so they are
     // multiplied to spread them.
-    private int PlaceOf(in RequestId id) =>
+    private int IndexOf(in RequestId id) =>
         (int)(
             ((ulong)id.Client.Value + ((ulong)id.Session.Value * 0x9E3779B1) + ((ulong)id.Number * 0x85EBCA77))
             & (ulong)(_arrivals.Length - 1)

@@ -22,10 +22,8 @@ internal sealed class SlotTimeline(int replicas) : Timeline
     /// </summary>
     public MessageExchange Proposals { get; private set; } = new(replicas);
 
-    /// <summary>The PREPAREs.</summary>
     public MessageExchange Prepares { get; private set; } = new(replicas);
 
-    /// <summary>The COMMITs.</summary>
     public MessageExchange Commits { get; private set; } = new(replicas);
 
     /// <summary>The view in which the slot reached its current phase.</summary>
@@ -37,18 +35,13 @@ internal sealed class SlotTimeline(int replicas) : Timeline
     /// <summary>When the proposal was accepted into the log.</summary>
     public long PrePreparedAt { get; set; }
 
-    /// <summary>When the slot was prepared.</summary>
     public long PreparedAt { get; set; }
 
-    /// <summary>When it was committed.</summary>
     public long CommittedAt { get; set; }
 
-    /// <summary>When it was executed.</summary>
     public long ExecutedAt { get; set; }
 
-    /// <summary>
-    /// When the first reply was sent, or would have been sent if the replica were not faulty on purpose.
-    /// </summary>
+    /// <summary>When the first reply was sent, or would have been sent without an injected fault.</summary>
     public long RepliedAt { get; set; }
 
     /// <summary>The first bytes of the digest that was accepted, and later committed.</summary>
@@ -95,7 +88,6 @@ internal sealed class SlotTimeline(int replicas) : Timeline
     }
 
     /// <summary>Ends a phase.</summary>
-    /// <param name="what">Which phase.</param>
     /// <param name="execution">When the replica executed the slot; default if it has not.</param>
     /// <param name="now">When the report of the end was handled.</param>
     public SlotPhase OnPhaseEnded(in ProtocolEvent what, in (long Began, long Ended) execution, long now)
@@ -134,7 +126,7 @@ internal sealed class SlotTimeline(int replicas) : Timeline
             {
                 if (First.Id != batch.Requests[0].Id)
                     First = new() { Id = batch.Requests[0].Id };
-                var operation = batch.Requests[0].Operations.FirstOrDefault().Span; // an opening has none
+                var operation = batch.Requests[0].Operations.FirstOrDefault().Span; // a request that opens a session has none
                 _operationLength = Math.Min(MaxOperationBytes, operation.Length);
                 operation[.._operationLength].CopyTo(_operation);
             }
@@ -175,12 +167,8 @@ internal sealed class SlotTimeline(int replicas) : Timeline
 /// <param name="Trace">
 /// The leader's span, which is the parent of the phase's span; default if it is not recorded.
 /// </param>
-/// <param name="View">v.</param>
-/// <param name="Sequence">n.</param>
 /// <param name="Digest">The first bytes of the batch's digest.</param>
-/// <param name="BatchSize">How many requests the batch holds.</param>
 /// <param name="Began">When it began, in microseconds since 1970; 0 if that is not known.</param>
-/// <param name="Ended">When it ended.</param>
 internal readonly record struct SlotPhase(
     ActivityContext Trace,
     long View,

@@ -37,10 +37,8 @@ internal abstract class Timeline
 /// Peers may send messages about far later keys, truthfully or not. These can use at most half of the ring, so that
 /// half of the past stays.
 /// </remarks>
-/// <typeparam name="T">The kind of timeline.</typeparam>
 /// <param name="capacity">How many are kept; a power of two.</param>
 /// <param name="step">The distance from one key to the next.</param>
-/// <param name="create">Makes an empty one.</param>
 internal sealed class TimelineRing<T>(int capacity, long step, Func<T> create)
     where T : Timeline
 {
@@ -60,7 +58,7 @@ internal sealed class TimelineRing<T>(int capacity, long step, Func<T> create)
     {
         if (key < 1)
             return null;
-        var timeline = _timelines[PlaceOf(key)];
+        var timeline = _timelines[IndexOf(key)];
         if (timeline.Key == key)
             return timeline;
         if (timeline.Key > key || key > reached + (step * _timelines.Length / (isOwn ? 1 : 2)))
@@ -70,8 +68,7 @@ internal sealed class TimelineRing<T>(int capacity, long step, Func<T> create)
     }
 
     /// <summary>Finds the timeline of a key; null if there is none.</summary>
-    public T? Find(long key) =>
-        key >= 1 && _timelines[PlaceOf(key)] is var timeline && timeline.Key == key ? timeline : null;
+    public T? Find(long key) => key >= 1 && _timelines[IndexOf(key)].Key == key ? _timelines[IndexOf(key)] : null;
 
     /// <summary>Copies the timeline of a key; null if there is none.</summary>
     public T? Copy(long key) => (T?)Find(key)?.Copy();
@@ -86,5 +83,5 @@ internal sealed class TimelineRing<T>(int capacity, long step, Func<T> create)
         }
     }
 
-    private int PlaceOf(long key) => (int)((step == 1 ? key : key / step) & (_timelines.Length - 1));
+    private int IndexOf(long key) => (int)((key / step) & (_timelines.Length - 1));
 }

@@ -18,10 +18,9 @@ internal sealed class ViewTimeline(int replicas) : Timeline
     /// <summary>The SUSPECTs of the previous view.</summary>
     public MessageExchange Suspects { get; private set; } = new(replicas);
 
-    /// <summary>The VIEW-CHANGEs.</summary>
     public MessageExchange ViewChanges { get; private set; } = new(replicas);
 
-    /// <summary>The NEW-VIEW, under its sender, and when this replica showed it to peers.</summary>
+    /// <summary>The NEW-VIEW, under its sender, and when this replica sent it to peers.</summary>
     public MessageExchange NewViews { get; private set; } = new(replicas);
 
     /// <summary>

@@ -25,7 +25,7 @@ internal sealed class MaintenanceSpans(
     private readonly ActivitySource _source = PbftTelemetry.SourceOf(timelines.Replica);
     private (ViewTimeline Timeline, List<ActivityLink> Delayed)? _viewChange; // null if no view change is under way
     private PendingSpan? _transfer;
-    private string? _diverged; // the digest of a wrong state, until the transfer that repairs it begins
+    private bool _isDiverged; // until the transfer that repairs it begins
 
     /// <summary>Writes the span of a recovery from the journal.</summary>
     public void OnRecovered(Instant began, Instant ended, SequenceNumber lastExecuted, SequenceNumber stableCheckpoint)
@@ -64,7 +64,7 @@ internal sealed class MaintenanceSpans(
                 OnViewEntered(what, now);
                 break;
             case ProtocolEventKind.StateDiverged:
-                _diverged = what.Digest.ToString();
+                _isDiverged = true;
                 break;
             case ProtocolEventKind.TransferStarted:
                 OnTransferStarted(what, now);
@@ -169,10 +169,10 @@ internal sealed class MaintenanceSpans(
             return;
         }
 
-        _transfer = Begin(SpanNames.StateTransfer, now, _diverged is null ? "Behind" : "Diverged");
-        if (_diverged is not null)
+        _transfer = Begin(SpanNames.StateTransfer, now, _isDiverged ? "Diverged" : "Behind");
+        if (_isDiverged)
             _transfer.Error = "StateDiverged";
-        _diverged = null;
+        _isDiverged = false;
     }
 
     private void OnTransferCompleted(in ProtocolEvent what, Instant now)

@@ -4,10 +4,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Instrumentation.Tracing;
 
-/// <summary>A span for something that takes a while, in a trace of its own. It is written when that is over.</summary>
-/// <param name="replica">The replica that it belongs to.</param>
-/// <param name="name">The span's name.</param>
-/// <param name="began">When it began.</param>
+/// <summary>The root span of a long operation. It is written when the operation ends.</summary>
 /// <param name="cause">Why it began; null if that is not known.</param>
 /// <param name="links">The traced requests that wait for its end.</param>
 internal sealed class PendingSpan(

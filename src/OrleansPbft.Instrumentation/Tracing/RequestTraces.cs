@@ -7,14 +7,12 @@ namespace OrleansPbft.Instrumentation.Tracing;
 /// <summary>The trace of a request that waits.</summary>
 /// <param name="Context">The parent span, or the trace that begins here.</param>
 /// <param name="TraceParent">The trace context as it arrived; null if the trace begins here.</param>
-/// <param name="Arrived">When the request arrived.</param>
 internal readonly record struct RequestTrace(ActivityContext Context, string? TraceParent, Instant Arrived);
 
 /// <summary>
-/// The traces of the requests that wait at one machine. Their number is limited, at a time and in a second. Not
-/// thread-safe.
+/// The traces of the requests that wait at one machine. It keeps at most 256, and limits their rate.
+/// Not thread-safe.
 /// </summary>
-/// <param name="source">Writes their spans.</param>
 /// <param name="beginsTraces">Whether a request that comes without a trace may begin one here.</param>
 internal sealed class RequestTraces(ActivitySource source, bool beginsTraces)
 {
@@ -24,7 +22,6 @@ internal sealed class RequestTraces(ActivitySource source, bool beginsTraces)
     private readonly OrderedDictionary<RequestId, RequestTrace> _traces = [];
     private readonly TraceBudget _budget = new(TraceBudget.MaxBatchesPerSecond);
 
-    /// <summary>How many traces are remembered.</summary>
     public int Count => _traces.Count;
 
     /// <summary>Remembers the trace of a request that arrived, if it is recorded.</summary>
@@ -69,7 +66,6 @@ internal sealed class RequestTraces(ActivitySource source, bool beginsTraces)
             _traces.Remove(request.Id);
     }
 
-    /// <summary>Forgets all requests.</summary>
     public void Clear() => _traces.Clear();
 
     /// <summary>Adds links to the requests that wait now.</summary>

@@ -6,17 +6,13 @@ using OrleansPbft.Instrumentation.Timelines;
 namespace OrleansPbft.Instrumentation.Tracing;
 
 /// <summary>
-/// Writes the spans of a slot when their phases are over. A phase takes many turns of the loop, and an open activity
+/// Writes the spans of a slot when their phases are over. A phase takes many loop iterations, and an open activity
 /// would leak into other work in between.
 /// </summary>
 internal static class SlotSpans
 {
     /// <summary>Writes a span; returns null if nobody records it.</summary>
-    /// <param name="replica">The replica that it belongs to.</param>
     /// <param name="name">One of <see cref="SpanNames"/>.</param>
-    /// <param name="kind">How it relates to its parent.</param>
-    /// <param name="phase">Its parent, its times and its tags.</param>
-    /// <param name="links">Links to related spans.</param>
     public static Activity? Write(
         ReplicaId replica,
         string name,

@@ -17,7 +17,7 @@ public sealed class EventsVerbTests(TestCluster cluster) : IClassFixture<TestClu
         var json = await RunAsync("events", "--limit", "1", "--json");
 
         Assert.Equal((ExitCode.Done, ""), (run.ExitCode, run.Errors));
-        Assert.Matches(@"\d\d:\d\d:\d\d\.\d\d\d  fault    replica 2 was made faulty on purpose: slow\n", run.Output);
+        Assert.Matches(@"\d\d:\d\d:\d\d\.\d\d\d  fault    replica 2 has an injected fault: slow\n", run.Output);
         Assert.Matches(@"\d\d:\d\d:\d\d\.\d\d\d  info     replica 2 was healed\n", run.Output);
         Assert.Equal(1, json.Json.GetProperty("items").GetArrayLength());
     }

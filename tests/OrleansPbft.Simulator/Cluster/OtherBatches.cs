@@ -76,7 +76,7 @@ internal sealed class ReplayRequests(BehaviourContext context, int maxBatchSize)
 {
     private readonly Dictionary<RequestId, Request> _requests = [];
 
-    public override bool Takes(in Input input)
+    public override bool Accepts(in Input input)
     {
         if (input.Kind == InputKind.Request)
             Remember(input.Request);

@@ -259,6 +259,6 @@ public sealed class MachineLoopTests
 
     private sealed class Deaf(BehaviourContext context) : Behaviour(context)
     {
-        public override bool Takes(in Input input) => false;
+        public override bool Accepts(in Input input) => false;
     }
 }

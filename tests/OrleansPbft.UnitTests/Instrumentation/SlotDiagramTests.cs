@@ -151,14 +151,14 @@ public sealed class SlotDiagramTests
         {
             Id = id,
             ForwardedAt = T - 100,
-            ForwardedBy = 1UL << 2,
+            ForwardedBy = ReplicaSet.Empty.With(new(2)),
         };
         slots[2].First = new()
         {
             Id = id,
             FromClientAt = T - 300,
-            PassedOnAt = T - 200,
-            PassedOnTo = 0,
+            RelayedAt = T - 200,
+            RelayedTo = 0,
         };
 
         var trace = Draw(slots);

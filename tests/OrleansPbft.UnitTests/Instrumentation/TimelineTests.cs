@@ -101,7 +101,7 @@ public sealed class TimelineTests
         table.OnArrived(Id(1), origin: 3, at: 30);
         table.OnArrived(Id(1), origin: -1, at: 40);
         table.OnArrived(Id(1), origin: -1, at: 50);
-        table.OnPassedOn(Id(1), to: 1, at: 45);
+        table.OnRelayed(Id(1), to: 1, at: 45);
 
         var found = table.Find(Id(1));
 
@@ -109,11 +109,11 @@ public sealed class TimelineTests
             (20L, 0b1100UL, 40L, 20L, 45L, 1),
             (
                 found.ForwardedAt,
-                found.ForwardedBy,
+                found.ForwardedBy.Bits,
                 found.FromClientAt,
                 found.ArrivedAt,
-                found.PassedOnAt,
-                found.PassedOnTo
+                found.RelayedAt,
+                found.RelayedTo
             )
         );
     }
@@ -147,7 +147,7 @@ public sealed class TimelineTests
         var told = log.Newest(100);
         Assert.Equal(
             [0, 999, 999],
-            told.Where(static one => one.Kind == EventKind.RefusedBusy).Select(static one => one.Held)
+            told.Where(static one => one.Kind == EventKind.RefusedBusy).Select(static one => one.Suppressed)
         );
         Assert.Equal([1, 2], told.Where(static one => one.Kind == EventKind.Suspected).Select(static one => one.At));
         Assert.All(told, static one => Assert.Equal(2, one.Replica));
@@ -215,7 +215,7 @@ public sealed class TimelineTests
         Assert.Equal(
             "accuses replica 1 of two votes in one phase, at n 7 in view 0 (and 3 more like this since the last report)",
             EventFormatter.Say(
-                new RecordedEvent(9, 0, 2, EventKind.Accused, 0, 7, 1, (long)EvidenceKind.EquivocatingVote, Held: 3)
+                new RecordedEvent(9, 0, 2, EventKind.Accused, 0, 7, 1, (long)EvidenceKind.EquivocatingVote, Suppressed: 3)
             )
         );
     }

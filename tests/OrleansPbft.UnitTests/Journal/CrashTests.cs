@@ -1,5 +1,6 @@
 using OrleansPbft.Core;
 using OrleansPbft.Faults;
+using OrleansPbft.Simulator;
 using OrleansPbft.Simulator.Storage;
 
 namespace OrleansPbft.Journal.Tests;

@@ -158,7 +158,7 @@ internal sealed class FaultyReplica : IDisposable
 
     public void Step(in Input input)
     {
-        if (!Behaviour.Takes(input))
+        if (!Behaviour.Accepts(input))
             return;
         var taken = input;
         Do((now, outbox) => _machine.Step(now, taken, outbox));
@@ -197,7 +197,7 @@ internal sealed class FaultyReplica : IDisposable
 
     private void Lead(LeaderInput input)
     {
-        if (input.Kind == LeaderInputKind.Order && !Behaviour.Takes(Input.Of(input.Request)))
+        if (input.Kind == LeaderInputKind.Order && !Behaviour.Accepts(Input.Of(input.Request)))
             return;
         Do((now, outbox) => _leader.Step(now, input, outbox));
     }
