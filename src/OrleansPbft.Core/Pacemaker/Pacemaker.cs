@@ -13,6 +13,11 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
     /// <summary>How often a suspicion is sent within its lease, so that a lost message does not end it.</summary>
     private const int SendsPerLease = 4;
 
+    // After these shares of the term, a resignation or f + 1 suspicions are reported as the planned rotation. They are
+    // due at 0.8 and 1, but the term may have begun a little earlier at other replicas.
+    private const double PlannedResignation = 0.6;
+    private const double PlannedSuspicion = 0.9;
+
     private readonly ViewTimers _timers = new(context.Options);
     private readonly (View View, Instant Until)[] _suspicions = new (View, Instant)[context.Options.Cluster.Replicas];
 
@@ -110,7 +115,7 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
     public void OnCheckpointStable()
     {
         if (_timers.IsTermEnding(Now))
-            Resign();
+            Resign(SuspicionCause.TermEnded);
     }
 
     public void OnViewChangeStarted() => BeginView();
@@ -124,11 +129,11 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
     }
 
     /// <summary>Gives up the view if this replica leads it. That makes the others suspect it at once.</summary>
-    public void Resign()
+    public void Resign(SuspicionCause cause = SuspicionCause.PrimaryResigned)
     {
         if (!IsPrimary || !Replica.IsActive || Replica.IsDiverged || HasGivenUp || Cluster.Replicas == 1)
             return;
-        GiveUpBefore(Replica.View.Next);
+        GiveUpBefore(Replica.View.Next, cause);
         _repeatAt = Now;
     }
 
@@ -148,7 +153,8 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
             && wanted > WantedView
         )
         {
-            GiveUpBefore(wanted);
+            var isPlanned = _timers.IsRotationExpected(PlannedSuspicion, Now);
+            GiveUpBefore(wanted, isPlanned ? SuspicionCause.TermEnded : SuspicionCause.None);
             isSuspicionDue = true;
         }
 
@@ -167,7 +173,8 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
             return SuspicionCause.Equivocation;
         if (Replica.IsActive && _wanted[Primary.Index] > Replica.View)
         {
-            return _timers.IsRotationExpected(Now) ? SuspicionCause.TermEnded : SuspicionCause.PrimaryResigned;
+            var isPlanned = _timers.IsRotationExpected(PlannedResignation, Now);
+            return isPlanned ? SuspicionCause.TermEnded : SuspicionCause.PrimaryResigned;
         }
 
         return _timers.FindExpired(IsPrimary ? null : Primary, Now);
@@ -183,10 +190,11 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
             return false;
         }
 
-        if (_cause == SuspicionCause.None)
-            Report(ProtocolEventKind.Suspected, Replica.LastExecuted, about: Primary, amount: (long)cause);
-        else if (Now < _repeatAt)
+        if (_cause != SuspicionCause.None && Now < _repeatAt)
             return false;
+        var hasResigned = IsPrimary && HasGivenUp; // that was reported, with its real cause
+        if (_cause == SuspicionCause.None && !hasResigned)
+            Report(ProtocolEventKind.Suspected, Replica.LastExecuted, about: Primary, amount: (long)cause);
         _cause = cause;
         _suspicions[Self.Index] = (Replica.View, Now.Plus(Lease));
         return true;
@@ -205,10 +213,10 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
     /// <summary>
     /// Gives up all views before <paramref name="wanted"/>. That is durable, because others may leave for it.
     /// </summary>
-    private void GiveUpBefore(View wanted)
+    /// <param name="defaultCause">The cause to report if this replica does not suspect the view itself.</param>
+    private void GiveUpBefore(View wanted, SuspicionCause defaultCause)
     {
-        var cause =
-            _cause == SuspicionCause.None && _timers.IsRotationExpected(Now) ? SuspicionCause.TermEnded : _cause;
+        var cause = _cause == SuspicionCause.None ? defaultCause : _cause;
         NoteWanted(Self, wanted);
         Emit(Effect.Persist(JournalRecordKind.ViewsGivenUp, wanted, SequenceNumber.Zero, Digest.Zero));
         Emit(

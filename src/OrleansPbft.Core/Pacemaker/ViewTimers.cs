@@ -16,6 +16,7 @@ internal sealed class ViewTimers(ProtocolOptions options)
     private Instant _listeningSince;
     private Instant _waitingSince = Instant.Never;
     private Instant _busyAt = LongAgo; // when a request last waited or was executed
+    private Instant _progressAt = LongAgo;
     private Instant _termBegan = LongAgo;
     private int _viewsWithoutProgress;
 
@@ -54,6 +55,7 @@ internal sealed class ViewTimers(ProtocolOptions options)
         if (_viewsWithoutProgress > 0)
             _termBegan = now;
         _viewsWithoutProgress = 0;
+        _progressAt = now;
         _waitingSince = Instant.Never;
     }
 
@@ -74,9 +76,13 @@ internal sealed class ViewTimers(ProtocolOptions options)
     public bool IsTermEnding(Instant now) => WasBusySince(_termBegan.Plus(options.PrimaryTerm * 0.8), now);
 
     /// <summary>
-    /// Returns true if the term may be ending at other replicas, where it may have begun a little earlier.
+    /// Returns true if the view works, and this share of its term has passed. A SUSPECT does not say why it was sent.
+    /// This tells the planned rotation from a failure, for reports only.
     /// </summary>
-    public bool IsRotationExpected(Instant now) => WasBusySince(_termBegan.Plus(options.PrimaryTerm * 0.6), now);
+    /// <remarks>A view works if it made progress within half of the time-out for silence.</remarks>
+    public bool IsRotationExpected(double share, Instant now) =>
+        WasBusySince(_termBegan.Plus(options.PrimaryTerm * share), now)
+        && now < _progressAt.Plus(options.SilenceTimeout / 2);
 
     /// <summary>Returns the time-out that has expired, if any.</summary>
     /// <param name="primary">The primary; null if it is this replica.</param>

@@ -136,10 +136,7 @@ internal sealed class Diagram(DiagramScope scope)
         var found = new List<TraceEventDocument>();
         foreach (var what in events)
         {
-            var isOfIt =
-                (what.At >= start && what.At <= end)
-                || (what.Kind == EventKind.Accused && Sequence != 0 && what.Sequence == Sequence);
-            if (isOfIt)
+            if ((what.At >= start && what.At <= end) || IsAboutThis(what))
                 found.Add(
                     new()
                     {
@@ -152,6 +149,16 @@ internal sealed class Diagram(DiagramScope scope)
 
         return found;
     }
+
+    /// <summary>True for the events that belong to this diagram even if they were recorded after its end.</summary>
+    private bool IsAboutThis(in RecordedEvent what) =>
+        what.Kind switch
+        {
+            EventKind.Accused => Sequence != 0 && what.Sequence == Sequence,
+            EventKind.ViewEntered or EventKind.Rotated => Kind == TraceDocument.ViewChangeKind && what.View == View,
+            EventKind.CheckpointStable => Kind == TraceDocument.CheckpointKind && what.Sequence == Sequence,
+            _ => false,
+        };
 
     private static TraceMessageDocument Describe(in Arrow arrow, long start) =>
         new()

@@ -3,7 +3,7 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Instrumentation.Events;
 
-/// <summary>Compares the replicas' replies to each request, to detect a nondeterministic service. Thread-safe.</summary>
+/// <summary>Compares the replies to each request, to detect a nondeterministic service. Thread-safe.</summary>
 internal sealed class AnswerComparison
 {
     private const int RequestsKept = 4096; // several full batches

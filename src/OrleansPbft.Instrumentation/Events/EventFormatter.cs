@@ -65,8 +65,7 @@ internal static class EventFormatter
             EventKind.RefusedBusy => $"refused a request because {what.Amount} are waiting",
             EventKind.Deferred =>
                 $"deferred {what.Amount} of the requests at n {what.Sequence} to a later batch, because client {what.Detail} had caused enough work in this one",
-            EventKind.Resent =>
-                $"sent {what.Amount} {(what.Amount == 1 ? "message" : "messages")} again to replica {what.About}, which lacked {(what.Amount == 1 ? "it" : "them")}",
+            EventKind.Resent => $"resent messages to replica {what.About}, which lacked them",
             EventKind.TransferStarted => $"fetches the state at n {what.Sequence} from its peers",
             EventKind.TransferCompleted => $"has fetched the state at n {what.Sequence}: {what.Amount} bytes",
             EventKind.StateDamaged => $"cannot read a page of its state, and verifies all at n {what.Sequence}",

@@ -2,22 +2,37 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Instrumentation.Events;
 
-/// <summary>
-/// Keeps the newest events of all replicas of this process, in the order in which they were added. Thread-safe.
-/// </summary>
+/// <summary>Keeps the newest events of all replicas of this process, in order of time. Thread-safe.</summary>
 internal sealed class EventLog(int capacity)
 {
+    /// <summary>Retransmissions to one replica are one event, until there has been none for 10 s.</summary>
+    private const long RetransmissionPauseUs = 10_000_000;
+
+    private readonly Lock _gate = new(); // guards everything below
     private readonly RecordedEvent[] _events = new RecordedEvent[capacity];
-    private readonly Lock _gate = new();
-    private long _last; // the number of the newest event; guarded by _gate
+    private readonly long?[] _resentAt = new long?[ClusterSize.MaxReplicas]; // by receiver
+    private long _last; // the number of the newest event
 
     /// <summary>Adds an event and gives it a number.</summary>
+    /// <remarks>
+    /// A loop reads the clock before it reports, so another thread may add a later event in between. This event then
+    /// gets that one's time. So numbers and times have the same order, also for those who follow the log as a stream.
+    /// </remarks>
     public void Add(in RecordedEvent what)
     {
         lock (_gate)
         {
+            if (what.Kind == EventKind.Resent)
+            {
+                var previous = _resentAt[what.About];
+                _resentAt[what.About] = what.At;
+                if (what.At - previous < RetransmissionPauseUs)
+                    return;
+            }
+
+            var at = Math.Max(what.At, _events[_last % _events.Length].At);
             _last++;
-            _events[_last % _events.Length] = what with { Id = _last };
+            _events[_last % _events.Length] = what with { Id = _last, At = at };
         }
     }
 
@@ -119,7 +134,6 @@ internal sealed class ReplicaEvents(ReplicaId replica, EventLog log)
             is EventKind.CheckpointStable
                 or EventKind.RefusedBusy
                 or EventKind.Deferred
-                or EventKind.Resent
                 or EventKind.DonorDropped
                 or EventKind.BatchFetched
                 or EventKind.Accused

@@ -194,12 +194,13 @@ internal sealed class ReplicaTimelines
         return traced;
     }
 
-    /// <summary>Records that the replica suspected a view, left one, or entered the next.</summary>
+    /// <summary>Records that the replica suspected a view, gave it up, left it, or entered the next.</summary>
     /// <returns>A copy of the timeline of that view change.</returns>
     public ViewTimeline OnViewChanging(in ProtocolEvent what, Instant now)
     {
         var at = now.Microseconds;
-        var key = what.View.Number + (what.Kind == ProtocolEventKind.Suspected ? 1 : 0);
+        var isOfOldView = what.Kind is ProtocolEventKind.Suspected or ProtocolEventKind.ViewGivenUp;
+        var key = what.View.Number + (isOfOldView ? 1 : 0);
         lock (_gate)
         {
             _view = Math.Max(_view, what.View.Number);
@@ -211,6 +212,12 @@ internal sealed class ReplicaTimelines
                 case ProtocolEventKind.Suspected:
                     // The last suspicion counts, because earlier ones may have expired.
                     change.Suspicion = (what.View.Number, (SuspicionCause)what.Amount, at);
+                    break;
+                case ProtocolEventKind.ViewGivenUp:
+                    // This cause is final. Since it was first reported, the suspicion may have changed or expired.
+                    var cause = (SuspicionCause)what.Amount;
+                    var since = change.Suspicion.At != 0 ? change.Suspicion.At : at;
+                    change.Suspicion = cause == SuspicionCause.None ? default : (what.View.Number, cause, since);
                     break;
                 case ProtocolEventKind.ViewChangeStarted:
                     // If others are further, the replica may skip views. Its suspicion of the view that it left is

@@ -126,7 +126,7 @@ internal sealed class SlotTimeline(int replicas) : Timeline
             {
                 if (First.Id != batch.Requests[0].Id)
                     First = new() { Id = batch.Requests[0].Id };
-                var operation = batch.Requests[0].Operations.FirstOrDefault().Span; // a request that opens a session has none
+                var operation = batch.Requests[0].Operations.FirstOrDefault().Span; // none if it opens a session
                 _operationLength = Math.Min(MaxOperationBytes, operation.Length);
                 operation[.._operationLength].CopyTo(_operation);
             }

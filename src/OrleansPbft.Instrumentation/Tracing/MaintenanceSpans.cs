@@ -53,9 +53,8 @@ internal sealed class MaintenanceSpans(
                 timelines.OnViewChanging(what, now);
                 metrics.OnSuspected(_replica.Index, (SuspicionCause)what.Amount);
                 break;
-            case ProtocolEventKind.ViewGivenUp when what.Amount == (long)SuspicionCause.TermEnded:
-                // The others may have been first to say so.
-                timelines.OnViewChanging(what with { Kind = ProtocolEventKind.Suspected }, now);
+            case ProtocolEventKind.ViewGivenUp:
+                timelines.OnViewChanging(what, now);
                 break;
             case ProtocolEventKind.ViewChangeStarted:
                 OnViewLeft(what, now);

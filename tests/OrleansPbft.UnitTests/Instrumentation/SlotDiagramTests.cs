@@ -46,6 +46,7 @@ public sealed class SlotDiagramTests
             (TraceMessageDocument.Resent, 300_000L, 301_000L),
             (message.Mark, message.SentUs, message.ArrivedUs)
         );
+        Assert.Null(message.Note); // the mark says it
     }
 
     [Fact]

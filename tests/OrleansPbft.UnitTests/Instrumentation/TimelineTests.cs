@@ -141,15 +141,18 @@ public sealed class TimelineTests
         var events = new ReplicaEvents(new(2), log);
         for (var at = 1; at <= 2_500_000; at += 1000)
             events.Add(EventKind.RefusedBusy, new(at), view: 0);
-        events.Add(EventKind.Suspected, new(1), view: 0);
-        events.Add(EventKind.Suspected, new(2), view: 0);
+        events.Add(EventKind.Suspected, new(2_500_001), view: 0);
+        events.Add(EventKind.Suspected, new(2_500_002), view: 0);
 
         var told = log.Newest(100);
         Assert.Equal(
             [0, 999, 999],
             told.Where(static one => one.Kind == EventKind.RefusedBusy).Select(static one => one.Suppressed)
         );
-        Assert.Equal([1, 2], told.Where(static one => one.Kind == EventKind.Suspected).Select(static one => one.At));
+        Assert.Equal(
+            [2_500_001, 2_500_002],
+            told.Where(static one => one.Kind == EventKind.Suspected).Select(static one => one.At)
+        );
         Assert.All(told, static one => Assert.Equal(2, one.Replica));
     }
 

@@ -5,7 +5,7 @@ namespace OrleansPbft.Simulation.Tests;
 
 public sealed class ShippingTests
 {
-    /// <summary>A package contains what its project refers to, so this keeps the simulator out of all packages.</summary>
+    /// <summary>A package contains what its project refers to, so this keeps the simulator out of them.</summary>
     [Fact]
     public void No_shipped_project_refers_to_the_simulator_or_anything_else_in_tests()
     {

@@ -128,6 +128,64 @@ public sealed class RotationTests
         Assert.Equal((new View(2), 1), (cluster[3].Replica.View, cluster[3].Service.Applied.Count));
     }
 
+    /// <summary>The silent primary has no suspicion of its own. It follows the others, late in its term.</summary>
+    [Theory]
+    [InlineData(3200)]
+    [InlineData(4600)]
+    public void Replacing_a_silent_primary_is_not_reported_as_planned(int millisecondsIntoTerm)
+    {
+        var cluster = new ClusterUnderTest();
+        cluster.Submit(Make.Request(1));
+        cluster.Loses = static (from, to, _) => from == 0 && to != 0;
+        cluster.Pass(millisecondsIntoTerm * Ms);
+
+        cluster.Submit(Make.Request(2));
+        cluster.Pass(2000 * Ms, until: () => cluster[0].Replica.View.Number == 1);
+
+        Assert.Equal(SuspicionCause.None, CauseOfGivingUp(cluster, 0));
+        Assert.Empty(cluster.Events(0, ProtocolEventKind.Suspected));
+    }
+
+    [Theory]
+    [InlineData(9, false)]
+    [InlineData(12, true)]
+    public void A_replica_that_follows_others_reports_a_rotation_only_at_the_end_of_its_term(int steps, bool isPlanned)
+    {
+        var cluster = WorkingFor(steps);
+
+        cluster.Suspect(View.Initial, 1, 2);
+        cluster.Settle();
+
+        Assert.Equal(isPlanned ? SuspicionCause.TermEnded : SuspicionCause.None, CauseOfGivingUp(cluster, 3));
+    }
+
+    [Fact]
+    public void A_primary_that_shuts_down_late_in_its_term_does_not_report_a_rotation()
+    {
+        var cluster = WorkingFor(steps: 12);
+
+        cluster.Give(0, Input.Resign);
+
+        Assert.Equal(SuspicionCause.PrimaryResigned, CauseOfGivingUp(cluster, 0));
+    }
+
+    /// <summary>Executes a request every 400 ms. After 12 steps, 4.8 s of the term have passed.</summary>
+    private static ClusterUnderTest WorkingFor(int steps)
+    {
+        var cluster = new ClusterUnderTest(4, static o => o with { CheckpointInterval = 128, LogWindow = 256 });
+        cluster.Submit(Make.Request(1));
+        for (var step = 1; step <= steps; step++)
+        {
+            cluster.Pass(400 * Ms);
+            cluster.Submit(Make.Request(1 + step));
+        }
+
+        return cluster;
+    }
+
+    private static SuspicionCause CauseOfGivingUp(ClusterUnderTest cluster, int replica) =>
+        (SuspicionCause)Assert.Single(cluster.Events(replica, ProtocolEventKind.ViewGivenUp)).Amount;
+
     private static IEnumerable<SuspicionCause> Causes(ClosedLoopClients clients) =>
         clients
             .ViewEvents.Where(static one => one.Event.Kind == ProtocolEventKind.Suspected)

@@ -1,3 +1,4 @@
+using OrleansPbft.Simulator;
 using OrleansPbft.Simulator.Epochs;
 using OrleansPbft.Simulator.Storage;
 
