@@ -2,23 +2,37 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Instrumentation.Events;
 
-/// <summary>
-/// Keeps the newest events of all replicas of this process, in the order in which they were added. Thread-safe.
-/// </summary>
-/// <param name="capacity">How many are kept.</param>
+/// <summary>Keeps the newest events of all replicas of this process, in order of time. Thread-safe.</summary>
 internal sealed class EventLog(int capacity)
 {
+    /// <summary>Retransmissions to one replica are one event, until there has been none for 10 s.</summary>
+    private const long RetransmissionPauseUs = 10_000_000;
+
+    private readonly Lock _gate = new(); // guards everything below
     private readonly RecordedEvent[] _events = new RecordedEvent[capacity];
-    private readonly Lock _gate = new();
-    private long _last; // the number of the newest event; guarded by _gate
+    private readonly long?[] _resentAt = new long?[ClusterSize.MaxReplicas]; // by receiver
+    private long _last; // the number of the newest event
 
     /// <summary>Adds an event and gives it a number.</summary>
+    /// <remarks>
+    /// A loop reads the clock before it reports, so another thread may add a later event in between. This event then
+    /// gets that one's time. So numbers and times have the same order, also for those who follow the log as a stream.
+    /// </remarks>
     public void Add(in RecordedEvent what)
     {
         lock (_gate)
         {
+            if (what.Kind == EventKind.Resent)
+            {
+                var previous = _resentAt[what.About];
+                _resentAt[what.About] = what.At;
+                if (what.At - previous < RetransmissionPauseUs)
+                    return;
+            }
+
+            var at = Math.Max(what.At, _events[_last % _events.Length].At);
             _last++;
-            _events[_last % _events.Length] = what with { Id = _last };
+            _events[_last % _events.Length] = what with { Id = _last, At = at };
         }
     }
 
@@ -68,15 +82,13 @@ internal sealed class EventLog(int capacity)
 /// Adds the events of one replica to the log. Frequent kinds of events are added at most once a second, with a count,
 /// so that they do not push out rare ones.
 /// </summary>
-/// <param name="replica">Which replica.</param>
-/// <param name="log">The log of all replicas.</param>
 internal sealed class ReplicaEvents(ReplicaId replica, EventLog log)
 {
     private const long IntervalUs = 1_000_000;
 
     private readonly Lock _gate = new();
-    private readonly long[] _toldAt = new long[(int)EventKind.Halted + 1]; // by kind; guarded by _gate
-    private readonly long[] _held = new long[(int)EventKind.Halted + 1]; // by kind; guarded by _gate
+    private readonly long[] _recordedAt = new long[(int)EventKind.Halted + 1]; // by kind; guarded by _gate
+    private readonly long[] _suppressed = new long[(int)EventKind.Halted + 1]; // by kind; guarded by _gate
 
     /// <summary>
     /// Adds an event, or only counts it if its kind is frequent and one was added less than a second ago.
@@ -94,26 +106,26 @@ internal sealed class ReplicaEvents(ReplicaId replica, EventLog log)
     {
         lock (_gate)
         {
-            if (!MayTell(kind, at.Microseconds, out var held))
+            if (!TryAdmit(kind, at.Microseconds, out var suppressed))
                 return false;
-            log.Add(new(0, at.Microseconds, replica.Index, kind, view, sequence, about, amount, held, detail));
+            log.Add(new(0, at.Microseconds, replica.Index, kind, view, sequence, about, amount, suppressed, detail));
             return true;
         }
     }
 
     /// <summary>Decides whether to add an event now, and says how many were only counted before it.</summary>
-    private bool MayTell(EventKind kind, long at, out long held)
+    private bool TryAdmit(EventKind kind, long at, out long suppressed)
     {
-        held = 0;
+        suppressed = 0;
         if (!IsFrequent(kind))
             return true;
-        if (_toldAt[(int)kind] != 0 && at < _toldAt[(int)kind] + IntervalUs)
+        if (_recordedAt[(int)kind] != 0 && at < _recordedAt[(int)kind] + IntervalUs)
         {
-            _held[(int)kind]++;
+            _suppressed[(int)kind]++;
             return false;
         }
 
-        (held, _held[(int)kind], _toldAt[(int)kind]) = (_held[(int)kind], 0, at);
+        (suppressed, _suppressed[(int)kind], _recordedAt[(int)kind]) = (_suppressed[(int)kind], 0, at);
         return true;
     }
 
@@ -122,7 +134,6 @@ internal sealed class ReplicaEvents(ReplicaId replica, EventLog log)
             is EventKind.CheckpointStable
                 or EventKind.RefusedBusy
                 or EventKind.Deferred
-                or EventKind.Resent
                 or EventKind.DonorDropped
                 or EventKind.BatchFetched
                 or EventKind.Accused

@@ -46,6 +46,7 @@ public sealed class SlotDiagramTests
             (TraceMessageDocument.Resent, 300_000L, 301_000L),
             (message.Mark, message.SentUs, message.ArrivedUs)
         );
+        Assert.Null(message.Note); // the mark says it
     }
 
     [Fact]
@@ -151,14 +152,14 @@ public sealed class SlotDiagramTests
         {
             Id = id,
             ForwardedAt = T - 100,
-            ForwardedBy = 1UL << 2,
+            ForwardedBy = ReplicaSet.Empty.With(new(2)),
         };
         slots[2].First = new()
         {
             Id = id,
             FromClientAt = T - 300,
-            PassedOnAt = T - 200,
-            PassedOnTo = 0,
+            RelayedAt = T - 200,
+            RelayedTo = 0,
         };
 
         var trace = Draw(slots);

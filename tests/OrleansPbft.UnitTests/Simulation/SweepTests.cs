@@ -1,4 +1,5 @@
 using System.Globalization;
+using OrleansPbft.Simulator;
 
 namespace OrleansPbft.Simulation.Tests;
 
@@ -90,7 +91,7 @@ public sealed class SweepTests(ITestOutputHelper output)
 
         Assert.Contains("n5 before n4", failure.Message, StringComparison.Ordinal);
         Assert.Contains(
-            "Replay: dotnet run --project client -- simulate --plan seed=7\n",
+            "Replay: dotnet run --project tests/OrleansPbft.Simulator -- simulate --plan seed=7\n",
             failure.Message + "\n",
             StringComparison.Ordinal
         );
