@@ -11,9 +11,9 @@ namespace OrleansPbft.ClientConsole;
 /// <param name="notices">Receives notices for the user.</param>
 internal sealed class ConsoleSession(TextWriter notices) : IAsyncDisposable
 {
-    private const string EndpointKey = "Pbft:Client:Endpoint";
-    private const string FolderKey = "Pbft:Client:Config";
-    private const string TokenKey = "Pbft:Client:Token";
+    internal const string EndpointKey = "Pbft:Client:Endpoint";
+    internal const string FolderKey = "Pbft:Client:Config";
+    internal const string TokenKey = "Pbft:Client:Token";
     private const string DefaultEndpoint = "http://127.0.0.1:5080";
 
     private KeyPair? _keys;

@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Verbs;
 using OrleansPbft.Cryptography;
 
@@ -11,10 +12,8 @@ namespace OrleansPbft.ClientConsole.Clusters;
 /// <param name="Endpoint">The address of its HTTP API; null if the folder does not say.</param>
 internal sealed record SiloStatus(SiloFolder Folder, int? Replica, bool IsRunning, string? Endpoint)
 {
-    private const int UpgradeExitCode = 3;
-
     /// <summary>True if it has ended because the members have agreed on another program.</summary>
-    public bool AwaitsUpgrade => ExitCode == UpgradeExitCode;
+    public bool AwaitsUpgrade => ExitCode == SiloExitCode.Upgrade;
 
     private int? ProcessId { get; } = IsRunning ? Folder.ReadProcessId() : null;
 
@@ -26,7 +25,7 @@ internal sealed record SiloStatus(SiloFolder Folder, int? Replica, bool IsRunnin
             (true, { } id, _) => $"running, process {id}",
             (true, null, _) => "stopping",
             (false, _, null or 0) => "stopped",
-            (false, _, UpgradeExitCode) => $"exited with code {UpgradeExitCode}, for an upgrade",
+            (false, _, SiloExitCode.Upgrade) => $"exited with code {SiloExitCode.Upgrade}, for an upgrade",
             (false, _, { } code) => $"exited with code {code}",
         };
 

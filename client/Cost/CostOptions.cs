@@ -1,5 +1,4 @@
 using System.Globalization;
-using OrleansPbft.Core;
 using OrleansPbft.Simulation.Costs;
 
 namespace OrleansPbft.ClientConsole.Cost;
@@ -28,37 +27,27 @@ internal sealed record CostOptions
     /// <summary>The seed for random keys and values.</summary>
     public required ulong Seed { get; init; }
 
-    /// <summary>The mode to measure; null for both.</summary>
-    public required AuthenticationMode? Authentication { get; init; }
-
-    /// <summary>Makes a plan for each cluster, ordered by mode, batch size and n.</summary>
+    /// <summary>Makes a plan for each cluster, ordered by batch size and n.</summary>
     /// <exception cref="UsageException">The options are not possible.</exception>
     public IReadOnlyList<CostPlan> Plans()
     {
         if (From > To)
             throw new UsageException($"--from ({From}) must not be above --to ({To}).");
         var plans = new List<CostPlan>();
-        AuthenticationMode[] modes = Authentication is { } one
-            ? [one]
-            : [AuthenticationMode.Signatures, AuthenticationMode.Macs];
-        foreach (var mode in modes)
+        foreach (var batch in Batches)
         {
-            foreach (var batch in Batches)
+            for (var n = From; n <= To; n += Step)
             {
-                for (var n = From; n <= To; n += Step)
+                var plan = new CostPlan
                 {
-                    var plan = new CostPlan
-                    {
-                        Replicas = n,
-                        Batch = batch,
-                        Authentication = mode,
-                        Requests = Requests,
-                        Seed = Seed,
-                    };
-                    if (plan.Problems() is [var problem, ..])
-                        throw new UsageException(problem);
-                    plans.Add(plan);
-                }
+                    Replicas = n,
+                    Batch = batch,
+                    Requests = Requests,
+                    Seed = Seed,
+                };
+                if (plan.Problems() is [var problem, ..])
+                    throw new UsageException(problem);
+                plans.Add(plan);
             }
         }
 

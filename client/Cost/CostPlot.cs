@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text;
-using OrleansPbft.Core;
 using OrleansPbft.Simulation.Costs;
 
 namespace OrleansPbft.ClientConsole.Cost;
@@ -21,24 +20,12 @@ internal static class CostPlot
     {
         List<PlotPanel> panels =
         [
-            new(
-                "Messages for each request",
-                "messages",
-                true,
-                OfOneMode(points, static point => Shares(point, static cost => cost.Messages))
-            ),
-            new("Bytes for each request", "bytes", true, OfModes(points, static cost => cost.Bytes)),
-            new(
-                "Signatures made for each request",
-                "signatures",
-                true,
-                OfModes(points, static cost => cost.Signatures)
-            ),
+            Panel("Messages for each request", "messages", static cost => cost.Messages),
+            Panel("Bytes for each request", "bytes", static cost => cost.Bytes),
+            Panel("Signatures made for each request", "signatures", static cost => cost.Signatures),
+            Panel("MACs made for each request", "MACs", static cost => cost.Macs),
+            new("From sending to the accepted answer", "message delays", false, SeriesOf(points, Delays)),
         ];
-        var macs = points.Where(static point => point.Plan.Authentication == AuthenticationMode.Macs).ToArray();
-        if (macs.Length > 0)
-            panels.Add(new("MACs made for each request", "MACs", true, OfModes(macs, static cost => cost.Macs)));
-        panels.Add(new("From sending to the accepted answer", "message delays", false, OfOneMode(points, Delays)));
 
         var rows = (panels.Count + 1 + Columns - 1) / Columns; // one more place for the legend
         var (width, height) = (
@@ -51,6 +38,9 @@ internal static class CostPlot
             panels[i].Write(svg, XOf(i), YOf(i));
         WriteKey(svg, points, XOf(panels.Count), YOf(panels.Count));
         return svg.Append("</svg>\n").ToString();
+
+        PlotPanel Panel(string title, string unit, Func<KindCost, long> count) =>
+            new(title, unit, true, SeriesOf(points, point => Shares(point, count)));
 
         int XOf(int place) => Margin + (place % Columns * PlotPanel.Width);
 
@@ -93,23 +83,8 @@ internal static class CostPlot
         }
 
         row += 8;
-        foreach (var mode in points.Select(static point => point.Plan.Authentication).Distinct())
-        {
-            var (isDashed, name) = (mode == AuthenticationMode.Macs, mode.ToString());
-            var dash = isDashed ? " stroke-dasharray=\"6 4\"" : "";
-            Line(svg, $"  <path class=\"line ink\" stroke-width=\"2\"{dash} d=\"M62 {row - 4}h34\"/>");
-            if (isDashed)
-                Line(svg, $"  <rect class=\"dot fill\" x=\"75\" y=\"{row - 8}\" width=\"8\" height=\"8\"/>");
-            else
-                Line(svg, $"  <circle class=\"dot fill\" cx=\"79\" cy=\"{row - 4}\" r=\"4\"/>");
-            Line(svg, $"  <text class=\"label\" x=\"106\" y=\"{row}\">mode {name}</text>");
-            row += 24;
-        }
-
-        row += 8;
         string[] notes = ["lines: the formula; dots: measured", "where lines coincide, the thinner is in front"];
-        var hasBoth = points.Select(static point => point.Plan.Authentication).Distinct().Count() > 1;
-        foreach (var text in hasBoth ? notes.Append("messages and delays: equal in both modes") : notes)
+        foreach (var text in notes)
         {
             Line(svg, $"  <text class=\"label\" x=\"62\" y=\"{row}\">{text}</text>");
             row += 22;
@@ -118,36 +93,19 @@ internal static class CostPlot
         Line(svg, $"</g>");
     }
 
-    private static List<PlotSeries> OfModes(IReadOnlyList<CostPoint> points, Func<KindCost, long> count) =>
-        [
-            .. points
-                .GroupBy(static point => point.Plan.Authentication)
-                .SelectMany(mode => SeriesOf(points, mode, point => Shares(point, count))),
-        ];
-
-    private static List<PlotSeries> OfOneMode(
+    private static List<PlotSeries> SeriesOf(
         IReadOnlyList<CostPoint> points,
         Func<CostPoint, (double Measured, double Formula)> values
     )
     {
-        var mode = points[0].Plan.Authentication;
-        return SeriesOf(points, points.Where(point => point.Plan.Authentication == mode), values);
-    }
-
-    private static List<PlotSeries> SeriesOf(
-        IReadOnlyList<CostPoint> all,
-        IEnumerable<CostPoint> points,
-        Func<CostPoint, (double Measured, double Formula)> values
-    )
-    {
-        int[] batches = [.. all.Select(static point => point.Plan.Batch).Distinct().Order()];
+        int[] batches = [.. points.Select(static point => point.Plan.Batch).Distinct().Order()];
         return
         [
             .. points
                 .GroupBy(static point => point.Plan.Batch)
                 .Select(batch => new PlotSeries(
                     Array.IndexOf(batches, batch.Key),
-                    batch.First().Plan.Authentication == AuthenticationMode.Macs,
+                    false,
                     [
                         .. batch
                             .OrderBy(static point => point.Plan.Replicas)

@@ -30,13 +30,8 @@ internal sealed class CostReport(CostOptions options, IReadOnlyList<CostPoint> p
                     + "  not included in the messages.\n"
             ),
         };
-        foreach (var mode in points.GroupBy(static point => point.Plan.Authentication))
-        {
-            parts.Add(new Text($"mode {mode.Key}"));
-            parts.Add(TableOf(io, mode));
-            parts.Add(new Text(""));
-        }
-
+        parts.Add(TableOf(io, points));
+        parts.Add(new Text(""));
         if (options.From == points.Max(static point => point.Plan.Replicas))
             AddKinds(io, parts);
         foreach (var point in points.Where(static point => point.Differences.Count > 0))
@@ -93,7 +88,6 @@ internal sealed class CostReport(CostOptions options, IReadOnlyList<CostPoint> p
         var table = Screen.Numbers(
             io,
             [
-                "mode",
                 "batch",
                 "kind",
                 .. Beside(io, "messages", "formula"),
@@ -113,7 +107,6 @@ internal sealed class CostReport(CostOptions options, IReadOnlyList<CostPoint> p
                 var share =
                     kind == MessageKind.Checkpoint ? (double)DefaultInterval * point.Plan.Batch : point.Requests;
                 table.AddRow([
-                    Screen.Cell(point.Plan.Authentication),
                     Screen.Cell(point.Plan.Batch),
                     Screen.Cell(kind),
                     .. Beside(io, Cell(measured.Messages), Cell(formula.Messages)),
@@ -156,7 +149,6 @@ internal sealed class CostReport(CostOptions options, IReadOnlyList<CostPoint> p
             ["n"] = point.Plan.Replicas,
             ["f"] = new ClusterSize(point.Plan.Replicas).MaxFaulty,
             ["batch"] = point.Plan.Batch,
-            ["authentication"] = point.Plan.Authentication.ToString(),
             ["requests"] = point.Requests,
             ["operationBytes"] = point.OperationBytes,
             ["resultsBytes"] = point.ResultsBytes,
@@ -208,7 +200,7 @@ internal sealed class CostReport(CostOptions options, IReadOnlyList<CostPoint> p
         point.Checkpoint.Messages / ((double)DefaultInterval * point.Plan.Batch);
 
     private static string Difference(CostPoint point) =>
-        $"n = {point.Plan.Replicas}, batches of {point.Plan.Batch}, {point.Plan.Authentication}: {string.Join("; ", point.Differences)}";
+        $"n = {point.Plan.Replicas}, batches of {point.Plan.Batch}: {string.Join("; ", point.Differences)}";
 
     private static string Number(double value) =>
         value.ToString(value >= 100_000 ? "N0" : "#,0.###", CultureInfo.InvariantCulture);

@@ -23,15 +23,10 @@ internal sealed class FoundingOptions(string? defaultServices = null)
         Description = "Whether only listed clients are served.",
         DefaultValueFactory = static _ => AccessMode.Listed,
     };
-    private readonly Option<AuthenticationMode> _authentication = new("--authentication")
-    {
-        Description = "How replicas authenticate votes and replies.",
-        DefaultValueFactory = static _ => AuthenticationMode.Macs,
-    };
     private readonly Option<string[]> _authority = RoleAuthorityOption();
     private readonly Option<string[]> _settings = SettingsOption();
 
-    public Option[] Options => [_service, _access, _authentication, _authority, _settings];
+    public Option[] Options => [_service, _access, _authority, _settings];
 
     public static Option<string[]> RoleAuthorityOption() =>
         new("--role-authority")
@@ -82,7 +77,7 @@ internal sealed class FoundingOptions(string? defaultServices = null)
             }
         }
 
-        var changed = ClusterParameters.OptionsOf(options.Cluster, values, options.Authentication);
+        var changed = ClusterParameters.OptionsOf(options.Cluster, values);
         return changed.Problems() is { Count: > 0 } problems
             ? throw new UsageException(string.Join(' ', problems))
             : changed;
@@ -140,10 +135,7 @@ internal sealed class FoundingOptions(string? defaultServices = null)
         return Found(
             members,
             services ?? BuiltInServices,
-            Apply(
-                new() { Cluster = new(1), Authentication = parse.GetValue(_authentication) },
-                parse.GetValue(_settings)
-            ),
+            Apply(new() { Cluster = new(1) }, parse.GetValue(_settings)),
             parse.GetValue(_access) == AccessMode.Open ? null : clients,
             // Only the silos know the program of other services, and a quorum of them declares it.
             [

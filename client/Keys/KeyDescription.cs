@@ -52,7 +52,7 @@ internal static class KeyDescription
         var size = current.Membership.Cluster;
         return
         [
-            $"cluster {file.Id}, epoch {current.Epoch}: n = {size.Replicas}, f = {size.MaxFaulty}; {current.Service}; access {current.Access}; {current.Options.Authentication}",
+            $"cluster {file.Id}, epoch {current.Epoch}: n = {size.Replicas}, f = {size.MaxFaulty}; {current.Service}; access {current.Access}",
             .. current.Members.SelectMany(LinesOf).Select(static line => $"  {line}"),
             .. current.Clients.Select(static client => $"  client {client.Name}, key {client.Key.Fingerprint}"),
             .. current.RoleAuthority.Select(static id => $"  role authority {id}"),

@@ -29,11 +29,6 @@ internal static class CostVerb
             HelpName = "number",
             DefaultValueFactory = static _ => 1,
         };
-        var authentication = new Option<AuthenticationMode?>("--authentication")
-        {
-            Description = "Only this mode. Both by default.",
-            HelpName = "mode",
-        };
         var svg = new Option<FileInfo?>("--svg") { Description = "Also write a plot to this file.", HelpName = "file" };
         var verb = new Command("cost", "Count the messages and bytes for a request.")
         {
@@ -42,7 +37,6 @@ internal static class CostVerb
             batch,
             requests,
             seed,
-            authentication,
             svg,
         };
         context.SetAction(verb, (parse, cancelled) =>
@@ -54,7 +48,6 @@ internal static class CostVerb
                 Batches = CostOptions.ReadBatches(parse.GetValue(batch)!),
                 Requests = parse.GetValue(requests),
                 Seed = parse.GetValue(seed),
-                Authentication = parse.GetValue(authentication),
             };
             var plans = options.Plans();
             return Task.Run(

@@ -50,10 +50,6 @@ internal static class ProposalsVerb
     private static Command CreateProposal(VerbContext context, MemberOptions member)
     {
         var options = FoundingOptions.SettingsOption();
-        var authentication = new Option<AuthenticationMode?>("--authentication")
-        {
-            Description = "How replicas authenticate votes and replies.",
-        };
         var authority = FoundingOptions.RoleAuthorityOption();
         var added = KeysVerb.ClientsOption(
             "--add-client",
@@ -67,7 +63,6 @@ internal static class ProposalsVerb
         var verb = new Command("create", "Propose other options, clients or a new role authority.")
         {
             options,
-            authentication,
             authority,
             added,
             removed,
@@ -78,14 +73,7 @@ internal static class ProposalsVerb
                 draft =>
                 {
                     var changed = FoundingOptions.Apply(draft.Current.Options, parse.GetValue(options));
-                    draft.Set(
-                        ClusterConfiguration.SettingsOf(
-                            changed with
-                            {
-                                Authentication = parse.GetValue(authentication) ?? changed.Authentication,
-                            }
-                        )
-                    );
+                    draft.Set(ClusterConfiguration.SettingsOf(changed));
                     draft.Set(FoundingOptions.RoleAuthorityOf(parse.GetValue(authority)));
                     foreach (
                         var name in (parse.GetValue(removed) ?? []).Where(name =>

@@ -48,11 +48,7 @@ internal static class SimulateVerb
         {
             Description = "Give replicas real journals, on disks that can crash during a write.",
         };
-        var authentication = new Option<AuthenticationMode?>("--authentication")
-        {
-            Description = "Use real signatures or MACs for all messages, in this mode.",
-            HelpName = "mode",
-        };
+        var macs = new Option<bool>("--macs") { Description = "Use real signatures and MACs in every run." };
         var jobs = Number("--jobs", "How many simulations run at the same time. By default one for each processor.");
         var trace = new Option<bool>("--trace")
         {
@@ -82,7 +78,7 @@ internal static class SimulateVerb
             operations,
             minutes,
             durable,
-            authentication,
+            macs,
             jobs,
             trace,
             filter,
@@ -95,7 +91,7 @@ internal static class SimulateVerb
                 Replicas = parse.GetValue(replicas),
                 Byzantine = parse.GetValue(byzantine),
                 Operations = parse.GetValue(operations),
-                Authentication = parse.GetValue(authentication),
+                HasMacs = parse.GetValue(macs) ? true : null,
                 Milliseconds = parse.GetValue(minutes) is { } length ? Milliseconds(length) : null,
                 IsDurable = parse.GetValue(durable) ? true : null,
             };

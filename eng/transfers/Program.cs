@@ -14,7 +14,7 @@ var builder = Host.CreateApplicationBuilder(
 );
 builder.Logging.SetMinimumLevel(LogLevel.Error);
 builder.UseOrleans(static silo =>
-    silo.UseLocalhostClustering(7660, 7661).AddMemoryGrainStorageAsDefault().UseTransactions().AddPbft()
+    silo.UseLocalhostClustering(7660, 7661).AddMemoryGrainStorageAsDefault().UseTransactions().AddPbftLocalCluster()
 );
 using var host = builder.Build();
 await host.StartAsync();

@@ -17,7 +17,7 @@ builder.WebHost.UseUrls(builder.Configuration["urls"] ?? "http://127.0.0.1:5090"
 var dashboard = builder.Configuration["dashboard"] ?? "http://127.0.0.1:5080";
 builder.UseOrleans(silo =>
     silo.UseOneProcess()
-        .AddPbft(options =>
+        .AddPbftLocalCluster(options =>
         {
             options.RoleAuthority = $"{authorityKey.ClientId}";
             options.Protocol = options.Protocol with { LedgerMiB = 256 };

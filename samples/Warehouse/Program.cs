@@ -31,7 +31,8 @@ try
                 siloPort: 11111 + replica,
                 gatewayPort: 30000 + replica
             )
-            .AddPbft(Path.Combine(folder, $"replica-{replica}"), usesTls: true)
+            .AddPbftReplica(Path.Combine(folder, $"replica-{replica}"))
+            .UseReplicaTls()
     );
     using var host = builder.Build();
     await host.StartAsync();

@@ -21,21 +21,16 @@ public sealed class ClusterInfo
 
     private readonly string[] _services;
 
-    /// <summary>Describes a cluster.</summary>
-    /// <param name="membership">The public keys of the replicas.</param>
     /// <param name="options">The cluster's options. Only those that concern clients are kept.</param>
     /// <param name="service">The names of the services, in their order, with commas.</param>
     internal ClusterInfo(Membership membership, ProtocolOptions options, string service)
     {
-        ArgumentNullException.ThrowIfNull(membership);
-        ArgumentNullException.ThrowIfNull(options);
         Membership = membership;
         Service = service;
         _services = service.Split(',');
         Options = new()
         {
             Cluster = membership.Cluster,
-            Authentication = options.Authentication,
             SessionWindow = options.SessionWindow,
             MaxRequestBytes = options.MaxRequestBytes,
             MaxResultBytes = options.MaxResultBytes,
@@ -93,11 +88,10 @@ public sealed class ClusterInfo
     internal ReadOnlyMemory<byte>[] Address(IReadOnlyList<ReadOnlyMemory<byte>> operations, int service) =>
         [.. operations.Select(operation => ServiceAddress.Add(operation, service, _services.Length))];
 
-    /// <summary>Finds the place of a service.</summary>
     /// <exception cref="ArgumentException">The cluster has no such service.</exception>
-    internal int PlaceOf(string service) =>
-        Array.IndexOf(_services, service) is var place and >= 0
-            ? place
+    internal int IndexOfService(string service) =>
+        _services.Contains(service)
+            ? Array.IndexOf(_services, service)
             : throw new ArgumentException(
                 $"This cluster has no service '{service}', but {string.Join(" and ", _services)}.",
                 nameof(service)
@@ -146,7 +140,6 @@ public sealed class ClusterInfo
             MaxRequestBytes = Options.MaxRequestBytes,
             MaxResultBytes = Options.MaxResultBytes,
             MaxOperationsPerRequest = Options.MaxOperationsPerRequest,
-            Authentication = Options.Authentication.ToString(),
             Parameters = Membership.Parameters.ToHex(),
             Configuration = Configuration?.Settings,
             Founding = Epoch > 0 ? Founding?.Settings : null,
@@ -161,87 +154,6 @@ public sealed class ClusterInfo
     /// <summary>The document as JSON.</summary>
     public string ToJson() => JsonSerializer.Serialize(ToDocument(), ClusterDocumentJson.Default.ClusterDocument);
 
-    /// <summary>Checks a document. If it contradicts itself, returns false and a sentence that says why.</summary>
-    internal static bool TryCreate(
-        ClusterDocument document,
-        [NotNullWhen(true)] out ClusterInfo? cluster,
-        [NotNullWhen(false)] out string? problem
-    )
-    {
-        ArgumentNullException.ThrowIfNull(document);
-        cluster = null;
-        problem = null;
-        if (document.Configuration is { } settings)
-            return TryCreate(settings, document, out cluster, out problem);
-        if (document.N != document.Replicas.Length)
-        {
-            problem = $"It says that n is {document.N}, but names {document.Replicas.Length} replicas.";
-            return false;
-        }
-
-        var keys = new PublicKey[document.N];
-        for (var i = 0; i < keys.Length; i++)
-        {
-            if (
-                document.Replicas[i] is { } replica
-                && replica.Id == i
-                && PublicKey.TryParse(replica.PublicKey, out keys[i])
-            )
-                continue;
-            problem = $"Replica {i} is missing, out of order, or its key is not 64 bytes in base64.";
-            return false;
-        }
-
-        problem = Membership.FindProblem(keys);
-        if (problem is not null)
-            return false;
-
-        var parameters = Digest.Zero;
-        if (document.Parameters is { } hex && !Digest.TryParse(hex, out parameters))
-        {
-            problem = "The parameters are not the 64 hexadecimal digits of a digest.";
-            return false;
-        }
-
-        var mode = document.Authentication ?? nameof(AuthenticationMode.Signatures);
-        if (
-            !Enum.TryParse<AuthenticationMode>(mode, ignoreCase: true, out var authentication)
-            || !Enum.IsDefined(authentication)
-        )
-        {
-            problem =
-                $"The mode of authentication ('{document.Authentication}') must be one of {string.Join(", ", Enum.GetNames<AuthenticationMode>())}.";
-            return false;
-        }
-
-        var membership = new Membership(ImmutableArray.Create(keys), parameters);
-        if (membership.Id.ToString() != document.ClusterId)
-        {
-            problem =
-                $"It claims to describe the cluster {document.ClusterId}, but its keys and parameters belong to {membership.Id}.";
-            return false;
-        }
-
-        var options = new ProtocolOptions
-        {
-            Cluster = membership.Cluster,
-            Authentication = authentication,
-            SessionWindow = document.SessionWindow,
-            MaxRequestBytes = document.MaxRequestBytes,
-            MaxResultBytes = document.MaxResultBytes,
-            MaxOperationsPerRequest = document.MaxOperationsPerRequest,
-            MaxBatchBytes = Math.Clamp(document.MaxRequestBytes, 1 << 20, 128 << 20),
-            MaxSessionReplyBytes = 256 << 20, // the largest values, because the document does not have the real ones
-            MaxPendingBytes = int.MaxValue,
-        };
-        problem = options.Problems() is { Count: > 0 } problems ? string.Join(' ', problems) : null;
-        if (problem is not null)
-            return false;
-
-        cluster = new(membership, options, document.Service);
-        return true;
-    }
-
     /// <summary>
     /// Reads the JSON of <c>GET /v1/cluster</c>. If it is something else, returns false and a sentence that says why.
     /// </summary>
@@ -251,22 +163,18 @@ public sealed class ClusterInfo
         [NotNullWhen(false)] out string? problem
     )
     {
-        cluster = null;
         try
         {
-            if (JsonSerializer.Deserialize(json, ClusterDocumentJson.Default.ClusterDocument) is { } document)
-            {
-                return TryCreate(document, out cluster, out problem);
-            }
-
-            problem = "It is null.";
+            var document = JsonSerializer.Deserialize(json, ClusterDocumentJson.Default.ClusterDocument)
+                ?? throw new JsonException("It is null.");
+            (cluster, problem) = (document.Configuration is null ? ReadLocal(document) : ReadEpoch(document), null);
+            return true;
         }
-        catch (JsonException e)
+        catch (Exception invalid) when (invalid is JsonException or InvalidDataException)
         {
-            problem = e.Message;
+            (cluster, problem) = (null, invalid.Message);
+            return false;
         }
-
-        return false;
     }
 
     /// <summary>
@@ -299,34 +207,58 @@ public sealed class ClusterInfo
             ? cluster
             : throw new PbftConnectionException(
                 $"The answer of {endpoint} to GET {Path} does not describe a cluster: {problem}",
-                false
+                mayHaveExecuted: false
             );
     }
 
-    private static bool TryCreate(
-        IReadOnlyDictionary<string, string> settings,
-        ClusterDocument document,
-        [NotNullWhen(true)] out ClusterInfo? cluster,
-        [NotNullWhen(false)] out string? problem
-    )
+    private static ClusterInfo ReadLocal(ClusterDocument document)
     {
-        try
-        {
-            var current = new ClusterConfiguration(ConfigurationChanges.Of(settings));
-            var founding = document.Founding is { } first ? new(ConfigurationChanges.Of(first)) : current;
-            var read = new ClusterInfo(current) { Founding = founding };
-            problem =
-                $"{read.Id}" != document.ClusterId
-                    ? $"It claims to describe the cluster {document.ClusterId}, but its configuration belongs to {read.Id}."
-                : founding.Membership.Id != read.Id ? "It lacks the settings with which this cluster was founded."
-                : null;
-            cluster = problem is null ? read : null;
-        }
-        catch (InvalidDataException wrong)
-        {
-            (cluster, problem) = (null, wrong.Message);
-        }
+        if (document.N != document.Replicas.Length)
+            throw new InvalidDataException($"It says that n is {document.N}, but names {document.Replicas.Length} replicas.");
+        var keys = document.Replicas.Select(ReadKey).ToArray();
+        if (Membership.FindProblem(keys) is { } problem)
+            throw new InvalidDataException(problem);
+        var parameters = Digest.Zero;
+        if (document.Parameters is { } hex && !Digest.TryParse(hex, out parameters))
+            throw new InvalidDataException("The parameters are not the 64 hexadecimal digits of a digest.");
+        var membership = new Membership(ImmutableArray.Create(keys), parameters);
+        RequireId(document, membership.Id, "keys and parameters belong");
 
-        return cluster is not null;
+        var options = new ProtocolOptions
+        {
+            Cluster = membership.Cluster,
+            SessionWindow = document.SessionWindow,
+            MaxRequestBytes = document.MaxRequestBytes,
+            MaxResultBytes = document.MaxResultBytes,
+            MaxOperationsPerRequest = document.MaxOperationsPerRequest,
+            MaxBatchBytes = Math.Clamp(document.MaxRequestBytes, 1 << 20, 128 << 20),
+            MaxSessionReplyBytes = 256 << 20, // the largest values, because the document does not have the real ones
+            MaxPendingBytes = int.MaxValue,
+        };
+        return options.Problems() is { Count: > 0 } problems
+            ? throw new InvalidDataException(string.Join(' ', problems))
+            : new(membership, options, document.Service);
+    }
+
+    private static PublicKey ReadKey(ReplicaDocument? replica, int id) =>
+        replica?.Id == id && PublicKey.TryParse(replica.PublicKey, out var key)
+            ? key
+            : throw new InvalidDataException($"Replica {id} is missing, out of order, or its key is not 64 bytes in base64.");
+
+    private static ClusterInfo ReadEpoch(ClusterDocument document)
+    {
+        var current = new ClusterConfiguration(ConfigurationChanges.Of(document.Configuration!));
+        var founding = document.Founding is { } first ? new(ConfigurationChanges.Of(first)) : current;
+        var cluster = new ClusterInfo(current) { Founding = founding };
+        RequireId(document, cluster.Id, "configuration belongs");
+        return founding.Membership.Id == cluster.Id
+            ? cluster
+            : throw new InvalidDataException("It lacks the settings with which this cluster was founded.");
+    }
+
+    private static void RequireId(ClusterDocument document, ClusterId actual, string subject)
+    {
+        if (actual.ToString() != document.ClusterId)
+            throw new InvalidDataException($"It claims to describe the cluster {document.ClusterId}, but its {subject} to {actual}.");
     }
 }

@@ -16,8 +16,6 @@ internal interface IClientObserver
     /// The client gives a request to the transport, for the first time or again. Without a connection the request waits
     /// in the client.
     /// </summary>
-    /// <param name="request">The request.</param>
-    /// <param name="to">The replicas that it goes to.</param>
     void OnSent(RequestId request, ReplicaSet to);
 
     /// <summary>
@@ -28,6 +26,5 @@ internal interface IClientObserver
 
     /// <summary>A reply came that does not prove its sender.</summary>
     /// <param name="request">The request that it claims to answer.</param>
-    /// <param name="reason">What was wrong with the reply.</param>
     void OnRejected(RequestId request, RejectReason reason);
 }

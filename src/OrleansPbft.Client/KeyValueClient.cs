@@ -128,7 +128,6 @@ public readonly record struct KeyValueAnswer(
 
 /// <summary>Why a replicated key-value store did not carry out an operation. Nothing changed.</summary>
 /// <param name="Code">The cause for programs: not-found, conflict, not-a-number or overflow.</param>
-/// <param name="Message">The cause as a sentence.</param>
 /// <param name="Version">
 /// The version of the entry, or 0 if a conflict is that there is no entry. Null for not-found.
 /// </param>
@@ -138,7 +137,6 @@ internal sealed record KeyValueRefusal(string Code, string Message, long? Versio
     public const string NotFound = "not-found";
 
     /// <summary>Explains the result of an operation that was not carried out.</summary>
-    /// <param name="key">The key of the entry.</param>
     /// <param name="result">The result, which is not a success.</param>
     /// <exception cref="PbftFaultyClusterException">No correct store gives this result.</exception>
     public static KeyValueRefusal Of(string key, KeyValueResult result)

@@ -31,15 +31,11 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     private ClusterConnection? _ownConnection;
     private int _isDisposed;
 
-    /// <summary>Makes a client.</summary>
-    /// <param name="cluster">The cluster that it talks to.</param>
     /// <param name="keyPair">The key of the client. Not disposed with the client.</param>
     /// <param name="transport">Reaches the replicas. Not disposed with the client.</param>
     /// <param name="verifier">
     /// Verifies signatures. If clients share it, a signature under many replies is verified only once.
     /// </param>
-    /// <param name="options">How it behaves.</param>
-    /// <param name="time">The clock and the timers; the system's by default.</param>
     /// <exception cref="ArgumentException">
     /// The options contradict themselves. The message lists all problems.
     /// </exception>
@@ -121,7 +117,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
 
     /// <inheritdoc/>
     /// <exception cref="ArgumentException">The cluster has no such service.</exception>
-    public IPbftClient For(string service) => new OfService(this, Cluster.PlaceOf(service));
+    public IPbftClient For(string service) => new OfService(this, Cluster.IndexOfService(service));
 
     /// <summary>Has one operation ordered and executed.</summary>
     /// <inheritdoc cref="SubmitAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"/>

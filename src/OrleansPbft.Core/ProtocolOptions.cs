@@ -10,12 +10,6 @@ public sealed record ProtocolOptions
     /// <summary>n and its thresholds.</summary>
     public required ClusterSize Cluster { get; init; }
 
-    /// <summary>
-    /// How the messages that never serve as evidence are authenticated. The machines of the core do not use this.
-    /// </summary>
-    /// <value><see cref="AuthenticationMode.Signatures"/> by default.</value>
-    public AuthenticationMode Authentication { get; init; }
-
     /// <summary>K: a checkpoint is taken every K sequence numbers.</summary>
     /// <value>128 by default; 1 or more.</value>
     public int CheckpointInterval { get; init; } = 128;
@@ -187,10 +181,6 @@ public sealed record ProtocolOptions
     {
         var problems = new List<string>();
         Require(
-            Enum.IsDefined(Authentication),
-            $"Authentication ({Authentication}) must be one of {string.Join(", ", Enum.GetNames<AuthenticationMode>())}."
-        );
-        Require(
             CheckpointInterval is >= 1 and <= 65_536,
             $"CheckpointInterval ({CheckpointInterval}) must be 1 to 65536."
         );
@@ -284,19 +274,4 @@ public sealed record ProtocolOptions
                 problems.Add(problem);
         }
     }
-}
-
-/// <summary>
-/// How replicas authenticate the messages that never serve as evidence. The number is part of the cluster's id.
-/// </summary>
-/// <remarks>
-/// In both modes, PRE-PREPARE, CHECKPOINT, SUSPECT, VIEW-CHANGE, NEW-VIEW and the requests of clients are signed.
-/// </remarks>
-public enum AuthenticationMode
-{
-    /// <summary>By signatures, like everything else.</summary>
-    Signatures = 0,
-
-    /// <summary>By MACs. Every two parties share a key for them.</summary>
-    Macs = 1,
 }

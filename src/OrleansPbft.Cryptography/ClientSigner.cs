@@ -6,8 +6,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Cryptography;
 
 /// <summary>
-/// Authenticates the requests and reads of one client. Each is signed. In mode <see cref="AuthenticationMode.Macs"/> it
-/// also has a MAC for each replica. Thread-safe.
+/// Authenticates the requests and reads of one client. Each is signed, and has a MAC for each replica. Thread-safe.
 /// </summary>
 internal sealed class ClientSigner
 {
@@ -22,7 +21,7 @@ internal sealed class ClientSigner
     /// <param name="keyPair">The client's keys. The signer does not dispose them.</param>
     /// <param name="limits">The cluster's limits. The signer refuses what exceeds them.</param>
     /// <param name="signatures">The process's cache of signatures, if replicas run in it, too.</param>
-    /// <param name="sessions">The client's session keys in mode Macs; null in mode Signatures.</param>
+    /// <param name="sessions">The client's session keys; null to leave out the MACs.</param>
     public ClientSigner(
         ClusterId cluster,
         KeyPair keyPair,

@@ -57,24 +57,20 @@ internal static class ClusterParameters
     /// Makes options with these values, in the order of <see cref="Names"/>. All other options have their defaults.
     /// </summary>
     /// <exception cref="ArgumentException">The number of values is wrong.</exception>
-    public static ProtocolOptions OptionsOf(
-        ClusterSize cluster,
-        ReadOnlySpan<int> values,
-        AuthenticationMode authentication = AuthenticationMode.Signatures
-    )
+    public static ProtocolOptions OptionsOf(ClusterSize cluster, ReadOnlySpan<int> values)
     {
         if (values.Length != Names.Length)
             throw new ArgumentException($"There are {Names.Length} parameters, not {values.Length}.", nameof(values));
-        return With(new() { Cluster = cluster }, cluster, values, authentication);
+        return With(new() { Cluster = cluster }, cluster, values);
     }
 
     /// <summary>Takes the agreed options from <paramref name="agreed"/>, and all others from <paramref name="own"/>.</summary>
     public static ProtocolOptions Merge(ProtocolOptions own, ProtocolOptions agreed) =>
-        With(own, agreed.Cluster, ValuesOf(agreed).AsSpan(), agreed.Authentication);
+        With(own, agreed.Cluster, ValuesOf(agreed).AsSpan());
 
     /// <summary>The digest that the <see cref="Membership"/> of a local cluster takes, which has no configuration.</summary>
     /// <param name="service">The names of the services.</param>
-    /// <param name="options">The cluster's options. Those in <see cref="Names"/> count, and the mode of authentication.</param>
+    /// <param name="options">The cluster's options. Those in <see cref="Names"/> count.</param>
     /// <param name="roleAuthority">The clients that may give names and roles, in any order.</param>
     public static Digest DigestOf(
         string service,
@@ -86,31 +82,20 @@ internal static class ClusterParameters
             roleAuthority.IsEmpty ? service : $"{service}\nrole-authority {RoleAuthorityList.Format(roleAuthority)}"
         );
         var values = ValuesOf(options)[..^2]; // without the quota and the retention, which a restart may change
-        var hasMode = options.Authentication != AuthenticationMode.Signatures;
-        var bytes = new byte[
-            Domain.Length + sizeof(uint) + name.Length + ((values.Length + (hasMode ? 1 : 0)) * sizeof(long))
-        ];
+        var bytes = new byte[Domain.Length + sizeof(uint) + name.Length + (values.Length * sizeof(long))];
         var writer = new WireWriter(bytes);
         writer.WriteBytes(Domain);
         writer.WriteLength(name.Length);
         writer.WriteBytes(name);
         foreach (var value in values)
             writer.WriteInt64(value);
-        if (hasMode)
-            writer.WriteInt64((long)options.Authentication);
         return Digest.Of(bytes);
     }
 
-    private static ProtocolOptions With(
-        ProtocolOptions options,
-        ClusterSize cluster,
-        ReadOnlySpan<int> values,
-        AuthenticationMode authentication
-    ) =>
+    private static ProtocolOptions With(ProtocolOptions options, ClusterSize cluster, ReadOnlySpan<int> values) =>
         options with
         {
             Cluster = cluster,
-            Authentication = authentication,
             CheckpointInterval = values[0],
             LogWindow = values[1],
             MaxBatchSize = values[2],

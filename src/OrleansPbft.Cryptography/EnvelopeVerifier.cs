@@ -11,11 +11,11 @@ namespace OrleansPbft.Cryptography;
 /// refer to the received bytes, which must not change afterwards.
 /// </remarks>
 /// <param name="membership">The cluster whose replicas are trusted.</param>
-/// <param name="options">Has the limits and the mode of authentication.</param>
+/// <param name="options">Has the limits.</param>
 /// <param name="signatures">Shared by all verifiers of a process.</param>
 /// <param name="access">The clients that are allowed; by default all.</param>
 /// <param name="sessions">
-/// The session keys of the replica or client that verifies, in mode Macs. Without them no MAC can be checked.
+/// The session keys of the replica or client that verifies. Without them no MAC can be checked.
 /// </param>
 internal sealed class EnvelopeVerifier(
     Membership membership,
@@ -29,7 +29,6 @@ internal sealed class EnvelopeVerifier(
     private const int MinPackEntryBytes = EnvelopeEncoding.PackEntryHeaderBytes + sizeof(long); // no body is shorter
 
     private readonly ClientAccess _access = access ?? ClientAccess.Open;
-    private readonly bool _allowsMacs = options.Authentication == AuthenticationMode.Macs;
 
     // Saves half the hashing for a known request.
     private readonly GenerationalMap<PublicKey, ClientId> _clients = new(MaxClients);
@@ -126,12 +125,10 @@ internal sealed class EnvelopeVerifier(
                 reason = TryVerifyRead(frame, Proof.MacOrSignature, out var read);
                 message = read;
                 break;
-            case MessageKind.SessionKey when _allowsMacs:
+            case MessageKind.SessionKey:
                 if (!KeyAnnouncement.TryRead(frame.Body, out _))
                     return RejectReason.Malformed;
                 return VerifyClient(frame, _access, Proof.Signature, out client, out _);
-            case MessageKind.SessionKey:
-                return RejectReason.WrongMode;
             default:
                 return RejectReason.WrongSender;
         }
@@ -224,8 +221,8 @@ internal sealed class EnvelopeVerifier(
     /// <summary>Takes another party's session key. The signature is verified only if the key is new.</summary>
     private RejectReason TryTakeSessionKey(in EnvelopeFrame frame)
     {
-        if (sessions is null || !_allowsMacs)
-            return RejectReason.WrongMode;
+        if (sessions is null)
+            return RejectReason.UnknownSessionKey;
         if (frame.Cluster != membership.Id)
             return RejectReason.WrongCluster;
         if (frame.TagType != TagType.Signature)
@@ -275,8 +272,6 @@ internal sealed class EnvelopeVerifier(
                     key,
                     frame.Signature.Span
                 );
-            case TagType.Mac when !_allowsMacs:
-                return RejectReason.WrongMode;
             case TagType.Mac:
                 return sessions?.Verify(frame) ?? RejectReason.UnknownSessionKey;
             default:
@@ -332,8 +327,6 @@ internal sealed class EnvelopeVerifier(
         if (!allowed.Allows(client))
             return RejectReason.ClientNotAllowed;
         var hasMacs = frame.TagType == TagType.SignatureAndMacs;
-        if (hasMacs && !_allowsMacs)
-            return RejectReason.WrongMode;
         if (hasMacs && frame.Macs.Length != Limits.Replicas * EnvelopeEncoding.MacBytes)
             return RejectReason.Malformed;
         if (!hasMacs && frame.TagType != TagType.Signature)
@@ -385,9 +378,9 @@ internal sealed class EnvelopeVerifier(
         if (reason != RejectReason.None)
             return reason;
 
-        // With MACs, that replica may have been convinced by MACs that only it can check. Nothing here could prove the
+        // That replica may have been convinced by MACs that only it can check. Nothing here could prove the
         // requests then. The digest has to do, which the machine compares with what it asked for.
-        reason = TryVerifyBatch(frame, digest, _allowsMacs ? Proof.None : Proof.Signature, out var batch, out _);
+        reason = TryVerifyBatch(frame, digest, Proof.None, out var batch, out _);
         if (reason == RejectReason.None)
             input = Input.Of(new FetchedBatch(sequence, batch!, frame.Replica));
         return reason;
@@ -422,7 +415,7 @@ internal sealed class EnvelopeVerifier(
             )
                 return RejectReason.BadRequestInBatch;
             reason = TryVerifyRequest(nested, ClientAccess.Open, proof, out var request);
-            if (reason == RejectReason.BadSignature && _allowsMacs)
+            if (reason == RejectReason.BadSignature)
             {
                 // Its MACs may still convince other replicas. So the batch is kept, without a vote, in case q of them
                 // commit it.

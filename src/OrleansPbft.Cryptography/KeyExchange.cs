@@ -56,21 +56,17 @@ internal sealed class KeyExchange(
         RotateIfDue(now);
         if (from == self)
         {
-            if (announced.Generation >= keys.Current.Generation && _forcedRotations.HasRoom(now))
-            {
-                _forcedRotations.Take();
+            if (announced.Generation >= keys.Current.Generation && _forcedRotations.TryTake(now))
                 Rotate(announced.Generation, now);
-            }
-
             return RejectReason.None;
         }
 
         var peer = keys.FindOrAdd(from);
         if (peer.Recall(announced.Generation) is not null || !peer.Takes(announced.Generation))
             return RejectReason.OldSessionKey; // another thread was faster
-        peer.Bucket.Take();
+        peer.Bucket.Take(now);
         if (from.IsClient)
-            _clientKeys.Take();
+            _clientKeys.Take(now);
         keys.Add(peer, new(announced.Generation, announced.Key, envelope.ToArray()), now);
         if (announced.Asks)
             Announce(peer, asks: false, now);
@@ -119,7 +115,7 @@ internal sealed class KeyExchange(
             return RejectReason.OldSessionKey;
         if (announced.Generation == keys.Current.Generation && announced.Key == keys.Current.PublicKey)
             return RejectReason.None;
-        isNew = _forcedRotations.HasRoom(now);
+        isNew = _forcedRotations.HasToken(now);
         return isNew ? RejectReason.None : RejectReason.TooManySessionKeys;
     }
 
@@ -153,9 +149,9 @@ internal sealed class KeyExchange(
             }
         }
 
-        isNew = known is null || known.Bucket.HasRoom(now);
+        isNew = known is null || known.Bucket.HasToken(now);
         if (from.IsClient)
-            isNew &= _clientKeys.HasRoom(now);
+            isNew &= _clientKeys.HasToken(now);
         return isNew ? RejectReason.None : RejectReason.TooManySessionKeys;
     }
 

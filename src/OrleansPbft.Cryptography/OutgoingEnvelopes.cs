@@ -2,19 +2,15 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Cryptography;
 
-/// <summary>
-/// Authenticates everything that a correct replica sends, in the cluster's mode of authentication. One caller at a
-/// time.
-/// </summary>
+/// <summary>Authenticates everything that a correct replica sends. One caller at a time.</summary>
 /// <remarks>
-/// In mode Signatures, an envelope is authenticated once for all its receivers, and leaves at once. In mode Macs,
-/// messages that never serve as evidence wait until <see cref="Flush()"/>. Then those for one receiver leave in one
+/// Messages that never serve as evidence wait until <see cref="Flush()"/>. Then those for one receiver leave in one
 /// envelope, under one MAC. Each receiver gets all messages in the order in which they were sent. A receiver without a
-/// session gets signatures.
+/// session key gets signatures.
 /// </remarks>
 /// <param name="signer">Signs the envelopes.</param>
 /// <param name="cluster">How many replicas there are.</param>
-/// <param name="sessions">The replica's session keys in mode Macs; null in mode Signatures.</param>
+/// <param name="sessions">The replica's session keys; null to sign everything.</param>
 /// <param name="sink">Sends the envelopes.</param>
 internal sealed class OutgoingEnvelopes(
     ReplicaSigner signer,

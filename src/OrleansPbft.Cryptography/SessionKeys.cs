@@ -147,7 +147,7 @@ internal sealed class SessionKeys : IDisposable
         if (_self.IsClient && from.IsClient && from != _self)
             return RejectReason.WrongSender;
         using var scope = new Scope(this);
-        return _isDisposed ? RejectReason.WrongMode : _exchange.Screen(from, announced, Now, out isNew);
+        return _isDisposed ? RejectReason.UnknownSessionKey : _exchange.Screen(from, announced, Now, out isNew);
     }
 
     /// <summary>Accepts a key whose signature was verified.</summary>
@@ -156,7 +156,7 @@ internal sealed class SessionKeys : IDisposable
         if (!announced.Key.IsValid())
             return RejectReason.BadKey;
         using var scope = new Scope(this);
-        return _isDisposed ? RejectReason.WrongMode : _exchange.Accept(from, announced, envelope, Now);
+        return _isDisposed ? RejectReason.UnknownSessionKey : _exchange.Accept(from, announced, envelope, Now);
     }
 
     /// <summary>Tells somebody our key and asks for theirs, because a message had no good MAC for us.</summary>

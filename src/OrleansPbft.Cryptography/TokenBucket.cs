@@ -1,22 +1,49 @@
 namespace OrleansPbft.Cryptography;
 
 /// <summary>
-/// Limits how often something may happen: a burst at once, and a rate in the long run. Not thread-safe.
+/// The rate limiter: it allows <paramref name="burst"/> events at once, and <paramref name="perSecond"/> in the long
+/// run. Thread-safe.
 /// </summary>
-internal sealed class TokenBucket(int burst, double eachSecond, long ticksPerSecond)
+/// <remarks>
+/// It reads no clock. Each call gets the time of a monotonic one, which counts <paramref name="ticksPerSecond"/>.
+/// </remarks>
+internal sealed class TokenBucket(int burst, double perSecond, long ticksPerSecond)
 {
-    private double _tokens = burst;
-    private long _at = long.MinValue;
+    /// <summary>The longest wait, however many tokens were taken. Correct callers may share the bucket.</summary>
+    public static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(10);
 
-    /// <summary>True if it may happen now.</summary>
-    public bool HasRoom(long now)
+    private readonly long _ticksPerToken = Math.Max(1, (long)(ticksPerSecond / perSecond));
+    private long _emptyAt = long.MinValue; // when it had no tokens; in the future while it is in debt
+
+    public bool HasToken(long now) => Volatile.Read(ref _emptyAt) <= now - _ticksPerToken;
+
+    /// <summary>Takes a token if there is one. Concurrent callers may overdraw the bucket by one token each.</summary>
+    public bool TryTake(long now)
     {
-        if (_at != long.MinValue)
-            _tokens = Math.Min(burst, _tokens + (Math.Max(0, now - _at) * eachSecond / ticksPerSecond));
-        _at = now;
-        return _tokens >= 1;
+        if (!HasToken(now))
+            return false;
+        Take(now);
+        return true;
     }
 
-    /// <summary>Counts one event.</summary>
-    public void Take() => _tokens--;
+    /// <summary>Takes a token, and goes into debt if there is none. Returns the new <see cref="WaitAt"/>.</summary>
+    public TimeSpan Take(long now)
+    {
+        var ifFull = now - (burst * _ticksPerToken);
+        var latest = now + (long)(MaxWait.TotalSeconds * ticksPerSecond);
+        while (true)
+        {
+            var before = Volatile.Read(ref _emptyAt);
+            var after = Math.Min(Math.Max(before, ifFull) + _ticksPerToken, latest);
+            if (Interlocked.CompareExchange(ref _emptyAt, after, before) == before)
+                return WaitAt(now);
+        }
+    }
+
+    /// <summary>How long it takes until the debt is paid; zero if there is none.</summary>
+    public TimeSpan WaitAt(long now)
+    {
+        var debt = Math.Max(Volatile.Read(ref _emptyAt), now) - now;
+        return new((long)(debt * ((double)TimeSpan.TicksPerSecond / ticksPerSecond)));
+    }
 }

@@ -15,7 +15,7 @@ internal sealed class ReplicaLoop : MachineLoop
     /// <summary>Makes the loop.</summary>
     /// <param name="machine">The replica.</param>
     /// <param name="context">What the loop gets from its host.</param>
-    /// <param name="sessions">The session keys, which are told to peers at the start; null in mode Signatures.</param>
+    /// <param name="sessions">The session keys, which are told to peers at the start; null to sign everything.</param>
     /// <param name="leader">The way to the replica's own leader.</param>
     public ReplicaLoop(Replica machine, LoopContext context, SessionKeys? sessions, ILeaderLink leader)
         : base(context, BoundLanes(context.Replica, context.Options, context.Verifier.Limits))

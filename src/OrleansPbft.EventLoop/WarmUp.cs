@@ -15,12 +15,7 @@ namespace OrleansPbft.EventLoop;
 /// </remarks>
 internal sealed class WarmUp : ILoopObserver
 {
-    private readonly ProtocolOptions _options = new()
-    {
-        Cluster = new(4),
-        Authentication = AuthenticationMode.Signatures,
-        MaxBatchDelay = TimeSpan.Zero,
-    };
+    private readonly ProtocolOptions _options = new() { Cluster = new(4), MaxBatchDelay = TimeSpan.Zero };
     private readonly Queue<IThreadPoolWorkItem> _work = [];
     private readonly List<Member> _members = [];
 

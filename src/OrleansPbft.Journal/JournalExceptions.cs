@@ -112,10 +112,3 @@ internal sealed class JournalOutOfSpaceException : JournalException
             $"A start needs {Math.Max(1, segmentBytes >> 20)} MiB. Enlarge the disk or delete other files, but none of the journal's, and start again."
         );
 }
-
-/// <summary>
-/// A replica that has a journal was started without it. A later start from that journal would contradict what the
-/// replica says meanwhile.
-/// </summary>
-/// <param name="message">Which replica, and what to do.</param>
-internal sealed class JournalPassedOverException(string message) : JournalException(message);

@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Journal;
 
 /// <summary>
-/// <c>Durability = None</c>: keeps nothing. After each start of its process, the replica is a new one.
+/// Keeps nothing. After each start of its process, the replica is a new one.
 /// </summary>
 /// <remarks>
 /// Use it only if all replicas start and end together, as in a local cluster. Every start is then a new cluster with new keys, so

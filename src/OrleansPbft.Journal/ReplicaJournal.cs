@@ -8,7 +8,7 @@ using OrleansPbft.Journal.Writing;
 
 namespace OrleansPbft.Journal;
 
-/// <summary>The journal of one replica in a storage: <c>Durability = Sync</c>. <see cref="JournalDirectory.Open"/>
+/// <summary>The journal of one replica in a storage. <see cref="JournalDirectory.Open"/>
 /// opens it. Thread-safe.</summary>
 /// <remarks>
 /// An append only copies into memory. A flush writes everything that was appended before it, with one write and one

@@ -25,11 +25,13 @@ internal sealed class ClientPort : IHostedLifecycleService
 
     // How many clients' limits are remembered.
     private const int MaxClients = 16_384;
+    private const int MaxOffenders = 4096;
 
     private readonly ClientPortMetrics _metrics;
-    private readonly RejectBudget _rejects;
-    private readonly AddressRateLimiter _offenders;
-    private readonly ClientRateLimiter _pace;
+    private readonly TokenBucket _rejects;
+    private readonly TokenBuckets<object> _offenders; // by the owner of the connection
+    private readonly TokenBuckets<ClientId> _refusals;
+    private readonly RecentSignatures _signatures = new();
     private readonly TimeProvider _time;
     private readonly ILogger<ClientPort> _log;
     private readonly ConcurrentDictionary<ClientPortConnection, bool> _connections = new();
@@ -51,9 +53,9 @@ internal sealed class ClientPort : IHostedLifecycleService
         _metrics = new(meters);
         _time = time;
         _log = log;
-        _rejects = new(Math.Max(1, _options.MaxRejectsPerSecond), time);
-        _offenders = new(Math.Max(1, _options.MaxOffencesPerSecond), time);
-        _pace = new(_options.MaxRefusalsPerSecond, MaxClients, time);
+        _rejects = new(_options.MaxRejectsPerSecond, _options.MaxRejectsPerSecond, time.TimestampFrequency);
+        _offenders = new(_options.MaxOffencesPerSecond, MaxOffenders, time);
+        _refusals = new(_options.MaxRefusalsPerSecond, MaxClients, time);
     }
 
     /// <summary>How many connections are open.</summary>
@@ -127,7 +129,8 @@ internal sealed class ClientPort : IHostedLifecycleService
             gateway,
             _options,
             _rejects,
-            _pace,
+            _refusals,
+            _signatures,
             Turns,
             _metrics,
             _time
@@ -148,7 +151,7 @@ internal sealed class ClientPort : IHostedLifecycleService
             _connections.TryRemove(connection, out _);
             // Else the client would reconnect at once.
             if (cause.IsOffence() || caller.Connection.Place is { HeldTooMuch: true })
-                _offenders.Charge(caller.Connection.Owner);
+                _offenders.Take(caller.Connection.Owner);
             _metrics.OnClosed(cause);
             _log.ConnectionClosed(name, cause);
         }

@@ -1,6 +1,7 @@
 using System.Net.WebSockets;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Links;
 
@@ -16,8 +17,9 @@ internal sealed class ClientPortConnection(
     Caller caller,
     IClientGateway gateway,
     ClientPortOptions options,
-    RejectBudget budget,
-    ClientRateLimiter pace,
+    TokenBucket budget,
+    TokenBuckets<ClientId> refusals,
+    RecentSignatures signatures,
     SemaphoreSlim turns,
     ClientPortMetrics metrics,
     TimeProvider time
@@ -55,6 +57,7 @@ internal sealed class ClientPortConnection(
     private ReadOnlyMemory<byte> _lastEnvelope;
     private RequestId _lastRequest; // the request in _lastEnvelope
     private ReplicaSet _lastTo; // the replicas that got _lastEnvelope
+    private MessageKind _lastKind;
     private TimeSpan _pause; // to wait before the next frame is read
     private int _frames; // since others last got the thread
     private int _rejects;
@@ -83,7 +86,7 @@ internal sealed class ClientPortConnection(
         }
 
         if (ReplyHeader.IsRefusal(envelope, _limits, out var refused) && _asked.Refuse(refused, from))
-            pace.Charge(refused.Client);
+            refusals.Take(refused.Client);
         var dropped = _pump.AddDroppingOldest(from, envelope);
         if (dropped > 0)
             metrics.OnDropped(dropped);
@@ -240,7 +243,7 @@ internal sealed class ClientPortConnection(
                 socket,
                 options.MaxSilence,
                 time,
-                onUnread: () => Abort(CloseCause.NotReading),
+                onSendTimeout: () => Abort(CloseCause.NotReading),
                 _abort.Token
             );
         }
@@ -284,7 +287,7 @@ internal sealed class ClientPortConnection(
             if (reason != RejectReason.None)
             {
                 metrics.OnRejected(reason);
-                _pause = budget.Charge();
+                _pause = budget.Take(time.GetTimestamp());
                 if (++_rejects > options.MaxRejects || _pause > MaxPause)
                     return CloseCause.TooManyRejects;
             }
@@ -324,7 +327,7 @@ internal sealed class ClientPortConnection(
             var claimed = ClientId.Of(frame.ClientKey.Span);
             if (!caller.MaySpeakFor(claimed))
                 return RejectReason.WrongSender;
-            if (pace.IsHeldBack(claimed))
+            if (refusals.WaitOf(claimed) > TimeSpan.Zero)
             {
                 metrics.OnHeldBack();
                 HoldBack();
@@ -339,9 +342,10 @@ internal sealed class ClientPortConnection(
             if (reason != RejectReason.None)
                 return reason;
             // Not before the signature is proven: anybody can name this client.
-            if (pace.IsRepeated(frame.Signature.Span))
-                pace.Charge(client);
+            if (signatures.IsRepeated(frame.Signature.Span))
+                refusals.Take(client);
             _lastEnvelope = copy;
+            _lastKind = frame.Kind;
             _lastTo = ReplicaSet.Empty;
             _lastRequest = ReplyHeader.AnswerTo(frame, client);
             Register(client);
@@ -352,7 +356,8 @@ internal sealed class ClientPortConnection(
         Volatile.Write(ref _lastRequestAt, time.GetTimestamp());
         _hasRequested = true;
         caller.Connection.Place?.Use(isProven: true);
-        metrics.OnRequest(); // also before Deliver
+        if (_lastKind != MessageKind.SessionKey)
+            metrics.OnRequest(); // also before Deliver
         _link.Deliver(to, _lastEnvelope, traceParent, opened);
         return RejectReason.None;
     }

@@ -3,7 +3,6 @@ using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Options;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Links;
@@ -16,16 +15,15 @@ internal static class ClientPortExtensions
     /// <see cref="MapPbftClientPort"/>.
     /// </summary>
     /// <param name="services">The host's services.</param>
-    /// <param name="configure">Sets the limits of the port. The host does not start with contradictory ones.</param>
+    /// <param name="configure">Sets the limits of the port.</param>
     public static IServiceCollection AddPbftClientPort(
         this IServiceCollection services,
         Action<ClientPortOptions>? configure = null
     )
     {
         ArgumentNullException.ThrowIfNull(services);
-        var options = services.AddOptionsWithValidateOnStart<ClientPortOptions, ClientPortOptionsValidator>();
         if (configure is not null)
-            options.Configure(configure);
+            services.Configure(configure);
         services.AddMetrics();
         services.TryAddSingleton(TimeProvider.System);
         services.TryAddSingleton<ClientPort>();
@@ -52,13 +50,4 @@ internal static class ClientPortExtensions
         pipeline.Run(port.HandleAsync);
         return endpoints.Map(pattern, pipeline.Build());
     }
-}
-
-/// <summary>Lists all problems in the options when the host starts.</summary>
-internal sealed class ClientPortOptionsValidator : IValidateOptions<ClientPortOptions>
-{
-    public ValidateOptionsResult Validate(string? name, ClientPortOptions options) =>
-        options.Problems() is { Count: > 0 } problems
-            ? ValidateOptionsResult.Fail(problems)
-            : ValidateOptionsResult.Success;
 }

@@ -61,7 +61,8 @@ internal sealed class ReplicaLink
         _peerName = $"replica {peer.Index} at {address}";
         _address = ReplicaProtocol.AddressOf(address, self, peer);
         _tls = new(self.Membership.Identities[peer.Index], _peerName, self.Certificate);
-        _pump = new(options.MaxQueueBytes, options.PackedBytes);
+        var maxQueueBytes = Math.Max(options.MaxQueueBytes, LinkFrame.BytesOf(self.Limits.MaxEnvelopeBytes));
+        _pump = new(maxQueueBytes, options.PackedBytes);
     }
 
     public ReplicaId Peer => _peer;
@@ -257,7 +258,7 @@ internal sealed class ReplicaLink
     {
         try
         {
-            await _pump.RunAsync(socket, _options.MaxSilence, _time, onUnread: lost.Cancel, lost.Token);
+            await _pump.RunAsync(socket, _options.MaxSilence, _time, onSendTimeout: lost.Cancel, lost.Token);
         }
         catch (Exception e) when (e is WebSocketException or OperationCanceledException)
         {

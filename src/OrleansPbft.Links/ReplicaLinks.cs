@@ -57,19 +57,11 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
 
     private IEnumerable<ReplicaLink> Links => _current?.Links.OfType<ReplicaLink>() ?? [];
 
-    /// <summary>Lists why the links cannot carry a cluster's envelopes, as sentences for whoever set their options.</summary>
-    public IReadOnlyList<string> FindProblems(WireLimits limits) => _options.Problems(limits);
-
     /// <summary>Makes the links of an epoch. They do nothing before <see cref="Connect"/>.</summary>
     /// <param name="self">This silo's replica, and its peers.</param>
     /// <param name="inbox">Takes the peers' envelopes.</param>
-    /// <exception cref="OptionsValidationException">
-    /// The queues are too small for the cluster's envelopes, or another option is invalid.
-    /// </exception>
     public OfEpoch Create(LinkIdentity self, IPeerInbox inbox)
     {
-        if (FindProblems(self.Limits) is { Count: > 0 } problems)
-            throw new OptionsValidationException(nameof(ReplicaLinkOptions), typeof(ReplicaLinkOptions), problems);
         ImmutableArray<ReplicaLink?> links =
         [
             .. Enumerable

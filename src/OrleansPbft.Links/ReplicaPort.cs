@@ -33,7 +33,7 @@ internal sealed class ReplicaPort
     private readonly Action<ReplicaId> _onOpened;
     private readonly Lock _gate = new();
     private readonly Peer[] _peers; // gate
-    private readonly KeyedRateLimit<ReplicaId> _pace;
+    private readonly TokenBuckets<ReplicaId> _pace;
     private volatile bool _isStopping;
 
     /// <summary>Makes a port. <paramref name="onOpened"/> is called when a peer's link opens.</summary>
@@ -110,7 +110,7 @@ internal sealed class ReplicaPort
         }
 
         var wait = _pace.WaitOf(peer!.Value);
-        _pace.Charge(peer.Value);
+        _pace.Take(peer.Value);
         if (wait > TimeSpan.Zero)
             await WaitAsync(wait < MaxPaceWait ? wait : MaxPaceWait, context);
         if (context.RequestAborted.IsCancellationRequested)

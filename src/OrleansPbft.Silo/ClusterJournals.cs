@@ -1,39 +1,22 @@
-using Microsoft.Extensions.Options;
 using OrleansPbft.Client;
 using OrleansPbft.Silo.Hosts;
 
 namespace OrleansPbft.Silo;
 
 /// <summary>Reports the size of the journals of this process's replicas, and how long their flushes take.</summary>
-internal sealed class ClusterJournals
+internal sealed class ClusterJournals(ReplicaJournals journals, CurrentEpoch epochs)
 {
-    private readonly ReplicaJournals _journals;
-    private readonly CurrentEpoch _epochs;
-    private readonly IOptions<PbftOptions> _options;
-
-    internal ClusterJournals(ReplicaJournals journals, CurrentEpoch epochs, IOptions<PbftOptions> options)
-    {
-        _journals = journals;
-        _epochs = epochs;
-        _options = options;
-    }
-
     /// <summary>Describes all journals. This lists their files, but opens none.</summary>
     public JournalListDocument Describe() =>
-        new()
-        {
-            Durability = _options.Value.Durability.ToString(),
-            Items = [.. _journals.Opened.Select(one => Describe(one.Replica.Index, one.Journal, one.Directory))],
-        };
+        new() { Items = [.. journals.Opened.Select(one => Describe(one.Replica.Index, one.Journal, one.Directory))] };
 
     private JournalDocument Describe(int replica, Journal.ReplicaJournal journal, string directory)
     {
         var (bytes, segments) = Measure(directory);
-        var flushes = _epochs.Value.History.MeasureFlushes(replica);
+        var flushes = epochs.Value.History.MeasureFlushes(replica);
         return new()
         {
             Replica = replica,
-            Durability = _options.Value.Durability.ToString(),
             Bytes = bytes,
             Segments = segments,
             Flushes = journal.Statistics.Flushes,

@@ -9,50 +9,40 @@ namespace OrleansPbft.Silo;
 /// <remarks>
 /// Whoever makes one must not change <see cref="Bytes"/> afterwards: all destinations in a process share them.
 /// </remarks>
-[GenerateSerializer]
+[GenerateSerializer(IncludePrimaryConstructorParameters = false)]
 [Immutable]
 [Alias("OrleansPbft.Envelope")]
-internal readonly struct Envelope
+internal readonly struct Envelope(
+    ReadOnlyMemory<byte> bytes,
+    int origin,
+    string? traceParent = null,
+    IMessage? verified = null
+)
 {
     /// <summary>The <see cref="Origin"/> of envelopes that come from clients.</summary>
     public const int FromClients = -1;
 
-    /// <summary>Wraps the bytes of an envelope.</summary>
-    /// <param name="bytes">A whole envelope, as docs/reference/wire-format.md describes it.</param>
-    /// <param name="origin">The id of the replica that delivered it, or <see cref="FromClients"/>.</param>
-    /// <param name="traceParent">The W3C trace context that it belongs to; null for none.</param>
-    /// <param name="verified">
-    /// What the bytes say, if this process has verified them for the receiving replica; else null.
-    /// </param>
-    public Envelope(ReadOnlyMemory<byte> bytes, int origin, string? traceParent = null, IMessage? verified = null)
-    {
-        Bytes = bytes;
-        Origin = origin;
-        TraceParent = traceParent;
-        Verified = verified;
-    }
-
     /// <summary>A whole envelope, as docs/reference/wire-format.md describes it.</summary>
     [Id(0)]
-    public ReadOnlyMemory<byte> Bytes { get; init; }
+    public ReadOnlyMemory<byte> Bytes { get; init; } = bytes;
 
     /// <summary>
     /// Who delivered it, as the transport knows it: a replica's id, or <see cref="FromClients"/>. Each origin has a
     /// queue limit of its own. Who <em>authenticated</em> the envelope is in the bytes.
     /// </summary>
     [Id(1)]
-    public int Origin { get; init; }
+    public int Origin { get; init; } = origin;
 
     /// <summary>
     /// The W3C trace context that it belongs to; null for none. It is not signed, so it is only a hint for tracing.
     /// </summary>
     [Id(2)]
-    public string? TraceParent { get; init; }
+    public string? TraceParent { get; init; } = traceParent;
 
     /// <summary>
     /// What the bytes say, if this process has verified them for the receiving replica; else null. It is never
     /// serialized, so no other process decides what a replica believes.
     /// </summary>
     [field: NonSerialized]
-    public IMessage? Verified { get; }
+    public IMessage? Verified { get; } = verified;
 }

@@ -21,7 +21,6 @@ internal interface IClientGrain : IGrainWithStringKey
     /// 1 to B operations, together at most MaxRequestBytes long. Do not change them afterwards.
     /// </param>
     /// <param name="traceParent">The W3C trace context of the caller's span; null for none.</param>
-    /// <returns>What f + 1 replicas agreed on.</returns>
     /// <exception cref="PbftException">There is no such answer; the type says why.</exception>
     /// <exception cref="ArgumentException">There are no operations, too many, or they are too long.</exception>
     [Alias("Submit")]
@@ -31,14 +30,7 @@ internal interface IClientGrain : IGrainWithStringKey
     /// Answers read-only operations from one state of the service. They are ordered only if a read without ordering is
     /// not possible.
     /// </summary>
-    /// <param name="service">The name of one of the cluster's services; null for the first.</param>
-    /// <param name="operations">
-    /// 1 to B read-only operations, together at most MaxRequestBytes long. Do not change them afterwards.
-    /// </param>
-    /// <param name="traceParent">The W3C trace context of the caller's span; null for none.</param>
-    /// <returns>What f + 1 replicas agreed on.</returns>
-    /// <exception cref="PbftException">There is no such answer; the type says why.</exception>
-    /// <exception cref="ArgumentException">There are no operations, too many, or they are too long.</exception>
+    /// <inheritdoc cref="Submit"/>
     [Alias("Query")]
     Task<BundleOutcome> Query(string? service, ImmutableArray<ReadOnlyMemory<byte>> operations, string? traceParent);
 

@@ -13,7 +13,7 @@ internal interface IReplicaGrain : IGrainWithIntegerKey
 {
     /// <summary>Delivers an envelope of a peer or a client. Never waits, never fails.</summary>
     /// <param name="envelope">
-    /// The replica opens it. If it does not prove its sender, it is dropped and counted under the reason.
+    /// The replica verifies it. If it does not prove its sender, it is dropped and counted under the reason.
     /// </param>
     [OneWay]
     [Alias("Deliver")]
@@ -24,13 +24,11 @@ internal interface IReplicaGrain : IGrainWithIntegerKey
     /// has returned, so it cannot fill the queue of this grain.
     /// </summary>
     /// <param name="silo">The replica of that process. Replies to the clients among the senders go back there.</param>
-    /// <param name="envelopes">As for <see cref="Deliver"/>.</param>
     /// <returns>False if there is no room for more just now.</returns>
     [Alias("DeliverAll")]
     Task<bool> DeliverAll(int silo, ImmutableArray<Envelope> envelopes);
 
     /// <summary>Takes replies of another silo's replica to clients that listen at the silo of this one.</summary>
-    /// <param name="replies">The replies, in order.</param>
     /// <returns>The clients that do not listen here any more.</returns>
     [Alias("Answer")]
     Task<ImmutableArray<UInt128>> Answer(ImmutableArray<ClientReply> replies);
@@ -48,17 +46,15 @@ internal interface IReplicaGrain : IGrainWithIntegerKey
     [Alias("GetTrace")]
     Task<TraceDocument?> GetTrace(string id);
 
-    /// <summary>Gets the fault that this replica has on purpose.</summary>
+    /// <summary>Gets this replica's injected fault.</summary>
     [Alias("GetFault")]
     Task<FaultDocument> GetFault();
 
-    /// <summary>Makes this replica faulty on purpose, from the next turn of its loop on.</summary>
+    /// <summary>Injects a fault, from the next iteration of the loop on.</summary>
     /// <param name="mode">A fault such as <c>lie</c> or <c>drop:0.3</c>; null ends the fault.</param>
     /// <returns>The fault that it has now.</returns>
     /// <exception cref="ArgumentException">There is no such fault. The message lists all of them.</exception>
-    /// <exception cref="InvalidOperationException">
-    /// Faults are not enabled. The message says how to enable them.
-    /// </exception>
+    /// <exception cref="InvalidOperationException">Fault injection is disabled.</exception>
     [Alias("SetFault")]
     Task<FaultDocument> SetFault(string? mode);
 }

@@ -14,7 +14,7 @@ namespace OrleansPbft.Silo;
 /// </remarks>
 [KeepAlive]
 [Immovable]
-[OnItsSilo]
+[MemberSiloPlacement]
 [GrainDirectory(ReplicaDirectory.Name)]
 internal sealed class LeaderGrain(MachineHosts machines) : Grain, ILeaderGrain
 {

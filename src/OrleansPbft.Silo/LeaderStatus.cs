@@ -1,7 +1,6 @@
 namespace OrleansPbft.Silo;
 
 /// <summary>The status of one leader.</summary>
-/// <param name="Id">The replica whose leader it is.</param>
 /// <param name="Queued">Requests that wait to be proposed.</param>
 /// <param name="Outstanding">Proposals made and not yet executed.</param>
 /// <param name="Rejected">

@@ -9,17 +9,20 @@ namespace OrleansPbft.Silo;
 /// </summary>
 internal static partial class Log
 {
-    [LoggerMessage(1001, LogLevel.Information, "Cluster {Cluster}: {Size}, service {Service}, durability {Durability}")]
+    [LoggerMessage(1001, LogLevel.Information, "Cluster {Cluster}: {Size}, service {Service}, journals {Durable}")]
     public static partial void ClusterStarted(
         this ILogger log,
         ClusterId cluster,
         ClusterSize size,
         string service,
-        Durability durability
+        bool durable
     );
 
     [LoggerMessage(1020, LogLevel.Critical, "This silo stops. {Reason}")]
     public static partial void StopsBesideAnotherSilo(this ILogger log, string reason);
+
+    [LoggerMessage(1021, LogLevel.Error, "This silo no longer notices other silos that join its Orleans cluster")]
+    public static partial void SiloWatchFailed(this ILogger log, Exception reason);
 
     [LoggerMessage(
         1002,
@@ -79,7 +82,7 @@ internal static partial class Log
     [LoggerMessage(
         1006,
         LogLevel.Warning,
-        "The clock of this silo is off by {Offset} on purpose (Pbft:FaultInjection:ClockOffset)"
+        "The clock of this silo is shifted by {Offset} (Pbft:FaultInjection:ClockOffset)"
     )]
     public static partial void ClockIsOff(this ILogger log, TimeSpan offset);
 
@@ -135,10 +138,10 @@ internal static partial class Log
     )]
     public static partial void ClaimTakenOver(this ILogger log, ReplicaId replica, string machine);
 
-    [LoggerMessage(3003, LogLevel.Warning, "{Replica} is now faulty on purpose: {Fault}")]
+    [LoggerMessage(3003, LogLevel.Warning, "Injected a fault into {Replica}: {Fault}")]
     public static partial void MadeFaulty(this ILogger log, ReplicaId replica, Fault fault);
 
-    [LoggerMessage(3004, LogLevel.Warning, "{Replica} is healed. It is no longer faulty on purpose")]
+    [LoggerMessage(3004, LogLevel.Warning, "Cleared the injected fault of {Replica}")]
     public static partial void Healed(this ILogger log, ReplicaId replica);
 
     [LoggerMessage(
@@ -152,7 +155,7 @@ internal static partial class Log
     public static partial void OutOfSpace(this ILogger log, ReplicaId replica, string machine, string reason);
 
     [LoggerMessage(3102, LogLevel.Warning, "{Machine} of {Replica} sends again, because its journal has space")]
-    public static partial void RoomAgain(this ILogger log, ReplicaId replica, string machine);
+    public static partial void SpaceAvailable(this ILogger log, ReplicaId replica, string machine);
 
     [LoggerMessage(
         1301,
@@ -185,9 +188,9 @@ internal static partial class Log
 
     [LoggerMessage(
         EventId = 1307,
-        Message = "This silo could not tell the cluster of its program or its readiness, and tries again. {Reason}"
+        Message = "This silo could not report its program or its readiness to the cluster, and retries. {Reason}"
     )]
-    public static partial void NotSaid(this ILogger log, LogLevel level, string reason);
+    public static partial void ReportFailed(this ILogger log, LogLevel level, string reason);
 
     [LoggerMessage(
         1308,
@@ -245,8 +248,8 @@ internal static partial class Log
     [LoggerMessage(1311, LogLevel.Warning, "A backup could not ask the cluster for a checkpoint. {Reason}")]
     public static partial void CheckpointNotRequested(this ILogger log, string reason);
 
-    [LoggerMessage(1320, LogLevel.Error, "A backup was broken off. {Reason} Try again after the repair.")]
-    public static partial void BackupBrokenOff(this ILogger log, string reason);
+    [LoggerMessage(1320, LogLevel.Error, "A backup was aborted. {Reason} Try again after the repair.")]
+    public static partial void BackupAborted(this ILogger log, string reason);
 
     [LoggerMessage(1401, LogLevel.Warning, "This silo is not ready. {Reason} For the cause, run 'pbft doctor'")]
     public static partial void Unready(this ILogger log, string reason);

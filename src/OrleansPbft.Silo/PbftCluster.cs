@@ -9,7 +9,7 @@ namespace OrleansPbft.Silo;
 
 /// <summary>
 /// One epoch of the cluster that this process takes part in: its members and options, the keys of this process's replicas,
-/// and what opens envelopes. <see cref="CurrentEpoch"/> has the current one.
+/// and the verifiers. <see cref="CurrentEpoch"/> has the current one.
 /// </summary>
 internal sealed class PbftCluster
 {
@@ -17,8 +17,8 @@ internal sealed class PbftCluster
     private readonly EnvelopeVerifier?[] _verifiers;
     private readonly ImmutableArray<KeyPair?> _keys; // null for the replicas that this process does not run
 
-    // All who ever were members, in the order in which they joined. The place of each is the key of its grains.
-    private readonly ImmutableArray<string> _everybody;
+    // In the order in which they joined. The index of each is the key of its grains.
+    private readonly ImmutableArray<string> _allMembersEver;
 
     private PbftCluster(
         ClusterInfo info,
@@ -32,7 +32,7 @@ internal sealed class PbftCluster
         (Info, File, Hosted, _keys, Options) = (info, file, hosted, keys, options);
         Callable = isOneOrleansCluster ? [.. Membership.Cluster.All] : Hosted;
         Elsewhere = [.. Callable.Except(Hosted)];
-        _everybody = [.. file?.ValuesOf(Setting.Members).SelectMany(static one => one.Split(',')).Distinct() ?? []];
+        _allMembersEver = [.. file?.ValuesOf(Setting.Members).SelectMany(static one => one.Split(',')).Distinct() ?? []];
         _access = Configuration is { Access: AccessMode.Listed }
             ? ClientAccess.Listed(Configuration.Clients.Select(static client => client.Key.ClientId))
             : ClientAccess.Open;
@@ -66,7 +66,7 @@ internal sealed class PbftCluster
     public ImmutableArray<ClientId> RoleAuthority { get; private init; }
 
     /// <summary>
-    /// The replicas of this process, in the order of their ids: all in shape S1, and one in S2 and S3. None if its
+    /// The replicas of this process, in the order of their ids: all of a local cluster, else one. None if its
     /// organisation is no member in this epoch.
     /// </summary>
     public ImmutableArray<ReplicaId> Hosted { get; }
@@ -77,13 +77,10 @@ internal sealed class PbftCluster
     /// <summary>True if all replicas are in this process, and there are no epochs.</summary>
     public bool IsLocal => File is null;
 
-    /// <summary>
-    /// The replicas whose grains this process can call, in the order of their ids: all of them in S1 and S2, and its
-    /// own in S3.
-    /// </summary>
+    /// <summary>The replicas whose grains this process can call, in order: all, but in a federation its own.</summary>
     public ImmutableArray<ReplicaId> Callable { get; }
 
-    /// <summary>The replicas on other silos of the same Orleans cluster. There are none in S1 and S3.</summary>
+    /// <summary>The replicas on other silos of the same Orleans cluster.</summary>
     public ImmutableArray<ReplicaId> Elsewhere { get; }
 
     /// <summary>Verifies each signature once for the whole process.</summary>
@@ -92,29 +89,25 @@ internal sealed class PbftCluster
     /// <summary>Verifies signed envelopes of this epoch. It has no session keys, so it cannot check MACs.</summary>
     public EnvelopeVerifier Verifier { get; }
 
-    /// <summary>Makes a cluster of shape S1.</summary>
-    /// <param name="options">n, and the limits. The parameters among them are part of the cluster's id.</param>
-    /// <param name="service">The service's name, which is part of the cluster's id.</param>
-    /// <param name="roleAuthority">The clients that may give names and roles. Part of the cluster's id.</param>
-    /// <param name="keys">The same keys at every start make it the same cluster. By default they are new.</param>
-    public static PbftCluster CreateLocal(
-        ProtocolOptions options,
-        string service,
-        ImmutableArray<ClientId> roleAuthority,
-        ImmutableArray<KeyPair>? keys = null
-    )
+    /// <summary>Makes a local cluster. With journals it has the same keys at every start, and so the same id.</summary>
+    /// <param name="keys">The keys of the replicas; by default those beside the journals, or new ones.</param>
+    public static PbftCluster CreateLocal(PbftOptions settings, ImmutableArray<KeyPair>? keys = null)
     {
-        service = ILedger.AddTo(service, options);
-        var all = keys ?? [.. options.Cluster.All.ToIndexes().Select(static _ => KeyPair.Create())];
+        var options = settings.ToProtocolOptions();
+        var service = ILedger.AddTo(settings.Service, options);
+        var roleAuthority = RoleAuthorityList.Parse(settings.RoleAuthority);
+        keys ??= settings.HasJournals
+            ? LocalKeys.LoadOrCreate(settings.JournalDirectory, settings.Replicas, roleAuthority)
+            : [.. Enumerable.Range(0, settings.Replicas).Select(static _ => KeyPair.Create())];
         var membership = new Membership(
-            [.. all.Select(static key => key.PublicKey)],
+            [.. keys.Value.Select(static key => key.PublicKey)],
             ClusterParameters.DigestOf(service, options, roleAuthority.AsSpan())
         );
         return new(
             new(membership, options, service),
             file: null,
             [.. options.Cluster.All],
-            [.. all],
+            [.. keys.Value],
             options,
             isOneOrleansCluster: true
         )
@@ -123,9 +116,7 @@ internal sealed class PbftCluster
         };
     }
 
-    /// <summary>Takes part for one member: in an Orleans cluster (shape S2), or in a federation (S3).</summary>
-    /// <param name="file">The cluster, up to this epoch.</param>
-    /// <param name="member">The member's name.</param>
+    /// <summary>Makes an epoch as one member sees it, in an Orleans cluster or a federation.</summary>
     /// <param name="own">The silo's own options. The agreed ones replace those of the same names.</param>
     /// <param name="isOneOrleansCluster">True if the other members' silos are in the same Orleans cluster as this one.</param>
     /// <param name="votingKey">The key of its replica, which the caller disposes; null if none runs.</param>
@@ -163,17 +154,22 @@ internal sealed class PbftCluster
     /// <summary>True if a service of this name is among those that are replicated.</summary>
     public bool Replicates(string service) => Info.Services.Contains(service);
 
+    /// <summary>The answer to <c>GET /v1/epochs</c>: a page of certificates. A local cluster has none.</summary>
+    public byte[] EncodeEpochs(long from) => EpochCertificate.EncodePage(File?.PageFrom(from) ?? []);
+
     /// <summary>The name of a replica's member; null in a local cluster.</summary>
     public string? NameOf(ReplicaId replica) => Configuration?.Members[replica.Index].Name;
 
     /// <summary>The key of a replica's grains. It stays with its member, also when an epoch gives the replica another id.</summary>
-    public long GrainKeyOf(ReplicaId replica) => NameOf(replica) is { } name ? _everybody.IndexOf(name) : replica.Index;
+    public long GrainKeyOf(ReplicaId replica) => NameOf(replica) is { } name ? _allMembersEver.IndexOf(name) : replica.Index;
 
     /// <summary>The replica whose grains have this key; null if it is none of this epoch.</summary>
-    public ReplicaId? ReplicaOf(long grainKey) =>
-        Configuration is null ? (grainKey >= 0 && grainKey < _keys.Length ? new((int)grainKey) : null)
-        : grainKey >= 0 && grainKey < _everybody.Length ? Configuration.ReplicaOf(_everybody[(int)grainKey])
-        : null;
+    public ReplicaId? ReplicaOf(long grainKey)
+    {
+        if (grainKey < 0 || grainKey >= (IsLocal ? _keys.Length : _allMembersEver.Length))
+            return null;
+        return IsLocal ? new((int)grainKey) : Configuration!.ReplicaOf(_allMembersEver[(int)grainKey]);
+    }
 
     /// <summary>
     /// Makes the replicated list of clients for the only replica of this process, and lets in whoever is on it.
@@ -187,28 +183,18 @@ internal sealed class PbftCluster
         return register;
     }
 
-    /// <summary>Makes what signs the messages of a replica of this process.</summary>
     internal ReplicaSigner SignerOf(ReplicaId replica) => new(Membership.Id, replica, KeyOf(replica));
 
-    /// <summary>
-    /// Gets what verifies the envelopes for one replica of this process. Once the replica has started, this also checks
-    /// MACs.
-    /// </summary>
+    /// <summary>The verifier of a replica of this process. It checks MACs once the replica has started.</summary>
     public EnvelopeVerifier VerifierOf(ReplicaId replica) => _verifiers[replica.Index] ?? Verifier;
 
-    /// <summary>Makes what verifies the envelopes for a replica of this process.</summary>
-    internal EnvelopeVerifier CreateVerifier(ReplicaId replica, SessionKeys? sessions) =>
-        _verifiers[replica.Index] = sessions is null
-            ? Verifier
-            : new(Membership, Options, Signatures, _access, sessions);
+    internal EnvelopeVerifier CreateVerifier(ReplicaId replica, SessionKeys sessions) =>
+        _verifiers[replica.Index] = new(Membership, Options, Signatures, _access, sessions);
 
-    /// <summary>Makes the session keys of a replica of this process; null if everything is signed.</summary>
-    internal SessionKeys? CreateSessions(ReplicaId replica, SessionKeyOptions options, TimeProvider time) =>
-        Options.Authentication == AuthenticationMode.Macs
-            ? SessionKeys.OfReplica(Membership.Id, Membership.Cluster.Replicas, replica, KeyOf(replica), options, time)
-            : null;
+    internal SessionKeys CreateSessions(ReplicaId replica, SessionKeyOptions options, TimeProvider time) =>
+        SessionKeys.OfReplica(Membership.Id, Membership.Cluster.Replicas, replica, KeyOf(replica), options, time);
 
-    /// <summary>Makes what signs false messages when a replica of this process is made faulty.</summary>
+    /// <summary>Makes the signer for the false messages of an injected fault.</summary>
     internal FaultSigner FaultSignerOf(ReplicaId replica) => new(Membership.Id, replica, KeyOf(replica));
 
     /// <summary>The voting key of a replica that this process runs.</summary>

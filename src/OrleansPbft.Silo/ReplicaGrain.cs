@@ -11,9 +11,7 @@ using OrleansPbft.Silo.Silos;
 
 namespace OrleansPbft.Silo;
 
-/// <summary>
-/// One replica: it keeps the state of each view and the message log, votes, executes and replies.
-/// </summary>
+/// <summary>One replica: it keeps the state of each view and the message log, votes, executes and replies.</summary>
 /// <remarks>
 /// The work is done by <see cref="Core.Replica"/>, and the three phases are in <see cref="Core.Agreement"/>. The grain
 /// feeds it envelopes and drives its event loop. The state machine outlives the activation, so that a second activation
@@ -21,7 +19,7 @@ namespace OrleansPbft.Silo;
 /// </remarks>
 [KeepAlive]
 [Immovable]
-[OnItsSilo]
+[MemberSiloPlacement]
 [GrainDirectory(ReplicaDirectory.Name)]
 internal sealed class ReplicaGrain(MachineHosts machines, CurrentEpoch epochs, MemberHost? member = null)
     : Grain,
@@ -40,7 +38,8 @@ internal sealed class ReplicaGrain(MachineHosts machines, CurrentEpoch epochs, M
     public override Task OnActivateAsync(CancellationToken cancellationToken)
     {
         // Otherwise callers would remember this activation, and it would drop all that they send.
-        if (epochs.Cluster is var cluster && cluster.ReplicaOf(Key) is { } replica && !cluster.Hosted.Contains(replica))
+        var cluster = epochs.Cluster;
+        if (cluster.ReplicaOf(Key) is { } replica && !cluster.Hosted.Contains(replica))
             throw new InvalidOperationException($"There is no replica {replica.Index} in this process.");
         Driver.Claim();
         return Task.CompletedTask;
@@ -98,21 +97,12 @@ internal sealed class ReplicaGrain(MachineHosts machines, CurrentEpoch epochs, M
         };
     }
 
-    public Task<byte[]> GetEpochs(long from) =>
-        Task.FromResult(EpochCertificate.EncodePage(epochs.Cluster.File?.PageFrom(from) ?? []));
+    public Task<byte[]> GetEpochs(long from) => Task.FromResult(epochs.Cluster.EncodeEpochs(from));
 
     public Task<TraceDocument?> GetTrace(string id) => Task.Run(() => epochs.Value.History.Find(id));
 
     public Task<FaultDocument> GetFault() =>
-        Task.FromResult(
-            Driver.Claim()?.GetFault()
-                ?? new()
-                {
-                    Replica = epochs.Cluster.ReplicaOf(Key)?.Index ?? 0,
-                    Mode = null,
-                    Acts = 0,
-                }
-        );
+        Task.FromResult(Driver.Claim()?.GetFault() ?? FaultDocument.None(epochs.Cluster.ReplicaOf(Key)?.Index ?? 0));
 
     public Task<FaultDocument> SetFault(string? mode)
     {

@@ -425,7 +425,7 @@ internal enum Occurrence
     /// <summary>The final store of a correct replica was compared with the model.</summary>
     FinalStatesCompared,
 
-    /// <summary>A run with envelopes in mode Macs. This and the following ones happen only in such runs.</summary>
+    /// <summary>A run with session keys and MACs. This and the following ones happen only in such runs.</summary>
     RunsWithMacs,
 
     SessionKeysSaid,

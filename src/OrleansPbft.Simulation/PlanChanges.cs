@@ -74,11 +74,7 @@ internal sealed record PlanChanges
         new("clocks", static c => Text(c.HasEqualClocks), static (c, text) => c with { HasEqualClocks = Flag(text) }),
         new("plain", static c => Text(c.IsPlain), static (c, text) => c with { IsPlain = Flag(text) }),
         new("durable", static c => Text(c.IsDurable), static (c, text) => c with { IsDurable = Flag(text) }),
-        new(
-            "authentication",
-            static c => c.Authentication?.ToString(),
-            static (c, text) => c with { Authentication = Mode(text) }
-        ),
+        new("macs", static c => Text(c.HasMacs), static (c, text) => c with { HasMacs = Flag(text) }),
         new("faults", static c => c.Faults, static (c, text) => c with { Faults = text }),
         new("wipe", static c => Text(c.LosesDisk), static (c, text) => c with { LosesDisk = Flag(text) }),
         new("keep", static c => c.Incidents, static (c, text) => c with { Incidents = text }),
@@ -150,10 +146,10 @@ internal sealed record PlanChanges
     public bool? IsDurable { get; init; }
 
     /// <summary>
-    /// The mode in which envelopes get real signatures and MACs in every run. Null leaves it to the seed, and then few
-    /// runs sign.
+    /// True for real signatures and MACs. False for real signatures without session keys, which is the fallback of the
+    /// protocol. Null leaves it to the seed, and then few runs sign.
     /// </summary>
-    public AuthenticationMode? Authentication { get; init; }
+    public bool? HasMacs { get; init; }
 
     /// <summary>Which replicas are faulty, and how: for example <c>3:Silent+2:Forge</c>, or <c>none</c>.</summary>
     public string? Faults { get; init; }
@@ -232,13 +228,6 @@ internal sealed record PlanChanges
 
     private static string[] ListOf(string text) =>
         text == "none" ? [] : text.Split('+', StringSplitOptions.RemoveEmptyEntries);
-
-    private static AuthenticationMode? Mode(string text) =>
-        Enum.TryParse<AuthenticationMode>(text, out var mode) && Enum.IsDefined(mode)
-            ? mode
-            : throw new ArgumentException(
-                $"'{text}' is not one of {string.Join(", ", Enum.GetNames<AuthenticationMode>())}."
-            );
 
     private static string? Text(int? number) => number?.ToString(CultureInfo.InvariantCulture);
 

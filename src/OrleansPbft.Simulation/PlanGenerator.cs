@@ -87,12 +87,12 @@ internal static class PlanGenerator
         // Everything is drawn, even if it is then replaced, and each part has its own generator. So changing one value
         // does not change the others.
         var isSigned = random.Chance(60);
-        var isAuthenticated = changes.Authentication is not null || isSigned;
+        var isAuthenticated = changes.HasMacs is not null || isSigned;
         var drawnClients = random.Between(1, isSigned ? 3 : 6);
         var clients = changes.Clients ?? drawnClients;
         var options = DrawOptions(random.Fork(), cluster, clients);
         var drawnFaults = DrawFaults(random.Fork(), cluster, isAuthenticated, changes.Byzantine);
-        if (changes is { Authentication: AuthenticationMode.Macs, Byzantine: null })
+        if (changes is { HasMacs: true, Byzantine: null })
             DrawSpoiler(new(seed ^ 0x2545F4914F6CDD1D), drawnFaults);
         var faults = changes.Faults is null ? drawnFaults : changes.ReadFaults(cluster);
         var rest = random.Fork();
@@ -133,7 +133,6 @@ internal static class PlanGenerator
             changes,
             options with
             {
-                Authentication = changes.Authentication ?? AuthenticationMode.Signatures,
                 LeafBytes = new Prng(seed ^ 0x1EAF_B17E).Pick(32, 32, 256, ProtocolOptions.DefaultLeafBytes),
             }
         )
@@ -305,7 +304,7 @@ internal static class PlanGenerator
         return faults;
     }
 
-    /// <summary>In mode Macs, sometimes makes one of the faulty replicas spoil requests. It has its own
+    /// <summary>With MACs, sometimes makes one of the faulty replicas spoil requests. It has its own
     /// generator, so that everything else is drawn as before.</summary>
     private static void DrawSpoiler(Prng random, SortedDictionary<ReplicaId, FaultKind> faults)
     {

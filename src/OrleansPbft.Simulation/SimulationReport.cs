@@ -74,7 +74,7 @@ internal sealed class SimulationReport : IEquatable<SimulationReport>
         return text.ToString();
     }
 
-    /// <summary>Returns true if something can happen only in mode Macs.</summary>
+    /// <summary>Returns true if something can happen only in runs with MACs.</summary>
     internal static bool IsOfMacs(Occurrence occurrence) =>
         occurrence is >= Occurrence.RunsWithMacs and <= Occurrence.ClientSpoiledMacs;
 

@@ -50,7 +50,7 @@ internal sealed class SimulationRun : IDisposable
         );
         SimulatedWire wire =
             !plan.IsSigned ? new PlainWire(plan.Options)
-            : plan.Options.Authentication == AuthenticationMode.Macs ? new MacWire(plan.Options, _time, _report)
+            : plan.Changes.HasMacs == true ? new MacWire(plan.Options, _time, _report)
             : new SignedWire(plan.Options);
         _observer = new(plan, wire.Cluster, _time, _report);
         if (wire is MacWire)

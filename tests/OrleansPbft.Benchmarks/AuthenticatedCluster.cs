@@ -25,7 +25,7 @@ internal sealed class AuthenticatedCluster : IDisposable
     private readonly Queue<(int To, ReadOnlyMemory<byte> Envelope)> _network = [];
     private readonly List<Input> _inputs = [];
     private readonly EnvelopeTally _tally;
-    private readonly SessionKeys? _clientSessions;
+    private readonly SessionKeys _clientSessions;
     private readonly EnvelopeVerifier _clientVerifier;
     private readonly Outbox _outbox = new();
     private readonly List<Reply> _replies = [];
@@ -36,16 +36,11 @@ internal sealed class AuthenticatedCluster : IDisposable
     private Instant _now = new(1_700_000_000_000_000);
     private Counts _counts = new();
 
-    public AuthenticatedCluster(
-        int replicas,
-        int maxBatchSize,
-        AuthenticationMode authentication = AuthenticationMode.Signatures
-    )
+    public AuthenticatedCluster(int replicas, int maxBatchSize)
     {
         Options = new()
         {
             Cluster = new(replicas),
-            Authentication = authentication,
             MaxBatchSize = maxBatchSize,
             SessionWindow = 1024,
             Pipeline = 1,
@@ -57,18 +52,14 @@ internal sealed class AuthenticatedCluster : IDisposable
         var keys = Enumerable.Range(0, replicas).Select(_ => KeyPair.Create()).ToArray();
         var membership = new Membership([.. keys.Select(k => k.PublicKey)]);
         _nodes = [.. keys.Select((key, i) => new Node(this, new(i), key, membership))];
-        if (authentication == AuthenticationMode.Macs)
-        {
-            _clientSessions = SessionKeys.OfClient(membership.Id, replicas, _clientKey);
-            _clientSessions.Attach(new ClientSink(this));
-        }
-
+        _clientSessions = SessionKeys.OfClient(membership.Id, replicas, _clientKey);
+        _clientSessions.Attach(new ClientSink(this));
         _session = SessionId.Create(_now.Plus(TimeSpan.FromMinutes(9)), random: 1);
         _clientVerifier = new(membership, Options, new(new()), sessions: _clientSessions);
         _client = new(membership.Id, _clientKey, new(Options), sessions: _clientSessions);
         foreach (var node in _nodes)
-            node.Sessions?.Announce();
-        _clientSessions?.Announce();
+            node.Sessions.Announce();
+        _clientSessions.Announce();
         Drain();
         foreach (var node in _nodes)
             Perform(node, node.Start);
@@ -106,7 +97,7 @@ internal sealed class AuthenticatedCluster : IDisposable
     {
         foreach (var node in _nodes)
             node.Dispose();
-        _clientSessions?.Dispose();
+        _clientSessions.Dispose();
         _clientKey.Dispose();
     }
 
@@ -199,12 +190,8 @@ internal sealed class AuthenticatedCluster : IDisposable
             Id = id;
             Options = cluster.Options;
             Signatures = new(new(capacity: 1 << 20));
-            if (Options.Authentication == AuthenticationMode.Macs)
-            {
-                Sessions = SessionKeys.OfReplica(membership.Id, Options.Cluster.Replicas, id, key);
-                Sessions.Attach(this);
-            }
-
+            Sessions = SessionKeys.OfReplica(membership.Id, Options.Cluster.Replicas, id, key);
+            Sessions.Attach(this);
             Verifier = new(membership, Options, Signatures, sessions: Sessions);
             Outgoing = new(new ReplicaSigner(membership.Id, id, key), Options.Cluster, Sessions, this);
             Replica = new(id, Options, new(Options, membership.Id, new EchoService()));
@@ -218,7 +205,7 @@ internal sealed class AuthenticatedCluster : IDisposable
 
         public SignatureVerifier Signatures { get; }
 
-        public SessionKeys? Sessions { get; }
+        public SessionKeys Sessions { get; }
 
         public EnvelopeVerifier Verifier { get; }
 
@@ -246,7 +233,7 @@ internal sealed class AuthenticatedCluster : IDisposable
 
         public void Dispose()
         {
-            Sessions?.Dispose();
+            Sessions.Dispose();
             _key.Dispose();
         }
     }

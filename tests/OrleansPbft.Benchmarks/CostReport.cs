@@ -4,10 +4,7 @@ using OrleansPbft.Simulation.Costs;
 
 namespace OrleansPbft.Benchmarks;
 
-/// <summary>
-/// Prints what one request costs in each mode of authentication: envelopes, bytes, signatures, verifications, MACs,
-/// allocated bytes and time.
-/// </summary>
+/// <summary>Prints what one request costs: envelopes, bytes, signatures, MACs, allocated bytes and time.</summary>
 internal static class CostReport
 {
     public static void Print(int replicas, int payload)
@@ -16,30 +13,21 @@ internal static class CostReport
             $"n = {replicas}, payload {payload} B; per request, all replicas together, client included, replies not opened:"
         );
         Console.WriteLine(
-            "mode        batch envelopes     bytes  signatures  verifications      MACs  allocated        us   requests a batch"
+            " batch envelopes     bytes  signatures  verifications      MACs  allocated        us   requests a batch"
         );
         foreach (var batch in new[] { 1, 10, 100, 500 })
-        {
-            var signatures = Measure(AuthenticationMode.Signatures, replicas, payload, batch);
-            var macs = Measure(AuthenticationMode.Macs, replicas, payload, batch);
-            Print("Signatures", batch, signatures);
-            Print("Macs", batch, macs);
-            Console.WriteLine(
-                $"  ratio           {macs.Envelopes / signatures.Envelopes, 9:F2} {macs.Bytes / signatures.Bytes, 9:F2} {macs.Signatures / signatures.Signatures, 11:F2} "
-                    + $"{macs.Verifications / signatures.Verifications, 14:F2} {"", 9} {macs.Allocated / signatures.Allocated, 10:F2} {macs.Microseconds / signatures.Microseconds, 9:F2}"
-            );
-        }
+            Print(batch, Measure(replicas, payload, batch));
     }
 
-    private static void Print(string mode, int batch, Cost cost) =>
+    private static void Print(int batch, Cost cost) =>
         Console.WriteLine(
-            $"{mode, -10} {batch, 6} {cost.Envelopes, 9:F2} {cost.Bytes, 9:F0} {cost.Signatures, 11:F2} {cost.Verifications, 14:F2} {cost.Macs, 9:F2} "
+            $"{batch, 6} {cost.Envelopes, 9:F2} {cost.Bytes, 9:F0} {cost.Signatures, 11:F2} {cost.Verifications, 14:F2} {cost.Macs, 9:F2} "
                 + $"{cost.Allocated, 10:F0} {cost.Microseconds, 9:F1}   {cost.RequestsABatch:F1}"
         );
 
-    private static Cost Measure(AuthenticationMode authentication, int replicas, int payload, int batch)
+    private static Cost Measure(int replicas, int payload, int batch)
     {
-        using var cluster = new AuthenticatedCluster(replicas, batch, authentication);
+        using var cluster = new AuthenticatedCluster(replicas, batch);
         var rounds = Math.Max(20, 2000 / batch);
         var number = 0L;
         var operation = new byte[payload];

@@ -2,23 +2,14 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>
-/// A federation of real processes in either authentication mode. The processes exchange session keys, and lose them
-/// whenever they are killed.
-/// </summary>
+/// <summary>Real processes exchange session keys, and lose them whenever they are killed.</summary>
 [Trait("Category", "Nightly")]
 public sealed class AuthenticationTests
 {
-    [Theory]
-    [InlineData("Macs")]
-    [InlineData("Signatures")]
-    public async Task A_federation_in_either_mode_survives_kills_and_loses_nothing(string mode)
+    [Fact]
+    public async Task A_federation_that_replaces_its_session_keys_survives_kills_and_loses_nothing()
     {
-        await using var federation = await Federation.CreateAsync(
-            keys: ["--authentication", mode],
-            settings: ["--Pbft:SessionKeyLifetime=00:00:02"]
-        );
-        Assert.Equal(mode, federation.File.Current.Options.Authentication.ToString());
+        await using var federation = await Federation.CreateAsync(settings: ["--Pbft:SessionKeyLifetime=00:00:02"]);
         await federation.StartAllAsync();
         await using var load = federation.BeginLoad(clients: 2);
         await load.GoesOnAsync();
@@ -37,9 +28,6 @@ public sealed class AuthenticationTests
         await federation.EndAsync(load);
 
         foreach (var replica in (await federation.StatusAsync()).Replicas)
-        {
             Assert.Equal(0, replica.Rejected.GetValueOrDefault(nameof(RejectReason.BadMac)));
-            Assert.Equal(0, replica.Rejected.GetValueOrDefault(nameof(RejectReason.WrongMode)));
-        }
     }
 }

@@ -137,21 +137,6 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture)
         Assert.Contains("correct Pbft:JournalDirectory", silo.Errors, StringComparison.Ordinal);
     }
 
-    /// <summary>When it later starts with the journal again, it could contradict what it said without it.</summary>
-    [Fact]
-    public async Task A_member_does_not_start_without_durability()
-    {
-        using var journal = fixture.Copy();
-        await using var silo = fixture.Federation.BeginAnother(
-            Replica,
-            $"--Pbft:JournalDirectory={journal.Folder}",
-            "--Pbft:Durability=None"
-        );
-
-        Assert.Equal(2, await silo.ExitAsync());
-        Assert.Contains("Durability must be Sync for a member", silo.Errors, StringComparison.Ordinal);
-    }
-
     private ProgramProcess Begin(JournalCopy journal) =>
         fixture.Federation.BeginAnother(Replica, $"--Pbft:JournalDirectory={journal.Folder}");
 

@@ -14,7 +14,7 @@ public sealed class DurabilityTests : IDisposable
 
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
-    private string[] Settings => ["--Pbft:Durability=Sync", $"--Pbft:JournalDirectory={_directory.FullName}"];
+    private string[] Settings => [$"--Pbft:JournalDirectory={_directory.FullName}"];
 
     public void Dispose() => _directory.Delete(recursive: true);
 
@@ -47,19 +47,6 @@ public sealed class DurabilityTests : IDisposable
             ["journal", "verify", Path.Combine(_directory.FullName, "replica-3")]
         );
         Assert.Equal(0, await verified.ExitAsync());
-    }
-
-    [Fact]
-    public async Task A_local_cluster_does_not_serve_from_memory_beside_its_journals()
-    {
-        await (await SiloProcess.StartAsync(Settings)).DisposeAsync();
-
-        await using var silo = ProgramProcess.Start(
-            "Silo",
-            ["--Urls=http://127.0.0.1:0", $"--Pbft:JournalDirectory={_directory.FullName}"]
-        );
-
-        await silo.AssertRefusesAsync(1, "but Durability is None");
     }
 
     [Fact]

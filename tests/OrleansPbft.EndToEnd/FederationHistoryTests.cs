@@ -61,7 +61,7 @@ public sealed class FederationHistoryTests
                 await own.GetFromJsonAsync(JournalListDocument.Path, TraceJson.Default.JournalListDocument, Cancelled)
             )!.Items
         );
-        Assert.Equal((2, "Sync"), (journal.Replica, journal.Durability));
+        Assert.Equal(2, journal.Replica);
         Assert.True(journal is { Bytes: > 0, Segments: > 0, Flushes: > 0 });
     }
 

@@ -6,7 +6,7 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>
-/// Shape S3 with real processes: one silo for each organisation, and clients that trust no single silo.
+/// A federation of real processes: one silo for each organisation, and clients that trust no single silo.
 /// </summary>
 [Trait("Category", "Nightly")]
 public sealed class FederationTests

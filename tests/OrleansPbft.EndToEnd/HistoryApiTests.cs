@@ -65,7 +65,6 @@ public sealed class HistoryApiTests(FaultySiloFixture fixture) : IClassFixture<F
         Assert.Equal(120, live.GetProperty("history").GetArrayLength());
         Assert.True(live.GetProperty("latency").GetProperty("p99Us").GetInt64() > 0);
         Assert.NotEqual(0, live.GetProperty("phases").GetArrayLength());
-        Assert.Equal("None", journal.GetProperty("durability").GetString());
         Assert.Equal(0, journal.GetProperty("items").GetArrayLength());
     }
 

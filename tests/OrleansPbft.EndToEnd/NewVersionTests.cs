@@ -8,7 +8,7 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
 {
     private readonly DirectoryInfo _data = Directory.CreateTempSubdirectory("orleanspbft-versions-");
 
-    private string[] Settings => ["--Pbft:Durability=Sync", $"--Pbft:JournalDirectory={_data.FullName}"];
+    private string[] Settings => [$"--Pbft:JournalDirectory={_data.FullName}"];
 
     public void Dispose() => _data.Delete(recursive: true);
 

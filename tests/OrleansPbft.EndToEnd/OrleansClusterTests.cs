@@ -8,7 +8,7 @@ using OrleansPbft.Cryptography;
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>
-/// Four silo processes are one Orleans cluster, with a replica on each (shape S2). Any of them may be killed, and no
+/// Four silo processes are one Orleans cluster, with a replica on each. Any of them may be killed, and no
 /// client notices more than a delay.
 /// </summary>
 [Trait("Category", "Nightly")]

@@ -81,7 +81,7 @@ public sealed class ProcessTests
             "Silo",
             [
                 "--Pbft:Replicas=3",
-                "--Pbft:Http:Sessions=none",
+                "--Pbft:Http:MaxEventStreams=none",
                 "--Pbft:ClientPort:MaxClientsPerConnection=0",
                 "--replicas=4",
                 "--Urls=here",
@@ -98,8 +98,8 @@ public sealed class ProcessTests
             var problem in (string[])
                 [
                     "Replicas (3)",
-                    "Pbft:Http:Sessions ('none')",
-                    "MaxClientsPerConnection (0)",
+                    "Pbft:Http:MaxEventStreams ('none')",
+                    "Pbft:ClientPort is not a setting",
                     "--Pbft:replicas",
                     "Urls ('here')",
                     "LogWindow (5)",

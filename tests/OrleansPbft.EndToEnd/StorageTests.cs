@@ -14,7 +14,7 @@ public sealed class StorageTests
     private const int ValueBytes = 32 << 10;
     private const int ValuesPerMiB = 32;
 
-    private static readonly string[] SmallCache = ["--Pbft:StateCacheMiB=1", "--Pbft:Links:MaxReconnectAfter=00:00:01"];
+    private static readonly string[] SmallCache = ["--Pbft:StateCacheMiB=1"];
 
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 

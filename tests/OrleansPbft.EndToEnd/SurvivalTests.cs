@@ -80,7 +80,6 @@ public sealed class SurvivalTests : IDisposable
     private Task<SiloProcess> StartAsync(string url) =>
         SiloProcess.StartAsync(
             $"--Urls={url}",
-            "--Pbft:Durability=Sync",
             $"--Pbft:JournalDirectory={_directory.FullName}"
         );
 

@@ -12,7 +12,7 @@ namespace OrleansPbft.Fuzzing;
 /// What replicas and clients receive. It is refused with a <see cref="RejectReason"/>, and never with an exception.
 /// An accepted message has only one encoding.
 /// </summary>
-/// <remarks>An input is the mode of authentication (u8) ‖ its <see cref="Form"/> (u8) ‖ the bytes.</remarks>
+/// <remarks>An input is its <see cref="Form"/> (u8) ‖ the bytes.</remarks>
 [SuppressMessage("Design", "CA1001", Justification = "It lives as long as the process.")]
 internal sealed class MessageTarget : ITarget
 {
@@ -38,16 +38,11 @@ internal sealed class MessageTarget : ITarget
 
     public IEnumerable<byte[]> Seeds()
     {
-        (AuthenticationMode Mode, byte[] Envelope)[] all =
-        [
-            .. SignedEnvelopes().Select(static one => (AuthenticationMode.Signatures, one)),
-            .. MacEnvelopes().Select(static one => (AuthenticationMode.Macs, one)),
-        ];
-        foreach (var (mode, envelope) in all)
+        foreach (var envelope in SignedEnvelopes().Concat(MacEnvelopes()))
         {
             var frame = Forge.Frame(envelope);
-            yield return [(byte)mode, (byte)Form.Envelope, .. envelope];
-            yield return [(byte)mode, (byte)Form.Body, (byte)frame.Kind, .. frame.Body.Span, .. frame.Payload.Span];
+            yield return [(byte)Form.Envelope, .. envelope];
+            yield return [(byte)Form.Body, (byte)frame.Kind, .. frame.Body.Span, .. frame.Payload.Span];
         }
 
         var frames = Forge.Body(
@@ -60,28 +55,27 @@ internal sealed class MessageTarget : ITarget
                     LinkFrame.Write(ref writer, R0, envelope);
             }
         );
-        yield return [(byte)AuthenticationMode.Macs, (byte)Form.Frames, .. frames];
+        yield return [(byte)Form.Frames, .. frames];
     }
 
     public TestCase Prepare(byte[] input)
     {
-        Array.Resize(ref input, Math.Max(3, input.Length));
-        var options = input[0] % 2 == 0 ? Options : MacCluster.Options;
-        var form = (Form)(input[1] % 3);
-        var bytes = form == Form.Body ? Wrap((MessageKind)input[2], input.AsMemory(3)) : input.AsMemory(2);
+        Array.Resize(ref input, Math.Max(2, input.Length));
+        var form = (Form)(input[0] % 3);
+        var bytes = form == Form.Body ? Wrap((MessageKind)input[1], input.AsMemory(2)) : input.AsMemory(1);
         var envelopes = form == Form.Frames ? ReadFrames(bytes) : [bytes];
         envelopes.ForEach(RepairAll);
-        return new(bytes.Length, () => Decode(options, form == Form.Frames ? ReadFrames(bytes) : envelopes));
+        return new(bytes.Length, () => Decode(form == Form.Frames ? ReadFrames(bytes) : envelopes));
     }
 
-    private bool Decode(ProtocolOptions options, List<ReadOnlyMemory<byte>> envelopes)
+    private bool Decode(List<ReadOnlyMemory<byte>> envelopes)
     {
         // An announcement changes the receiver's keys, which the next input must not notice.
         using var fresh = envelopes.Exists(static one => one.Span is [_, (byte)MessageKind.SessionKey, ..])
             ? SessionKeys.OfReplica(Membership.Id, Limits.Replicas, R0, Keys.Keys[0], time: _cluster.Time)
             : null;
         var sessions = fresh ?? _cluster.Replicas[0].Sessions;
-        var verifier = new EnvelopeVerifier(Membership, options, _signatures, sessions: sessions);
+        var verifier = new EnvelopeVerifier(Membership, MacCluster.Options, _signatures, sessions: sessions);
         return envelopes.Count > 0 && envelopes.TrueForAll(envelope => Decode(verifier, envelope));
     }
 

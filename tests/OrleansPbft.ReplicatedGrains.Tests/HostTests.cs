@@ -39,7 +39,7 @@ public sealed class HostTests
     public async Task An_orleans_client_calls_a_replicated_grain()
     {
         var builder = new InProcessTestClusterBuilder(1);
-        builder.ConfigureSilo(static (_, silo) => AddGrain(silo.AddPbft(), typeof(Kettle)));
+        builder.ConfigureSilo(static (_, silo) => AddGrain(silo.AddPbftLocalCluster(), typeof(Kettle)));
         await using var cluster = builder.Build();
         await cluster.DeployAsync(TestContext.Current.CancellationToken);
         var kettle = cluster.Client.GetGrain<IKettle>("kitchen");
@@ -195,7 +195,7 @@ public sealed class HostTests
             builder.Services.AddSingleton(hold);
         builder.UseOrleans(silo =>
         {
-            AddGrain(silo.UseOneProcess().AddPbft(configure), grain);
+            AddGrain(silo.UseOneProcess().AddPbftLocalCluster(configure), grain);
             add?.Invoke(silo);
         });
         var host = builder.Build();

@@ -67,7 +67,7 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
     public async Task An_orleans_client_gets_receipts()
     {
         var builder = new InProcessTestClusterBuilder(1);
-        builder.ConfigureSilo(static (_, silo) => HostTests.AddGrain(silo.AddPbft(KeepLedger), typeof(Deed)));
+        builder.ConfigureSilo(static (_, silo) => HostTests.AddGrain(silo.AddPbftLocalCluster(KeepLedger), typeof(Deed)));
         await using var cluster = builder.Build();
         await cluster.DeployAsync(TestContext.Current.CancellationToken);
         using var key = KeyPair.Create();
@@ -202,7 +202,7 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
         public PbftClient Auditor { get; private set; } = null!;
 
         public Uri Address =>
-            new(_silo.Services.GetServices<IHostedService>().OfType<SideServer>().Single().Urls.First());
+            new(_silo.Services.GetServices<IHostedService>().OfType<EndpointServer>().Single().Urls.First());
 
         public async ValueTask InitializeAsync()
         {

@@ -56,7 +56,7 @@ public sealed class SilosTests : IDisposable
         builder.ConfigureSilo(
             (_, silo) =>
                 HostTests.AddGrain(
-                    silo.AddPbft(
+                    silo.AddPbftReplica(
                         MemberFolder.Make(_folders, file, TestMembers.Founders[Interlocked.Increment(ref started) - 1])
                     ),
                     typeof(Kettle)

@@ -129,7 +129,7 @@ public sealed class StorageTests : IDisposable
         {
             using var silo = await HostTests.StartAsync(typeof(Pantry), options =>
             {
-                (options.Durability, options.JournalDirectory) = (Durability.Sync, _directory.FullName);
+                options.JournalDirectory = _directory.FullName;
                 options.Protocol = options.Protocol with
                 {
                     MaxStateMiB = quota,

@@ -38,7 +38,7 @@ public sealed class TestClusterTests
 
         var refusal = await Assert.ThrowsAsync<CannotJoinException>(() => cluster.StartAdditionalSiloAsync());
 
-        Assert.Contains("AddPbft(folder)", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("AddPbftReplica(folder)", refusal.Message, StringComparison.Ordinal);
         Assert.Equal(3, await kettle.Fill(1));
     }
 
@@ -53,7 +53,7 @@ public sealed class TestClusterTests
         builder.ConfigureSilo(
             (_, silo) =>
             {
-                HostTests.AddGrain(silo.AddPbft(), typeof(Kettle));
+                HostTests.AddGrain(silo.AddPbftLocalCluster(), typeof(Kettle));
                 silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(meeting);
             }
         );
@@ -85,7 +85,7 @@ public sealed class TestClusterTests
         var (builder, started) = (new InProcessTestClusterBuilder(1), 0);
         builder.ConfigureSiloHost(static (_, host) => host.Logging.ClearProviders());
         builder.ConfigureSilo(
-            (_, silo) => HostTests.AddGrain(hasReplicas(++started) ? silo.AddPbft() : silo, typeof(Kettle))
+            (_, silo) => HostTests.AddGrain(hasReplicas(++started) ? silo.AddPbftLocalCluster() : silo, typeof(Kettle))
         );
         var cluster = builder.Build();
         await cluster.DeployAsync(Cancelled);
@@ -98,7 +98,7 @@ public sealed class TestClusterTests
 
         public void Configure(ISiloBuilder siloBuilder) =>
             HostTests.AddGrain(
-                siloBuilder.AddPbft(static options => options.RoleAuthority = $"{Authority.PublicKey.ClientId}"),
+                siloBuilder.AddPbftLocalCluster(static options => options.RoleAuthority = $"{Authority.PublicKey.ClientId}"),
                 typeof(UnenforceableRuleTests.Till)
             );
     }

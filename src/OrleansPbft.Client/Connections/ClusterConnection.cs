@@ -50,9 +50,6 @@ public sealed class ClusterConnection : IAsyncDisposable
     /// <param name="keyPair">
     /// The key of the client. The replicas send replies to this client only. Not disposed with the connection.
     /// </param>
-    /// <param name="options">How the connections behave.</param>
-    /// <param name="verifier">Verifies signatures. Several connections of a process can share one.</param>
-    /// <param name="time">The clock; the system's by default.</param>
     /// <param name="path">Where the file is kept up to date; null for nowhere.</param>
     internal ClusterConnection(
         ClusterFile file,

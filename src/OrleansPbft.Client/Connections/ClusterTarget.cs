@@ -54,7 +54,6 @@ internal sealed record ClusterTarget
     public bool Equals(ClusterTarget? other) =>
         other is not null && Folder == other.Folder && KeyPath == other.KeyPath && Silos.SequenceEqual(other.Silos);
 
-    /// <inheritdoc/>
     public override int GetHashCode() => HashCode.Combine(Folder, Endpoint);
 
     /// <summary>Describes the cluster, from the silo's answer or from the file in the folder.</summary>
@@ -94,9 +93,7 @@ internal sealed record ClusterTarget
         : KeyFile.Load(Path.Combine(Folder, ConfigFolder.ClientKey));
 
     /// <summary>Makes a connection for clients with this key.</summary>
-    /// <param name="cluster">The result of <see cref="DescribeAsync"/>.</param>
     /// <param name="keys">The result of <see cref="CreateKeys"/>. Only a federation needs it.</param>
-    /// <param name="verifier">Verifies signatures. Several connections can share one.</param>
     public ClusterConnection Connect(ClusterInfo cluster, KeyPair? keys, SignatureVerifier? verifier = null) =>
         Endpoint is not null
             ? new(Endpoint, cluster, new() { OtherSilos = Silos[1..] }, verifier)

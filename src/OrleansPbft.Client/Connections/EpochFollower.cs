@@ -2,15 +2,10 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Client;
 
-/// <summary>The way to the replicas of one epoch.</summary>
-/// <param name="Cluster">The epoch.</param>
-/// <param name="Transport">Reaches its replicas.</param>
-/// <param name="Mailboxes">Receives their replies.</param>
+/// <summary>The transport to the replicas of one epoch, and the mailboxes for their replies.</summary>
 internal sealed record EpochRoute(ClusterInfo Cluster, IClusterTransport Transport, ClientMailboxes Mailboxes);
 
 /// <summary>Fetches certificates from somebody who need not be trusted.</summary>
-/// <param name="from">The first epoch whose certificate is wanted.</param>
-/// <param name="cancellationToken">Stops waiting.</param>
 /// <returns>At most a page of them. None if the other side knows no more, or does not answer.</returns>
 internal delegate Task<EpochCertificate[]> EpochSource(long from, CancellationToken cancellationToken);
 
@@ -26,10 +21,6 @@ internal sealed class EpochFollower : IAsyncDisposable
     private Task _closing = Task.CompletedTask;
     private bool _isDisposed;
 
-    /// <param name="cluster">The first epoch that is known.</param>
-    /// <param name="connect">Makes the transport of an epoch.</param>
-    /// <param name="verifier">Verifies signatures.</param>
-    /// <param name="time">The clock; the system's by default.</param>
     public EpochFollower(
         ClusterInfo cluster,
         Func<EpochFollower, ClusterInfo, IClusterTransport> connect,
@@ -43,7 +34,7 @@ internal sealed class EpochFollower : IAsyncDisposable
 
     public EpochRoute Current => _current;
 
-    /// <summary>Is told of each epoch that it has verified and entered. It must not throw.</summary>
+    /// <summary>Is called for each epoch that it has verified and entered. It must not throw.</summary>
     public Action<ClusterInfo>? OnFollowed { get; init; }
 
     /// <summary>Where a connection that began without a cluster file gets the earlier epochs, which receipts need.</summary>

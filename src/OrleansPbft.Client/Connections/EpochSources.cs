@@ -10,7 +10,6 @@ internal static class EpochSources
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
     /// <summary>A member of a federation. Its key is not checked, because it may be newer than the caller knows.</summary>
-    /// <param name="address">Where it listens.</param>
     /// <param name="own">Proves who asks. So a member or a listed client does not compete with strangers.</param>
     public static EpochSource OfMember(ReplicaAddress address, X509Certificate2? own) =>
         (from, cancelled) =>

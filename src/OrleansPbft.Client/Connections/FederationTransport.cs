@@ -8,13 +8,13 @@ namespace OrleansPbft.Client;
 /// <summary>Connects to every replica of a federation at its own silo, and trusts none of them alone.</summary>
 /// <remarks>
 /// It counts as connected while f + 1 replicas are, because fewer cannot give an accepted answer. A client counts as
-/// not listed when f + 1 replicas say so.
+/// not listed when a quorum says so.
 /// </remarks>
 internal sealed class FederationTransport : IClusterTransport, IAsyncDisposable
 {
     private readonly ImmutableArray<WebSocketClusterTransport> _replicas;
     private readonly X509Certificate2 _certificate;
-    private readonly int _needed;
+    private readonly int _weakQuorum;
     private volatile bool _isClosed;
 
     public FederationTransport(
@@ -26,7 +26,7 @@ internal sealed class FederationTransport : IClusterTransport, IAsyncDisposable
     )
     {
         _certificate = TlsCertificate.Create(keys);
-        _needed = cluster.Cluster.WeakQuorum;
+        _weakQuorum = cluster.Cluster.WeakQuorum;
         _replicas =
         [
             .. cluster.Configuration!.Members.Select(
@@ -39,31 +39,28 @@ internal sealed class FederationTransport : IClusterTransport, IAsyncDisposable
         ];
     }
 
-    /// <inheritdoc/>
     public TransportState State =>
         _isClosed ? TransportState.Closed
-        : Connected >= _needed ? TransportState.Connected
+        : Connected >= _weakQuorum ? TransportState.Connected
         : TransportState.Disconnected;
 
-    /// <inheritdoc/>
     public string? Problem
     {
         get
         {
             if (_isClosed)
                 return "The connection was closed by this side.";
-            if (Connected >= _needed)
+            if (Connected >= _weakQuorum)
                 return null;
             var problems = _replicas.Select(static replica => replica.Problem).OfType<string>().ToArray();
             return problems.Length == 0
                 ? null
-                : $"{Connected} of {_replicas.Length} replicas can be reached, and {_needed} are needed. {string.Join(' ', problems)}";
+                : $"{Connected} of {_replicas.Length} replicas can be reached, and {_weakQuorum} are needed. {string.Join(' ', problems)}";
         }
     }
 
     private int Connected => _replicas.Count(static replica => replica.State == TransportState.Connected);
 
-    /// <inheritdoc/>
     public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, string? traceParent)
     {
         var any = false;
@@ -80,7 +77,6 @@ internal sealed class FederationTransport : IClusterTransport, IAsyncDisposable
         return any;
     }
 
-    /// <inheritdoc/>
     public IDisposable Attach(ClientId client, IEnvelopeReceiver receiver)
     {
         var one = new Attachment(receiver, new ClusterSize(_replicas.Length).Quorum);
@@ -100,7 +96,7 @@ internal sealed class FederationTransport : IClusterTransport, IAsyncDisposable
     }
 
     /// <summary>One receiver, attached to every replica's connection.</summary>
-    private sealed class Attachment(IEnvelopeReceiver receiver, int needed) : IDisposable
+    private sealed class Attachment(IEnvelopeReceiver receiver, int quorum) : IDisposable
     {
         private readonly List<IDisposable> _parts = [];
         private readonly Lock _gate = new();
@@ -141,7 +137,7 @@ internal sealed class FederationTransport : IClusterTransport, IAsyncDisposable
             lock (_gate)
             {
                 _notListed = _notListed.With(replica);
-                if (_notListed.Count < needed)
+                if (_notListed.Count < quorum)
                     return;
                 _notListed = ReplicaSet.Empty; // the lists may change, so the replicas must say so again next time
             }

@@ -7,7 +7,6 @@ namespace OrleansPbft.Client;
 /// <summary>
 /// The sending half of a link. Envelopes wait in a bounded queue, and each message carries many of them. Thread-safe.
 /// </summary>
-/// <param name="maxBytes">The most bytes that can wait.</param>
 /// <param name="messageBytes">
 /// The size up to which a message is filled. A larger frame gets a message of its own.
 /// </param>
@@ -17,7 +16,7 @@ namespace OrleansPbft.Client;
 internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMoreLikely = null)
 {
     // If more is likely, a message yields to other work this many times, or until it has this many bytes.
-    private const int GatherTurns = 2;
+    private const int GatherYields = 2;
     private const int GatherBytes = 4 << 10;
 
     private readonly Lock _gate = new();
@@ -39,7 +38,6 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
     /// Adds an envelope for each replica of a set. If there is no room, it is lost. Returns false if it is lost for all
     /// of them.
     /// </summary>
-    /// <param name="to">The replicas that get it.</param>
     /// <param name="envelope">The envelope. It must not change afterwards.</param>
     /// <param name="notice">A notice to send before each copy; null for none.</param>
     public bool TryAdd(ReplicaSet to, ReadOnlyMemory<byte> envelope, byte[]? notice = null)
@@ -99,22 +97,20 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
     /// </summary>
     /// <param name="socket">An open socket that nobody else sends on.</param>
     /// <param name="sendTimeout">How long the other side may leave one message unread.</param>
-    /// <param name="time">The clock for that time-out.</param>
-    /// <param name="onUnread">Called after that time-out. It should cancel the token.</param>
-    /// <param name="cancellationToken">Stops at once.</param>
+    /// <param name="onSendTimeout">Called after that time-out. It should cancel the token.</param>
     /// <exception cref="OperationCanceledException">The token was cancelled.</exception>
     /// <exception cref="WebSocketException">The connection is lost.</exception>
     public async Task RunAsync(
         WebSocket socket,
         TimeSpan sendTimeout,
         TimeProvider time,
-        Action onUnread,
+        Action onSendTimeout,
         CancellationToken cancellationToken
     )
     {
-        await using var unread = time.CreateTimer(
-            static onUnread => ((Action)onUnread!)(),
-            onUnread,
+        await using var timer = time.CreateTimer(
+            static onSendTimeout => ((Action)onSendTimeout!)(),
+            onSendTimeout,
             Timeout.InfiniteTimeSpan,
             Timeout.InfiniteTimeSpan
         );
@@ -132,7 +128,7 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
                     continue;
                 }
 
-                unread.Change(sendTimeout, Timeout.InfiniteTimeSpan);
+                timer.Change(sendTimeout, Timeout.InfiniteTimeSpan);
                 if (close is { } closing)
                 {
                     await socket.CloseOutputAsync(closing.Status, closing.Reason, cancellationToken);
@@ -145,7 +141,7 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
                     endOfMessage: true,
                     cancellationToken
                 );
-                unread.Change(Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+                timer.Change(Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
             }
         }
         finally
@@ -157,7 +153,7 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
     /// <summary>Waits briefly for more envelopes, because a message costs both sides more than a frame in it.</summary>
     private async ValueTask GatherAsync(Func<bool> isMoreLikely)
     {
-        for (var i = 0; i < GatherTurns && Bytes < GatherBytes && isMoreLikely(); i++)
+        for (var i = 0; i < GatherYields && Bytes < GatherBytes && isMoreLikely(); i++)
             await Task.Yield();
     }
 

@@ -8,7 +8,6 @@ namespace OrleansPbft.Client;
 /// </summary>
 internal sealed class GuardedReceiver(IEnvelopeReceiver receiver) : IEnvelopeReceiver
 {
-    /// <inheritdoc/>
     public bool IsWaiting
     {
         get
@@ -19,29 +18,23 @@ internal sealed class GuardedReceiver(IEnvelopeReceiver receiver) : IEnvelopeRec
         }
     }
 
-    /// <inheritdoc/>
     public void OnEnvelope(ReadOnlyMemory<byte> envelope) => Guard(receiver => receiver.OnEnvelope(envelope));
 
-    /// <inheritdoc/>
     public void OnConnected(ReplicaSet replicas) => Guard(receiver => receiver.OnConnected(replicas));
 
-    /// <inheritdoc/>
     public void OnLost(ReplicaSet replicas) => Guard(receiver => receiver.OnLost(replicas));
 
-    /// <inheritdoc/>
     public void OnNotListed() => Guard(static receiver => receiver.OnNotListed());
 
-    /// <inheritdoc/>
     public void OnClosed() => Guard(static receiver => receiver.OnClosed());
 
-    /// <inheritdoc/>
     public void OnFailed(Exception failure) => receiver.OnFailed(failure);
 
-    private void Guard(Action<IEnvelopeReceiver> tell)
+    private void Guard(Action<IEnvelopeReceiver> notify)
     {
         try
         {
-            tell(receiver);
+            notify(receiver);
         }
         catch (Exception failure)
         {

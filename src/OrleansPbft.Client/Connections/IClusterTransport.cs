@@ -24,7 +24,6 @@ internal interface IClusterTransport
     /// Sends an authenticated request or read. If there is no connection, the transport makes one and tells every
     /// receiver.
     /// </summary>
-    /// <param name="to">The replicas that get it.</param>
     /// <param name="envelope">The envelope. It must not change afterwards.</param>
     /// <param name="traceParent">
     /// The W3C trace context that it belongs to; null for none. A transport may lose it.
@@ -67,7 +66,6 @@ internal interface IEnvelopeReceiver
     void OnEnvelope(ReadOnlyMemory<byte> envelope);
 
     /// <summary>There is a connection. It may be a new one, so that earlier requests may be lost.</summary>
-    /// <param name="replicas">The replicas that it reaches.</param>
     void OnConnected(ReplicaSet replicas);
 
     /// <summary>

@@ -23,11 +23,10 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
     // thread while work items are pending.
     private static readonly Func<bool> IsMoreLikely = static () => ThreadPool.PendingWorkItemCount > 0;
 
-    private readonly (string Name, Uri Address)[] _silos; // one, but for an Orleans cluster of several silos
+    private readonly (string Name, Uri Address)[] _silos = []; // several only in an Orleans cluster
     private readonly PinnedTls? _tls;
     private readonly EpochSource? _member; // only with _tls
     private readonly Membership _membership;
-    private readonly int _replicas;
     private readonly ReplicaSet _reached;
     private readonly WireLimits _limits;
     private readonly WebSocketTransportOptions _options;
@@ -37,19 +36,15 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
     private readonly Lock _gate = new();
 
     private Task _run = Task.CompletedTask; // guarded by _gate, as are all fields below
-    private int _turn; // the silo that it is connected to, or tries next; only for the loop that runs
+    private int _siloIndex; // of the silo that it is connected to, or tries next; only for RunAsync
     private bool _isRunning;
     private bool _isWanted;
     private FramePump? _pump;
-    private volatile bool _takesTraces; // whether the silo accepts trace contexts
+    private volatile bool _acceptsTraceContext;
     private volatile TransportState _state;
     private volatile string? _problem;
 
     /// <summary>Makes a transport. It connects when something is sent.</summary>
-    /// <param name="endpoint">The silo's address, such as http://127.0.0.1:5080.</param>
-    /// <param name="cluster">The cluster that must answer there.</param>
-    /// <param name="options">How it behaves.</param>
-    /// <param name="time">The clock; the system's by default.</param>
     /// <exception cref="ArgumentException">The address does not begin with http or https.</exception>
     public WebSocketClusterTransport(
         Uri endpoint,
@@ -57,32 +52,17 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
         WebSocketTransportOptions? options = null,
         TimeProvider? time = null
     )
+        : this(cluster, options ?? new(), time ?? TimeProvider.System)
     {
         ArgumentNullException.ThrowIfNull(endpoint);
-        ArgumentNullException.ThrowIfNull(cluster);
-        _silos =
-        [
-            .. (options?.OtherSilos ?? [])
-                .Prepend(endpoint)
-                .Select(silo => (silo.ToString(), AddressOf(silo, cluster))),
-        ];
-        _membership = cluster.Membership;
-        _replicas = cluster.Cluster.Replicas;
+        _silos = [.. _options.OtherSilos.Prepend(endpoint).Select(silo => (silo.ToString(), AddressOf(silo, cluster)))];
         _reached = cluster.Cluster.All;
-        _limits = new(cluster.Options);
-        _options = options ?? new();
-        _time = time ?? TimeProvider.System;
     }
 
     /// <summary>Makes a transport to one replica of a federation, over TLS that accepts only its key.</summary>
-    /// <param name="replica">The replica.</param>
-    /// <param name="address">Where it listens.</param>
-    /// <param name="cluster">The federation.</param>
     /// <param name="certificate">
     /// Proves to the replica which client this is, so that it sends that client's replies here. Not disposed.
     /// </param>
-    /// <param name="options">How it behaves.</param>
-    /// <param name="time">The clock.</param>
     internal WebSocketClusterTransport(
         ReplicaId replica,
         ReplicaAddress address,
@@ -91,36 +71,32 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
         WebSocketTransportOptions options,
         TimeProvider time
     )
+        : this(cluster, options, time)
     {
         _silos = [($"replica {replica.Index} at {address}", AddressOf(Uri.UriSchemeWss, address.ToString(), cluster))];
-        _membership = cluster.Membership;
-        _member = EpochSources.OfMember(address, certificate);
-        _replicas = cluster.Cluster.Replicas;
         _reached = ReplicaSet.Empty.With(replica);
-        _limits = new(cluster.Options);
-        _options = options;
-        _time = time;
+        _member = EpochSources.OfMember(address, certificate);
         _tls = new(cluster.Membership.Identities[replica.Index], _silos[0].Name, certificate);
     }
 
-    /// <summary>Is shown where to ask when the other side seems to be in a later epoch; null if nobody follows epochs.</summary>
+    private WebSocketClusterTransport(ClusterInfo cluster, WebSocketTransportOptions options, TimeProvider time) =>
+        (_membership, _limits, _options, _time) = (cluster.Membership, new(cluster.Options), options, time);
+
+    /// <summary>Fetches the certificates when the other side seems to be in a later epoch; null for never.</summary>
     public EpochFollower? Follower { get; init; }
 
-    /// <inheritdoc/>
     public TransportState State => _state;
 
-    private string Name => _silos[_turn].Name;
+    private string Name => _silos[_siloIndex].Name;
 
-    private Uri Address => _silos[_turn].Address;
+    private Uri Address => _silos[_siloIndex].Address;
 
-    /// <inheritdoc/>
     public string? Problem => _problem;
 
-    /// <inheritdoc/>
     public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, string? traceParent)
     {
         var pump = Connect();
-        var notice = traceParent is not null && _takesTraces ? LinkNotice.OfTrace(traceParent) : null;
+        var notice = traceParent is not null && _acceptsTraceContext ? LinkNotice.OfTrace(traceParent) : null;
         return pump is not null && pump.TryAdd(to, envelope, notice);
     }
 
@@ -142,10 +118,8 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
         }
     }
 
-    /// <inheritdoc/>
     public IDisposable Attach(ClientId client, IEnvelopeReceiver receiver)
     {
-        ArgumentNullException.ThrowIfNull(receiver);
         receiver = new GuardedReceiver(receiver);
         _receivers.AddOrUpdate(
             client,
@@ -169,7 +143,7 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
             run = _run;
         }
 
-        TellAll(static receiver => receiver.OnClosed());
+        NotifyAll(static receiver => receiver.OnClosed());
         // In case the silo does not close its side, or the connection is still being made.
         _stop.CancelAfter(CloseTimeout);
         await run;
@@ -198,15 +172,15 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
                         2 * connectTimeout < _options.MaxSilence ? 2 * connectTimeout : _options.MaxSilence;
             }
 
-            _turn = (_turn + 1) % _silos.Length;
+            _siloIndex = (_siloIndex + 1) % _silos.Length;
             if (_state == TransportState.Closed)
             {
-                TellAll(static receiver => receiver.OnClosed());
+                NotifyAll(static receiver => receiver.OnClosed());
                 return;
             }
 
             if (_tls is not null)
-                TellAll(receiver => receiver.OnLost(_reached));
+                NotifyAll(receiver => receiver.OnLost(_reached));
             var anybodyWaits = _receivers.Values.Any(static receivers =>
                 receivers.Any(static receiver => receiver.IsWaiting)
             );
@@ -259,14 +233,14 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
         socket.Options.KeepAliveTimeout = _silos.Length > 1 ? connectTimeout * 2 / 3 : _options.MaxSilence;
         if (Address.IsLoopback)
             socket.Options.Proxy = null;
-        using var late = new CancellationTokenSource(_options.ConnectTimeout, _time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(late.Token, _stop.Token);
+        using var timeout = new CancellationTokenSource(_options.ConnectTimeout, _time);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, _stop.Token);
         try
         {
             using var handler = _tls?.CreateHandler(_options.ConnectTimeout);
             using var invoker = handler is null ? null : new HttpMessageInvoker(handler, disposeHandler: false);
             await socket.ConnectAsync(Address, invoker, either.Token);
-            _takesTraces = socket.SubProtocol == LinkFrame.SubprotocolWithTraces;
+            _acceptsTraceContext = socket.SubProtocol == LinkFrame.SubprotocolWithTraces;
             return true;
         }
         catch (WebSocketException failure)
@@ -274,7 +248,7 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
             // A replica of a federation that names another cluster may be restarted with the right file, so it is tried
             // again.
             var isWrong = socket.HttpStatusCode is HttpStatusCode.MisdirectedRequest or HttpStatusCode.Conflict;
-            Note(
+            SetProblem(
                 _tls is null ? DescribeSilo(socket.HttpStatusCode) : DescribeReplica(socket.HttpStatusCode, failure),
                 isFinal: isWrong && _tls is null
             );
@@ -282,7 +256,7 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
         }
         catch (OperationCanceledException)
         {
-            Note(
+            SetProblem(
                 $"{Name} did not answer within {_options.ConnectTimeout.TotalSeconds:0.#} s.{(_tls is null ? " Is it the silo's address?" : "")}",
                 isFinal: false
             );
@@ -319,7 +293,7 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
             _ => $"{Name} answers {(int)status} to GET {LinkFrame.ClientPath}: it is not a silo of OrleansPbft.",
         };
 
-    private void Note(string problem, bool isFinal)
+    private void SetProblem(string problem, bool isFinal)
     {
         lock (_gate)
         {
@@ -347,7 +321,7 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
 
         using var lost = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token);
         var sending = SendAllAsync(pump, socket, lost);
-        TellAll(receiver => receiver.OnConnected(_reached));
+        NotifyAll(receiver => receiver.OnConnected(_reached));
         var received = await ReceiveAllAsync(socket, lost.Token);
         lock (_gate)
         {
@@ -371,7 +345,7 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
     {
         try
         {
-            await pump.RunAsync(socket, _options.MaxSilence, _time, onUnread: lost.Cancel, lost.Token);
+            await pump.RunAsync(socket, _options.MaxSilence, _time, onSendTimeout: lost.Cancel, lost.Token);
         }
         catch (Exception e) when (e is WebSocketException or OperationCanceledException)
         {
@@ -411,7 +385,7 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
                 continue;
             }
 
-            var reason = LinkFrame.TryRead(ref frames, _replicas, _limits.MaxEnvelopeBytes, out _, out var envelope);
+            var reason = LinkFrame.TryRead(ref frames, _limits.Replicas, _limits.MaxEnvelopeBytes, out _, out var envelope);
             if (reason != RejectReason.None)
             {
                 ClientMetrics.OnRejected(reason);
@@ -442,12 +416,12 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
     private static Uri AddressOf(string scheme, string authority, ClusterInfo cluster) =>
         new($"{scheme}://{authority}{LinkFrame.ClientPath}?cluster={cluster.Id}&epoch={cluster.Epoch}");
 
-    private void TellAll(Action<IEnvelopeReceiver> tell)
+    private void NotifyAll(Action<IEnvelopeReceiver> notify)
     {
         foreach (var receivers in _receivers.Values)
         {
             foreach (var receiver in receivers)
-                tell(receiver);
+                notify(receiver);
         }
     }
 

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Client;
 
-/// <summary>How a <see cref="WebSocketClusterTransport"/> behaves.</summary>
+/// <summary>The time-outs and limits of a <see cref="ClusterConnection"/>.</summary>
 public sealed record WebSocketTransportOptions
 {
     /// <summary>

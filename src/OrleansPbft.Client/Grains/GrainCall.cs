@@ -11,9 +11,7 @@ namespace OrleansPbft.Client;
 /// The grain's name: that of its interface without the I, or the interface's alias. Empty for the calls below, which
 /// are for all grains.
 /// </param>
-/// <param name="Key">Which grain of that name.</param>
 /// <param name="Call">The method's name or alias.</param>
-/// <param name="Args">Its arguments.</param>
 /// <param name="Id">
 /// The client's name for this call. If the client repeats it within a day, it gets the first result again.
 /// </param>

@@ -21,15 +21,15 @@ internal sealed class GrainCallJson : JsonConverter<GrainCall>
         while (reader.Read() && reader.TokenType != JsonTokenType.EndObject)
         {
             if (grain is null && reader.ValueTextEquals("grain"u8))
-                Require((grain = NextText(ref reader)) is not null);
+                Require((grain = NextString(ref reader)) is not null);
             else if (key is null && reader.ValueTextEquals("key"u8))
-                Require((key = NextText(ref reader)) is not null);
+                Require((key = NextString(ref reader)) is not null);
             else if (call is null && reader.ValueTextEquals("call"u8))
-                Require((call = NextText(ref reader)) is not null);
+                Require((call = NextString(ref reader)) is not null);
             else if (args is null && reader.ValueTextEquals("args"u8))
                 args = NextArguments(ref reader, options);
             else if (!hasId && reader.ValueTextEquals("id"u8))
-                (id, hasId) = (NextText(ref reader), true);
+                (id, hasId) = (NextString(ref reader), true);
             else
                 throw new JsonException("A name in a call is unknown, or there twice.");
         }
@@ -54,7 +54,7 @@ internal sealed class GrainCallJson : JsonConverter<GrainCall>
         writer.WriteEndObject();
     }
 
-    private static string? NextText(ref Utf8JsonReader reader)
+    private static string? NextString(ref Utf8JsonReader reader)
     {
         Require(reader.Read() && reader.TokenType is JsonTokenType.String or JsonTokenType.Null);
         return reader.GetString();

@@ -15,11 +15,6 @@ public sealed record KeyPage(IReadOnlyList<string> Keys, string? Next);
 public sealed record ClientInfo(string Id, string Name, IReadOnlyList<string> Roles);
 
 /// <summary>An event that a grain has published.</summary>
-/// <param name="Position">Its place in the order.</param>
-/// <param name="Time">The agreed time of its transaction.</param>
-/// <param name="Key">The key of the grain.</param>
-/// <param name="Name">The name of the event's class.</param>
-/// <param name="Data">The event.</param>
 internal sealed record GrainEventDocument(
     EventPosition Position,
     DateTimeOffset Time,
@@ -29,7 +24,6 @@ internal sealed record GrainEventDocument(
 );
 
 /// <summary>The next events for a subscriber.</summary>
-/// <param name="Events">The events, in order.</param>
 /// <param name="Position">Where to go on. It is after the last event if those of other grains were skipped.</param>
 /// <param name="HasMore">True if there are events after that.</param>
 /// <param name="IsExpired">True if the next events are no longer kept. Then the position is that of the last dropped one.</param>
@@ -55,8 +49,6 @@ internal sealed record ExceptionDetails(string Type, JsonElement Fields)
 }
 
 /// <summary>What one replica did for one ordered operation.</summary>
-/// <param name="Sequence">The sequence number of its batch.</param>
-/// <param name="Position">Its index in the batch.</param>
 /// <param name="Time">The agreed time.</param>
 /// <param name="Client">The id of the client that signed it.</param>
 /// <param name="Calls">Its first hundred calls, in the order in which they began.</param>
@@ -69,8 +61,6 @@ internal sealed record GrainOperationTrace(
 );
 
 /// <summary>One call of a grain.</summary>
-/// <param name="Grain">The grain's name.</param>
-/// <param name="Key">Its key.</param>
 /// <param name="Method">The name of the method or reminder.</param>
 /// <param name="Depth">How many calls it is nested in.</param>
 internal sealed record GrainCallTrace(string Grain, string Key, string Method, int Depth)

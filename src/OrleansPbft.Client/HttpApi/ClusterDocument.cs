@@ -35,12 +35,6 @@ public sealed record ClusterDocument
     public required int MaxOperationsPerRequest { get; init; }
 
     /// <summary>
-    /// How replicas authenticate votes and replies: <c>Signatures</c> or <c>Macs</c>. Null stands for
-    /// <c>Signatures</c>. A client with the wrong mode gets no answers.
-    /// </summary>
-    public string? Authentication { get; init; }
-
-    /// <summary>
     /// The digest of the other settings that all replicas share, in 64 hexadecimal digits. Null stands for zeroes.
     /// </summary>
     public string? Parameters { get; init; }

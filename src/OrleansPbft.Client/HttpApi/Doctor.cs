@@ -7,14 +7,13 @@ namespace OrleansPbft.Client;
 /// <param name="Code">Its kind, for programs. docs/guides/health.md lists all.</param>
 /// <param name="Replica">The replica to look at; null for the whole cluster.</param>
 /// <param name="Cause">What is wrong. It may quote a replica.</param>
-/// <param name="Remedy">What to do.</param>
 internal sealed record Finding(string Code, int? Replica, string Cause, string Remedy)
 {
     /// <summary>True if the cluster does not work. Otherwise it still tolerates this.</summary>
     public bool IsError { get; init; }
 }
 
-/// <summary>Finds causes and remedies in what replicas report. It believes them, so a liar can cause a false finding.</summary>
+/// <summary>Finds causes and remedies in what replicas report. A faulty one can cause a false finding.</summary>
 internal static class Doctor
 {
     private const double SlowFlushSeconds = 0.1;
@@ -83,11 +82,8 @@ internal static class Doctor
         if (health.IsAheadOfQuorum)
             yield return new("history", replica, health.Detail, HistoryRemedy);
         // If this clock is behind, the agreed time only seems to be ahead.
-        if (
-            health.AgreedTimeOffsetSeconds + health.ClockOffsetSeconds is var ahead
-            && health is { IsReady: true, AgreedTimeOffsetSeconds: > 0 }
-            && ahead > health.MaxClockSkewSeconds
-        )
+        var ahead = health.AgreedTimeOffsetSeconds + health.ClockOffsetSeconds;
+        if (health is { IsReady: true, AgreedTimeOffsetSeconds: > 0 } && ahead > health.MaxClockSkewSeconds)
         {
             yield return new(
                 "agreed-time",
@@ -173,7 +169,7 @@ internal static class Doctor
             null,
             $"{(status.Replicas.Length == status.N ? "The cluster cannot execute requests." : "This silo is not ready.")} {detail}".TrimEnd(),
             hasCause
-                ? "Mend what is listed below, and stop no other replica. If a quorum cannot come back, see docs/guides/backups.md."
+                ? "Fix what is listed below, and stop no other replica. If a quorum cannot come back, see docs/guides/backups.md."
                 : "If the silos have just started, ask again in a few seconds. Otherwise read their logs, and check whether their machines are overloaded."
         )
         {
@@ -223,7 +219,7 @@ internal static class Doctor
             yield return new(
                 "fault",
                 id,
-                $"Replica {id} was made faulty on purpose: {fault}.",
+                $"Replica {id} has an injected fault: {fault}.",
                 $"Heal it: pbft fault {id} heal"
             );
         if (replica.Evidence is [.., var evidence])
@@ -300,12 +296,12 @@ internal static class Doctor
             yield break;
         foreach (var peer in replica.Health!.Peers)
         {
-            var asked = status.Replicas.FirstOrDefault(one => one.Id == peer.Id);
-            if (asked is not null && !IsSending(asked))
+            var reported = status.Replicas.FirstOrDefault(one => one.Id == peer.Id);
+            if (reported is not null && !IsSending(reported))
                 continue; // it has a finding of its own
             var link =
                 peer.State == PeerHealthDocument.Silent ? $"Replica {replica.Id} hears nothing from replica {peer.Id}. "
-                : peer.State == PeerHealthDocument.OneWay && asked is null
+                : peer.State == PeerHealthDocument.OneWay && reported is null
                     ? $"Replica {peer.Id} hears nothing from replica {replica.Id}. "
                 : "";
             if ($"{link}{peer.LinkProblem}".TrimEnd() is { Length: > 0 } cause)
@@ -315,7 +311,7 @@ internal static class Doctor
                     cause,
                     "Check that both silos run, once each, and that each machine reaches the other's address in cluster.json."
                 );
-            if (asked is not null)
+            if (reported is not null)
                 continue;
             if (ExamineClock(peer.Id, peer.ClockOffsetSeconds ?? 0, replica.Health) is { } clock)
                 yield return clock;

@@ -10,9 +10,7 @@ internal static class EventFeed
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>Returns events as they happen, until the silo ends the stream or the connection is lost.</summary>
-    /// <param name="endpoint">The silo's address, such as http://127.0.0.1:5080.</param>
     /// <param name="after">The number of the last event that you know; 0 for all that the silo keeps.</param>
-    /// <param name="cancellationToken">Ends it.</param>
     /// <exception cref="PbftRefusedException">
     /// The silo refuses, because it records nothing or has too many listeners.
     /// </exception>
@@ -25,7 +23,6 @@ internal static class EventFeed
         [EnumeratorCancellation] CancellationToken cancellationToken = default
     )
     {
-        ArgumentNullException.ThrowIfNull(endpoint);
         var path = string.Create(CultureInfo.InvariantCulture, $"{EventListDocument.Path}?after={after}");
         using var handler = new SocketsHttpHandler { UseProxy = !endpoint.IsLoopback, ConnectTimeout = ConnectTimeout };
         using var http = new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
@@ -58,15 +55,11 @@ internal static class EventFeed
         }
         catch (HttpRequestException e)
         {
-            throw new PbftConnectionException(SiloHttp.NobodyAt(endpoint), false, e);
+            throw SiloHttp.Failure(SiloHttp.NobodyAt(endpoint), e);
         }
         catch (TaskCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {
-            throw new PbftConnectionException(
-                $"{endpoint} did not answer within {ConnectTimeout.TotalSeconds:0} s. Is it the silo's address?",
-                false,
-                e
-            );
+            throw SiloHttp.Failure($"{endpoint} did not answer within {ConnectTimeout.TotalSeconds:0} s. Is it the silo's address?", e);
         }
     }
 
@@ -82,15 +75,11 @@ internal static class EventFeed
         }
         catch (InvalidDataException e)
         {
-            throw new PbftConnectionException($"{endpoint} sent a longer event than a silo does.", false, e);
+            throw SiloHttp.Failure($"{endpoint} sent a longer event than a silo does: over {EventStreamReader.MaxBytes} bytes.", e);
         }
         catch (Exception e) when (e is IOException or HttpRequestException)
         {
-            throw new PbftConnectionException(
-                $"The connection to {endpoint.GetLeftPart(UriPartial.Authority)} was lost.",
-                false,
-                e
-            );
+            throw SiloHttp.Failure($"The connection to {endpoint.GetLeftPart(UriPartial.Authority)} was lost.", e);
         }
     }
 }

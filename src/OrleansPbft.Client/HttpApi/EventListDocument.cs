@@ -28,8 +28,7 @@ public sealed record EventListDocument
     )
     {
         var path = FormattableString.Invariant($"{Path}?limit={limit}");
-        var json = await SiloHttp.AskAsync(HttpMethod.Get, endpoint, path, null, cancellationToken);
-        return SiloHttp.Read(json, TraceJson.Default.EventListDocument, endpoint, path);
+        return await SiloHttp.GetAsync(endpoint, path, TraceJson.Default.EventListDocument, cancellationToken);
     }
 }
 

@@ -5,14 +5,14 @@ using System.Text.Json.Serialization;
 
 namespace OrleansPbft.Client;
 
-/// <summary>The JSON of <c>GET /v1/faults</c>: which replicas are faulty on purpose.</summary>
+/// <summary>The JSON of <c>GET /v1/faults</c>: which replicas have injected faults.</summary>
 [Experimental("PBFT902")]
 public sealed record FaultsDocument
 {
     /// <summary>Where a silo serves it.</summary>
     public const string Path = "/v1/faults";
 
-    /// <summary>How many replicas are faulty on purpose.</summary>
+    /// <summary>How many replicas have injected faults.</summary>
     public required int Faulty { get; init; }
 
     /// <summary>f: how many the cluster tolerates.</summary>
@@ -28,19 +28,16 @@ public sealed record FaultsDocument
     /// <summary>All modes of faults, as people write them.</summary>
     public required string[] Modes { get; init; }
 
-    /// <summary>Asks a silo which replicas are faulty on purpose.</summary>
+    /// <summary>Asks a silo which replicas have injected faults.</summary>
     /// <param name="endpoint">The silo's address, such as http://127.0.0.1:5080.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
-    /// <exception cref="PbftRefusedException">Faults on purpose are not enabled there.</exception>
+    /// <exception cref="PbftRefusedException">Fault injection is disabled there.</exception>
     /// <exception cref="PbftConnectionException">Nobody answers there, or the answer is not this document.</exception>
-    public static async Task<FaultsDocument> FetchAsync(Uri endpoint, CancellationToken cancellationToken = default)
-    {
-        var json = await SiloHttp.AskAsync(HttpMethod.Get, endpoint, Path, null, cancellationToken);
-        return SiloHttp.Read(json, FaultJson.Default.FaultsDocument, endpoint, Path);
-    }
+    public static Task<FaultsDocument> FetchAsync(Uri endpoint, CancellationToken cancellationToken = default) =>
+        SiloHttp.GetAsync(endpoint, Path, FaultJson.Default.FaultsDocument, cancellationToken);
 }
 
-/// <summary>The JSON of <c>GET /v1/replicas/{id}/fault</c>: what one replica does wrong on purpose.</summary>
+/// <summary>The JSON of <c>GET /v1/replicas/{id}/fault</c>: one replica's injected fault.</summary>
 [Experimental("PBFT902")]
 public sealed record FaultDocument
 {
@@ -51,8 +48,16 @@ public sealed record FaultDocument
     [JsonIgnore(Condition = JsonIgnoreCondition.Never)]
     public required string? Mode { get; init; }
 
-    /// <summary>How often it did something wrong since it was told to.</summary>
+    /// <summary>How often it did something wrong since the fault was injected.</summary>
     public required long Acts { get; init; }
+
+    internal static FaultDocument None(int replica) =>
+        new()
+        {
+            Replica = replica,
+            Mode = null,
+            Acts = 0,
+        };
 }
 
 /// <summary>The body of <c>POST /v1/replicas/{id}/fault</c>.</summary>
@@ -78,7 +83,7 @@ public sealed record FaultAnswer
     [JsonIgnore(Condition = JsonIgnoreCondition.Never)]
     public required string? Mode { get; init; }
 
-    /// <summary>How many replicas are faulty on purpose now.</summary>
+    /// <summary>How many replicas have injected faults now.</summary>
     public required int Faulty { get; init; }
 
     /// <summary>f: how many the cluster tolerates.</summary>
@@ -88,13 +93,13 @@ public sealed record FaultAnswer
     [JsonIgnore(Condition = JsonIgnoreCondition.Never)]
     public required string? Warning { get; init; }
 
-    /// <summary>Makes a replica faulty on purpose, or heals it.</summary>
+    /// <summary>Injects a fault into a replica, or clears it.</summary>
     /// <param name="endpoint">The silo's address, such as http://127.0.0.1:5080.</param>
     /// <param name="replica">i.</param>
     /// <param name="mode">What it shall do wrong, as in <see cref="FaultRequest.Mode"/>; null heals it.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
     /// <exception cref="PbftRefusedException">
-    /// The token is wrong (401), faults on purpose are not enabled there (403), there is no such replica (404), or no
+    /// The token is wrong (401), fault injection is disabled there (403), there is no such replica (404), or no
     /// such mode (400).
     /// </exception>
     /// <exception cref="PbftConnectionException">Nobody answers there, or the answer is not this document.</exception>
@@ -120,7 +125,7 @@ public sealed record FaultAnswer
     }
 }
 
-/// <summary>Reads and writes the JSON of faults on purpose. It writes members that are null.</summary>
+/// <summary>Reads and writes the JSON of injected faults. It writes members that are null.</summary>
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.Never,

@@ -55,23 +55,14 @@ internal static class FederationStatus
             Epoch = configuration.Epoch,
             View = view.Number,
             Primary = size.PrimaryOf(view).Index,
-            Replicas =
-            [
-                .. answers.Select(
-                    (answer, i) =>
-                        (
-                            answer.Status
-                            ?? ReplicaStatusDocument.Without(i, Unreachable) with
-                            {
-                                HaltedBecause = answer.Problem,
-                            }
-                        ) with
-                        {
-                            Member = configuration.Members[i].Name,
-                        }
-                ),
-            ],
+            Replicas = [.. answers.Select(DescribeReplica)],
         };
+
+        ReplicaStatusDocument DescribeReplica((ReplicaStatusDocument? Status, string? Problem) answer, int id)
+        {
+            var unreachable = ReplicaStatusDocument.Without(id, Unreachable) with { HaltedBecause = answer.Problem };
+            return (answer.Status ?? unreachable) with { Member = configuration.Members[id].Name };
+        }
     }
 
     /// <summary>Reads the answer of a replica that may lie. Null if it is not that replica's status.</summary>

@@ -6,7 +6,6 @@ namespace OrleansPbft.Client;
 internal sealed record HistoryList(LedgerEntryDocument[] Entries, long? Next)
 {
     /// <param name="entries">Up to one more than the limit.</param>
-    /// <param name="limit">How many to list.</param>
     public static HistoryList Of(LedgerEntry[] entries, int limit) =>
         new(
             [.. entries.Take(limit).Select(LedgerEntryDocument.Of)],

@@ -2,17 +2,12 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace OrleansPbft.Client;
 
-/// <summary>
-/// The JSON of <c>GET /v1/journal</c>: the journals of the replicas of a silo. There are none with durability None.
-/// </summary>
+/// <summary>The JSON of <c>GET /v1/journal</c>: the journals of the replicas of a silo, if they keep any.</summary>
 [Experimental("PBFT902")]
 public sealed record JournalListDocument
 {
     /// <summary>Where a silo serves it.</summary>
     public const string Path = "/v1/journal";
-
-    /// <summary>The setting <c>Pbft:Durability</c>.</summary>
-    public required string Durability { get; init; }
 
     /// <summary>The journals in the order of their replicas' ids.</summary>
     public required JournalDocument[] Items { get; init; }
@@ -24,9 +19,6 @@ public sealed record JournalDocument
 {
     /// <summary>i.</summary>
     public required int Replica { get; init; }
-
-    /// <summary>The setting <c>Pbft:Durability</c>.</summary>
-    public required string Durability { get; init; }
 
     /// <summary>How many bytes it takes on the disk.</summary>
     public required long Bytes { get; init; }

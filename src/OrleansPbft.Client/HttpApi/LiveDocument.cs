@@ -37,11 +37,8 @@ public sealed record LiveDocument
     /// <param name="cancellationToken">Cancels the request.</param>
     /// <exception cref="PbftRefusedException">The silo refuses, because it records nothing.</exception>
     /// <exception cref="PbftConnectionException">Nobody answers there, or the answer is not this document.</exception>
-    public static async Task<LiveDocument> FetchAsync(Uri endpoint, CancellationToken cancellationToken = default)
-    {
-        var json = await SiloHttp.AskAsync(HttpMethod.Get, endpoint, Path, null, cancellationToken);
-        return SiloHttp.Read(json, TraceJson.Default.LiveDocument, endpoint, Path);
-    }
+    public static Task<LiveDocument> FetchAsync(Uri endpoint, CancellationToken cancellationToken = default) =>
+        SiloHttp.GetAsync(endpoint, Path, TraceJson.Default.LiveDocument, cancellationToken);
 }
 
 /// <summary>How long slots were in one phase at one replica over the last ten seconds.</summary>

@@ -33,18 +33,13 @@ internal static class SiloHttp
         using var response = await SendAsync(request, endpoint, cancellationToken);
         return response.IsSuccessStatusCode
             ? await response.Content.ReadAsByteArrayAsync(cancellationToken)
-            : throw new PbftConnectionException(
-                $"{endpoint} answers {(int)response.StatusCode} to GET {path}: it is not a silo of OrleansPbft. Give the silo's address.",
-                false
+            : throw Failure(
+                $"{endpoint} answers {(int)response.StatusCode} to GET {path}: it is not a silo of OrleansPbft. Give the silo's address."
             );
     }
 
     /// <summary>Sends a request as the silo's operator, and returns the body of its answer.</summary>
-    /// <param name="method">The HTTP method.</param>
-    /// <param name="endpoint">The silo's address.</param>
-    /// <param name="path">The path and query.</param>
     /// <param name="json">The body to send; null for none.</param>
-    /// <param name="cancellationToken">Cancels the request.</param>
     /// <exception cref="PbftRefusedException">The silo refuses. The message says why.</exception>
     /// <exception cref="PbftConnectionException">
     /// Nobody answers there, or it is not a silo. The message says what to do.
@@ -66,6 +61,11 @@ internal static class SiloHttp
             : throw await RefusalAsync(response, endpoint, path, cancellationToken);
     }
 
+    /// <summary>Gets a document as the silo's operator.</summary>
+    /// <inheritdoc cref="AskAsync" path="/exception"/>
+    public static async Task<T> GetAsync<T>(Uri endpoint, string path, JsonTypeInfo<T> type, CancellationToken stop) =>
+        Read(await AskAsync(HttpMethod.Get, endpoint, path, json: null, stop), type, endpoint, path);
+
     /// <summary>Makes the exception for an answer that is not a success.</summary>
     public static async Task<PbftException> RefusalAsync(
         HttpResponseMessage response,
@@ -77,9 +77,8 @@ internal static class SiloHttp
         var status = (int)response.StatusCode;
         return await ReadProblemAsync(response, cancellationToken) is { Code: { } code, Detail: { } detail }
             ? new PbftRefusedException(status, code, detail)
-            : new PbftConnectionException(
-                $"{endpoint} answers {status} to {response.RequestMessage?.Method} {path}: it is not a silo of OrleansPbft, or an older one. Give the silo's address.",
-                false
+            : Failure(
+                $"{endpoint} answers {status} to {response.RequestMessage?.Method} {path}: it is not a silo of OrleansPbft. Give the silo's address."
             );
     }
 
@@ -98,15 +97,11 @@ internal static class SiloHttp
         }
         catch (HttpRequestException e)
         {
-            throw new PbftConnectionException(NobodyAt(endpoint), false, e);
+            throw Failure(NobodyAt(endpoint), e);
         }
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {
-            throw new PbftConnectionException(
-                $"{endpoint} did not answer within {Timeout.TotalSeconds:0} s. Is it the silo's address?",
-                false,
-                e
-            );
+            throw Failure($"{endpoint} did not answer within {Timeout.TotalSeconds:0} s. Is it the silo's address?", e);
         }
     }
 
@@ -120,11 +115,7 @@ internal static class SiloHttp
         }
         catch (JsonException e)
         {
-            throw new PbftConnectionException(
-                $"The answer of {endpoint} to {path} is not that of a silo: {e.Message}",
-                false,
-                e
-            );
+            throw Failure($"The answer of {endpoint} to {path} is not that of a silo: {e.Message}", e);
         }
     }
 
@@ -147,6 +138,10 @@ internal static class SiloHttp
             return null; // not the answer of a silo, which the caller reports
         }
     }
+
+    /// <summary>The exception for a request to the HTTP API that got no valid answer.</summary>
+    public static PbftConnectionException Failure(string message, Exception? cause = null) =>
+        new(message, mayHaveExecuted: false, cause);
 
     /// <summary>The message when nobody listens at an address.</summary>
     public static string NobodyAt(Uri endpoint) =>

@@ -1,6 +1,5 @@
 using System.Collections.ObjectModel;
 using System.Diagnostics.CodeAnalysis;
-using System.Text.Json;
 using System.Text.Json.Serialization;
 using OrleansPbft.Cryptography;
 
@@ -48,7 +47,7 @@ public sealed record StatusDocument
     /// </summary>
     public string? BootId { get; init; }
 
-    /// <summary>Whether the silo can make replicas faulty on purpose.</summary>
+    /// <summary>Whether fault injection is enabled at the silo.</summary>
     public bool FaultInjection { get; init; }
 
     /// <summary>How many seconds a backup waits for a request to be executed before it suspects the primary.</summary>
@@ -62,31 +61,27 @@ public sealed record StatusDocument
 
     /// <summary>
     /// How many more replicas may fail, as far as they tell the truth. Negative without a quorum. An accusation uses up
-    /// one, because either the accused or the accuser is faulty. If only one replica of a federation was asked, this is what it has heard, and null if it does not run.
+    /// one, because either the accused or the accuser is faulty. If only one replica of a federation was asked, this is
+    /// what it has heard, and null if it does not run.
     /// </summary>
-    public int? FaultTolerance =>
-        Replicas.Length < N ? Replicas.FirstOrDefault()?.Health?.FaultTolerance
-        : Ready.Count() < Quorum ? Ready.Count() - Quorum
-        // A quorum must confirm it. A replica may say that it is ready although nobody hears it.
-        : Math.Clamp(
-            Ready.Select(static one => one.FaultTolerance).OrderDescending().ElementAt(Quorum - 1),
-            0,
-            Math.Max(0, Reserve)
-        );
+    public int? FaultTolerance
+    {
+        get
+        {
+            if (Replicas.Length < N)
+                return Replicas.FirstOrDefault()?.Health?.FaultTolerance;
+            if (Ready.Count() < Quorum)
+                return Ready.Count() - Quorum;
+            // A quorum must confirm it. A replica may say that it is ready although nobody hears it.
+            var confirmed = Ready.Select(static one => one.FaultTolerance).OrderDescending().ElementAt(Quorum - 1);
+            return Math.Clamp(confirmed, 0, Math.Max(0, Reserve));
+        }
+    }
 
-    /// <summary>The ids of the replicas here without which a quorum goes on. Stop only one of them, and then ask again.</summary>
-    public IReadOnlyList<int> SafeToStop =>
-        [
-            .. Replicas
-                .Where(one =>
-                    Replicas.Length < N ? one.Health?.IsSafeToStop == true
-                    : one.Health is { IsReady: true } health
-                        ? health.IsSafeToStop && (IsAccused(one) ? Ready.Count() > Quorum : Reserve > 0)
-                    : FaultTolerance >= 0
-                )
-                .Select(static one => one.Id),
-        ];
+    /// <summary>The ids of the replicas here without which a quorum goes on. Stop one, then ask again.</summary>
+    public IReadOnlyList<int> SafeToStop => [.. Replicas.Where(IsSafeToStop).Select(static one => one.Id)];
 
+    /// <summary>How many replicas are ready beyond a quorum, less one if any of them is accused.</summary>
     private int Reserve =>
         Ready.Count() - Quorum - (Replicas.Any(one => one.Health?.IsReady == true && IsAccused(one)) ? 1 : 0);
 
@@ -98,35 +93,16 @@ public sealed record StatusDocument
     /// <param name="cancellationToken">Cancels the request.</param>
     /// <exception cref="PbftRefusedException">The caller is not the silo's operator.</exception>
     /// <exception cref="PbftConnectionException">Nobody answers there, or the answer is not a status.</exception>
-    public static async Task<StatusDocument> FetchAsync(Uri endpoint, CancellationToken cancellationToken = default)
-    {
-        var json = await SiloHttp.AskAsync(HttpMethod.Get, endpoint, Path, null, cancellationToken);
-        try
-        {
-            return JsonSerializer.Deserialize(json, StatusJson.Default.StatusDocument)
-                ?? throw new JsonException("It is null.");
-        }
-        catch (JsonException e)
-        {
-            throw new PbftConnectionException(
-                $"The answer of {endpoint} to GET {Path} is not a status: {e.Message}",
-                false,
-                e
-            );
-        }
-    }
+    public static Task<StatusDocument> FetchAsync(Uri endpoint, CancellationToken cancellationToken = default) =>
+        SiloHttp.GetAsync(endpoint, Path, StatusJson.Default.StatusDocument, cancellationToken);
 
-    /// <summary>Asks every replica of a federation for its status, at its own silo.</summary>
-    /// <param name="configuration">The keys and addresses of the replicas.</param>
-    /// <param name="cancellationToken">Cancels the request.</param>
-    /// <exception cref="PbftConnectionException">None of them answers.</exception>
-    internal static Task<StatusDocument> FetchAsync(
-        ClusterConfiguration configuration,
-        CancellationToken cancellationToken = default
-    )
+    private bool IsSafeToStop(ReplicaStatusDocument replica)
     {
-        ArgumentNullException.ThrowIfNull(configuration);
-        return FederationStatus.FetchAsync(configuration, keys: null, cancellationToken);
+        if (Replicas.Length < N)
+            return replica.Health?.IsSafeToStop == true;
+        if (replica.Health is not { IsReady: true } health)
+            return FaultTolerance >= 0;
+        return health.IsSafeToStop && (IsAccused(replica) ? Ready.Count() > Quorum : Reserve > 0);
     }
 
     private bool IsAccused(ReplicaStatusDocument replica) =>
@@ -251,7 +227,7 @@ public sealed record ReplicaStatusDocument
     /// <summary>Why it does not vote, if the state is Halted, OutOfSpace, Inactive or Unreachable. Otherwise null.</summary>
     public string? HaltedBecause { get; init; }
 
-    /// <summary>What it does wrong on purpose, such as <c>lie</c>; null if nothing.</summary>
+    /// <summary>Its injected fault, such as <c>lie</c>; null if none.</summary>
     public string? Fault { get; init; }
 
     /// <summary>Its health, and what it has heard of its peers; null if it does not run or did not answer.</summary>

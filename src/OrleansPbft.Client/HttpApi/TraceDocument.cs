@@ -108,8 +108,7 @@ public sealed record TraceDocument
     {
         ArgumentNullException.ThrowIfNull(id);
         var path = $"{TraceListDocument.Path}/{Uri.EscapeDataString(id)}";
-        var json = await SiloHttp.AskAsync(HttpMethod.Get, endpoint, path, null, cancellationToken);
-        return SiloHttp.Read(json, TraceJson.Default.TraceDocument, endpoint, path);
+        return await SiloHttp.GetAsync(endpoint, path, TraceJson.Default.TraceDocument, cancellationToken);
     }
 }
 

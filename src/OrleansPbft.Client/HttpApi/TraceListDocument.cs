@@ -31,8 +31,7 @@ public sealed record TraceListDocument
     )
     {
         var path = FormattableString.Invariant($"{Path}?limit={limit}");
-        var json = await SiloHttp.AskAsync(HttpMethod.Get, endpoint, path, null, cancellationToken);
-        return SiloHttp.Read(json, TraceJson.Default.TraceListDocument, endpoint, path);
+        return await SiloHttp.GetAsync(endpoint, path, TraceJson.Default.TraceListDocument, cancellationToken);
     }
 }
 

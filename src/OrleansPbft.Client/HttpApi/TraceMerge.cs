@@ -11,16 +11,16 @@ namespace OrleansPbft.Client;
 internal static class TraceMerge
 {
     /// <summary>Joins the reports. A single report stays as it is.</summary>
-    /// <param name="told">The report of each silo. There is at least one, and all have the same id.</param>
-    public static TraceDocument Join(IReadOnlyList<TraceDocument> told)
+    /// <param name="reports">The report of each silo. There is at least one, and all have the same id.</param>
+    public static TraceDocument Join(IReadOnlyList<TraceDocument> reports)
     {
-        if (told.Count == 1)
-            return told[0];
-        var start = told.Min(static one => one.Start);
-        var latest = told.MaxBy(static one => one.View)!;
-        var hosted = told.SelectMany(static one => one.Hosted).Distinct().Order().ToArray();
-        var messages = told.SelectMany(one =>
-                one.Messages.Select(message => (Told: one, Message: Shift(message, OffsetOf(one, start))))
+        if (reports.Count == 1)
+            return reports[0];
+        var start = reports.Min(static one => one.Start);
+        var latest = reports.MaxBy(static one => one.View)!;
+        var hosted = reports.SelectMany(static one => one.Hosted).Distinct().Order().ToArray();
+        var messages = reports.SelectMany(one =>
+                one.Messages.Select(message => (Report: one, Message: Shift(message, OffsetOf(one, start))))
             )
             .GroupBy(static one => (one.Message.Kind, one.Message.From, one.Message.To))
             .Select(group => Join([.. group], hosted))
@@ -31,24 +31,24 @@ internal static class TraceMerge
             .ThenBy(static one => one.To);
         return latest with
         {
-            Title = FindDisagreement(told) is { } disagreement ? $"{latest.Title}; {disagreement}" : latest.Title,
+            Title = FindDisagreement(reports) is { } disagreement ? $"{latest.Title}; {disagreement}" : latest.Title,
             Start = start,
-            DurationUs = told.Max(one => OffsetOf(one, start) + one.DurationUs),
+            DurationUs = reports.Max(one => OffsetOf(one, start) + one.DurationUs),
             Hosted = hosted,
             Complete =
-                told.Where(static one => one.Complete).SelectMany(static one => one.Hosted).Distinct().Count()
+                reports.Where(static one => one.Complete).SelectMany(static one => one.Hosted).Distinct().Count()
                 >= Math.Min(latest.Quorum, hosted.Length),
-            TraceId = told.Select(static one => one.TraceId).FirstOrDefault(static id => id is not null),
+            TraceId = reports.Select(static one => one.TraceId).FirstOrDefault(static id => id is not null),
             Messages = [.. messages],
             Phases =
             [
-                .. told.SelectMany(one => one.Phases.Select(phase => Shift(phase, OffsetOf(one, start))))
+                .. reports.SelectMany(one => one.Phases.Select(phase => Shift(phase, OffsetOf(one, start))))
                     .OrderBy(static one => one.Replica)
                     .ThenBy(static one => one.BeganUs),
             ],
             Events =
             [
-                .. told.SelectMany(one =>
+                .. reports.SelectMany(one =>
                         one.Events.Select(what => what with { AtUs = what.AtUs + OffsetOf(one, start) })
                     )
                     .OrderBy(static one => one.AtUs),
@@ -56,12 +56,12 @@ internal static class TraceMerge
         };
     }
 
-    private static TraceMessageDocument Join((TraceDocument Told, TraceMessageDocument Message)[] told, int[] hosted)
+    private static TraceMessageDocument Join((TraceDocument Report, TraceMessageDocument Message)[] reports, int[] hosted)
     {
-        var first = told[0].Message;
-        var sent = told.FirstOrDefault(one => one.Told.Hosted.Contains(first.From)).Message?.SentUs;
-        var arrived = told.FirstOrDefault(one => one.Told.Hosted.Contains(first.To)).Message?.ArrivedUs;
-        var worst = told.Select(static one => one.Message)
+        var first = reports[0].Message;
+        var sent = reports.FirstOrDefault(one => one.Report.Hosted.Contains(first.From)).Message?.SentUs;
+        var arrived = reports.FirstOrDefault(one => one.Report.Hosted.Contains(first.To)).Message?.ArrivedUs;
+        var worst = reports.Select(static one => one.Message)
             .FirstOrDefault(static one => one.Mark is not null and not TraceMessageDocument.Unseen);
         var isSeen = IsKnown(first.From) && IsKnown(first.To);
         var (mark, note) =
@@ -79,8 +79,8 @@ internal static class TraceMerge
             Note = note,
             ToldBy =
             [
-                .. told.SelectMany(one =>
-                        one.Told.Hosted.Where(replica => replica == first.From || replica == first.To)
+                .. reports.SelectMany(one =>
+                        one.Report.Hosted.Where(replica => replica == first.From || replica == first.To)
                     )
                     .Distinct()
                     .Order(),
@@ -90,9 +90,9 @@ internal static class TraceMerge
         bool IsKnown(int end) => end == TraceMessageDocument.Client || hosted.Contains(end);
     }
 
-    private static string? FindDisagreement(IReadOnlyList<TraceDocument> told)
+    private static string? FindDisagreement(IReadOnlyList<TraceDocument> reports)
     {
-        var digests = told.Where(static one => one.Digest is not null)
+        var digests = reports.Where(static one => one.Digest is not null)
             .GroupBy(static one => one.Digest!, StringComparer.Ordinal)
             .ToArray();
         return digests.Length < 2
@@ -106,8 +106,8 @@ internal static class TraceMerge
                 );
     }
 
-    private static long OffsetOf(TraceDocument told, DateTime start) =>
-        (told.Start - start).Ticks / TimeSpan.TicksPerMicrosecond;
+    private static long OffsetOf(TraceDocument report, DateTime start) =>
+        (report.Start - start).Ticks / TimeSpan.TicksPerMicrosecond;
 
     private static TraceMessageDocument Shift(TraceMessageDocument message, long offset) =>
         message with

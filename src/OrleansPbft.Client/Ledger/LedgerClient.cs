@@ -81,9 +81,9 @@ public sealed class LedgerClient
     internal async Task<ReadOnlyMemory<byte>> ReadTilesAsync(ReadTiles tiles, CancellationToken cancellationToken)
     {
         var bytes = new ArrayBufferWriter<byte>();
-        while (bytes.WrittenCount is var have && have < tiles.Length)
+        while (bytes.WrittenCount < tiles.Length)
         {
-            var rest = tiles with { Offset = tiles.Offset + have, Length = tiles.Length - have };
+            var rest = tiles with { Offset = tiles.Offset + bytes.WrittenCount, Length = tiles.Length - bytes.WrittenCount };
             bytes.Write((await AskAsync(rest, cancellationToken)).Span);
         }
 
@@ -144,8 +144,13 @@ public sealed class LedgerClient
     )
     {
         var body = new ArrayBufferWriter<byte>();
-        for (body.Write(part.Part.Span); body.WrittenCount < part.BodyBytes; body.Write(part.Part.Span))
+        body.Write(part.Part.Span);
+        while (body.WrittenCount < part.BodyBytes)
+        {
             part = EntryPart.Read(await AskAsync(new ReadEntry(index, body.WrittenCount), cancellationToken));
+            body.Write(part.Part.Span);
+        }
+
         return part.BodyBytes > 0 ? body.WrittenMemory : default; // it may have been erased meanwhile
     }
 

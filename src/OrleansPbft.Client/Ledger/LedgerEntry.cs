@@ -31,14 +31,12 @@ public sealed record LedgerEntry(
     {
         if (!body.IsEmpty && Digest.Of(body.Span) != leaf.Body)
             throw new InvalidDataException("Its call or result was changed: they do not have the digest in its leaf.");
-        var call =
-            !body.IsEmpty && LedgerBody.Read(body) is var read
-                ? new LedgerCall(read.Service, read.Operation, read.Result with { LedgerIndex = index })
-                {
-                    IsAbridged = read.IsAbridged,
-                }
-                : null;
-        return new(index, leaf.Sequence, leaf.Time.ToDateTimeOffset(), leaf.Client, call);
+        var entry = new LedgerEntry(index, leaf.Sequence, leaf.Time.ToDateTimeOffset(), leaf.Client, Call: null);
+        if (body.IsEmpty)
+            return entry;
+        var read = LedgerBody.Read(body);
+        var result = read.Result with { LedgerIndex = index };
+        return entry with { Call = new(read.Service, read.Operation, result) { IsAbridged = read.IsAbridged } };
     }
 }
 
@@ -94,7 +92,7 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
             ? EscapeInvisible(JsonSerializer.Serialize(Encoding.UTF8.GetString(bytes), Readable))
             : $"0x{Convert.ToHexStringLower(bytes)}";
 
-    // One of these shows the rest of its line backwards, also beyond the quotes. Others make two keys look the same.
+    // Escapes format characters: a bidi override reverses the rest of a line, and others make two keys look the same.
     private static string EscapeInvisible(string json) =>
         string.Concat(
             json.Select(static one =>

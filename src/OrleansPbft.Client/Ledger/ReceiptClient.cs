@@ -62,7 +62,7 @@ public sealed class ReceiptClient : IPbftClient
     public Task<BundleOutcome> SubmitAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken = default
-    ) => NoteAsync(() => _client.SubmitAsync(operations, cancellationToken));
+    ) => TrackAsync(() => _client.SubmitAsync(operations, cancellationToken));
 
     /// <summary>Has read-only operations ordered, because only those have receipts.</summary>
     /// <inheritdoc cref="SubmitAsync"/>
@@ -72,12 +72,12 @@ public sealed class ReceiptClient : IPbftClient
     ) =>
         _ordersReads
             ? SubmitAsync(operations, cancellationToken)
-            : NoteAsync(() => _client.QueryAsync(operations, cancellationToken));
+            : TrackAsync(() => _client.QueryAsync(operations, cancellationToken));
 
     Task<Receipt> IPbftClient.GetReceiptAsync(long ledgerIndex, CancellationToken cancellationToken) =>
         _client.GetReceiptAsync(ledgerIndex, cancellationToken);
 
-    private async Task<BundleOutcome> NoteAsync(Func<Task<BundleOutcome>> call)
+    private async Task<BundleOutcome> TrackAsync(Func<Task<BundleOutcome>> call)
     {
         _last.Value = null;
         var outcome = await call();

@@ -120,7 +120,7 @@ internal sealed class ReceiptCollector(
             var operations = Array.ConvertAll(commands, static one => new ReadOnlyMemory<byte>(one.Encode()));
             using var poll = new ReplicaPoll(
                 context,
-                context.Info.Address(operations, context.Info.PlaceOf(ILedger.ServiceName))
+                context.Info.Address(operations, context.Info.IndexOfService(ILedger.ServiceName))
             );
             while (context == current() && !poll.IsRefused)
             {

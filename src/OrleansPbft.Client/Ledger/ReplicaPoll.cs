@@ -11,7 +11,7 @@ internal sealed class ReplicaPoll : IReplyHandler, IDisposable
     private readonly ClientContext _context;
     private readonly Read _read;
     private readonly Channel<ReadReply> _replies = Channel.CreateUnbounded<ReadReply>();
-    private ulong _expected; // one reply of each replica for each asking, which bounds the channel
+    private ulong _expected; // one reply of each replica in each round, which bounds the channel
     private ReplicaSet _answered;
     private ReplicaSet _refusing;
     private volatile bool _isClosed;
@@ -30,7 +30,6 @@ internal sealed class ReplicaPoll : IReplyHandler, IDisposable
 
     /// <summary>Asks those that have not answered yet, and passes their answers on until it is time to ask again.</summary>
     /// <param name="take">Gets a replica and its results, which are all done. Returns null if it needs more.</param>
-    /// <param name="cancellationToken">Stops waiting.</param>
     /// <returns>What that returned; null if it still needs more.</returns>
     public async Task<T?> AskAsync<T>(
         Func<ReplicaId, ImmutableArray<OperationResult>, T?> take,
@@ -89,8 +88,9 @@ internal sealed class ReplicaPoll : IReplyHandler, IDisposable
 
     public void OnConnected(ReplicaSet replicas)
     {
-        if ((replicas.Bits & Volatile.Read(ref _expected)) is > 0 and var to)
-            _context.Transport.Send(new(to), _read.Envelope, traceParent: null);
+        var to = new ReplicaSet(replicas.Bits & Volatile.Read(ref _expected));
+        if (to.Count > 0)
+            _context.Transport.Send(to, _read.Envelope, traceParent: null);
     }
 
     public void OnNotListed() => OnClosed();

@@ -6,7 +6,6 @@ namespace OrleansPbft.Client;
 
 /// <summary>Sends commands to the service that has a cluster's configuration.</summary>
 /// <remarks>Each method throws a <see cref="PbftException"/> as any call does, with the reason if the replicas refuse.</remarks>
-/// <param name="client">Sends them.</param>
 /// <param name="current">Gets the newest epoch that the client has followed.</param>
 internal sealed class ConfigurationClient(IPbftClient client, Func<ClusterConfiguration> current)
 {
@@ -26,10 +25,7 @@ internal sealed class ConfigurationClient(IPbftClient client, Func<ClusterConfig
         Decode(await _service.SubmitAsync([command.Encode()], cancellationToken));
 
     /// <summary>Has an epoch replace a member's voting key. If the epoch changes meanwhile, it signs the request again.</summary>
-    /// <param name="member">The member's name.</param>
-    /// <param name="admin">The key of its administrator.</param>
     /// <param name="createKey">Makes the new key. It is called once, and only after a quorum has shown that it works.</param>
-    /// <param name="cancellationToken">Stops waiting.</param>
     public async Task RenewVotingKeyAsync(
         string member,
         KeyPair admin,

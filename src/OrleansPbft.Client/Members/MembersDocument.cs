@@ -4,8 +4,6 @@ using OrleansPbft.Cryptography;
 namespace OrleansPbft.Client;
 
 /// <summary>The JSON of <c>GET /v1/members</c>: the members, the open proposals and the past epochs, for people.</summary>
-/// <param name="ClusterId">The cluster's id.</param>
-/// <param name="Epoch">The current epoch.</param>
 /// <param name="Quorum">How many administrators must approve a proposal.</param>
 /// <param name="Members">In the order of their replicas' ids.</param>
 /// <param name="Settings">The options, the clients, the role authority and the program.</param>
@@ -111,7 +109,6 @@ internal sealed record ProposalDocument(string Id, string[] Changes, string[] Ap
 }
 
 /// <summary>The beginning of an epoch.</summary>
-/// <param name="Epoch">Its number.</param>
 /// <param name="Sequence">The checkpoint at which it starts.</param>
 /// <param name="Time">The agreed time there.</param>
 /// <param name="Changes">A line for each setting that changed.</param>

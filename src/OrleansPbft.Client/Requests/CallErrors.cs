@@ -11,13 +11,18 @@ internal sealed class CallErrors(Func<ClientContext> context)
     public PbftException Closed(bool wasSent) =>
         new PbftConnectionException(context().Transport.Problem ?? "The connection was closed.", wasSent);
 
-    /// <summary>For a call whose time is over.</summary>
-    /// <param name="call">The call.</param>
+    public PbftException QueueFull() =>
+        new PbftBusyException(
+            $"This client already has {context().Options.MaxWaitingCalls} requests waiting.",
+            context().Options.RetransmitAfter,
+            mayHaveExecuted: false
+        );
+
     /// <param name="retryAfter">How long a busy cluster has advised to wait; zero if it has not.</param>
     public PbftException TimedOut(PendingCall call, TimeSpan retryAfter)
     {
         var seconds = $"{call.Timeout.TotalSeconds:0.###} s";
-        var fate = call.WasSent
+        var outcome = call.WasSent
             ? "The outcome is unknown: the operations may have been executed, or may be yet."
             : "Nothing was executed.";
         if (context().Transport.State != TransportState.Connected)
@@ -29,13 +34,13 @@ internal sealed class CallErrors(Func<ClientContext> context)
         }
 
         if (retryAfter > TimeSpan.Zero)
-            return new PbftBusyException($"The cluster was too busy for {seconds}. {fate}", retryAfter, call.WasSent);
+            return new PbftBusyException($"The cluster was too busy for {seconds}. {outcome}", retryAfter, call.WasSent);
         if (call.Request?.Session.Machine.FindDisagreement(call.Request.Number, out _) is { } operation)
             return Disagreement(operation);
         return new PbftTimeoutException(
             call.WasSent
-                ? $"Fewer than {context().Cluster.WeakQuorum} replicas gave the same answer within {seconds}. {fate}"
-                : $"The request timed out after {seconds} in the client's queue. {fate}",
+                ? $"Fewer than {context().Cluster.WeakQuorum} replicas gave the same answer within {seconds}. {outcome}"
+                : $"The request timed out after {seconds} in the client's queue. {outcome}",
             call.WasSent,
             LastFailure.At >= call.Submitted ? LastFailure.Failure : null
         );

@@ -5,8 +5,6 @@ namespace OrleansPbft.Client;
 /// <summary>
 /// The calls that wait for a request or a read. It decides which of them share one (ADR 0032). Its owner's lock guards it.
 /// </summary>
-/// <param name="context">Gets the current epoch.</param>
-/// <param name="gate">The owner's lock.</param>
 /// <param name="onResumed">Is called without the lock when <see cref="IsPaused"/> has ended.</param>
 internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, Action onResumed)
     where TCall : QueuedCall
@@ -23,17 +21,17 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
     public bool IsNearlyFull => 2 * Count > _maxShared;
 
     /// <summary>True if the first call could share its request with calls that are still to come.</summary>
-    public bool IsFirstShared => _calls.First?.Value is { GoesAlone: false } first && MayShare(first);
+    public bool IsFirstShared => _calls.First?.Value is { NeedsOwnRequest: false } first && MayShare(first);
 
     /// <summary>
-    /// True until callers that were answered together have had their turn. They usually call again at once, and without
+    /// True until callers that were answered together have run. They usually call again at once, and without
     /// a pause the first of them would get a request of its own.
     /// </summary>
     public bool IsPaused { get; private set; }
 
     public IEnumerable<TCall> Calls => _calls.Cast<TCall>();
 
-    public void Add(TCall call) => call.Place = _calls.AddLast(call);
+    public void Add(TCall call) => call.Node = _calls.AddLast(call);
 
     /// <summary>Puts calls that were certainly not executed before all that wait.</summary>
     public void Requeue(TCall[] calls)
@@ -41,15 +39,15 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
         for (var i = calls.Length - 1; i >= 0; i--)
         {
             if (!calls[i].HasEnded)
-                calls[i].Place = _calls.AddFirst(calls[i]);
+                calls[i].Node = _calls.AddFirst(calls[i]);
         }
     }
 
     public void Remove(QueuedCall call)
     {
-        if (call.Place is { } place)
-            _calls.Remove(place);
-        call.Place = null;
+        if (call.Node is { } node)
+            _calls.Remove(node);
+        call.Node = null;
     }
 
     /// <summary>Takes the first call, and those after it that fit into its request.</summary>
@@ -57,14 +55,14 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
     public TCall[] Take(out bool isShared)
     {
         isShared = MayShare(_calls.First!.Value);
-        var most = isShared && !_calls.First.Value.GoesAlone ? _maxShared : 1;
+        var limit = isShared && !_calls.First.Value.NeedsOwnRequest ? _maxShared : 1;
         List<TCall> taken = [];
         var bytes = 0L;
-        for (var place = _calls.First; place is not null && taken.Count < most; )
+        for (var node = _calls.First; node is not null && taken.Count < limit; )
         {
-            var call = place.Value;
-            place = place.Next;
-            if (taken.Count > 0 && (!MayShare(call) || call.GoesAlone))
+            var call = node.Value;
+            node = node.Next;
+            if (taken.Count > 0 && (!MayShare(call) || call.NeedsOwnRequest))
                 continue;
             bytes += call.Operations[0].Length;
             if (taken.Count > 0 && context().RequestBytes(taken.Count + 1, bytes) > context().Protocol.MaxRequestBytes)
@@ -92,7 +90,7 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
 
         if (!MayShare(calls[0]))
             return;
-        calls[0].GoesAlone = true; // if it is still unanswered, it had nearly all the room
+        calls[0].NeedsOwnRequest = true; // if it is still unanswered, it had nearly all the room
         Requeue(calls);
         AdjustSize(calls.Length, outcome);
         if (IsPaused || calls.Length == 1)
@@ -111,8 +109,8 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
                 (fitted, bytes) = (fitted + 1, bytes + result.Data.Length);
         }
 
-        var most = fitted < calls ? fitted : Math.Min(2 * _maxShared, (long)fitted * limits.MaxResultBytes / bytes);
-        _maxShared = (int)Math.Clamp(most, 1, limits.MaxOperationsPerRequest);
+        var limit = fitted < calls ? fitted : Math.Min(2 * _maxShared, (long)fitted * limits.MaxResultBytes / bytes);
+        _maxShared = (int)Math.Clamp(limit, 1, limits.MaxOperationsPerRequest);
     }
 
     private void ResumeAfter(int yields) => ThreadPool.UnsafeQueueUserWorkItem(Resume, yields, preferLocal: false);

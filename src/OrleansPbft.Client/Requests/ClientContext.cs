@@ -8,11 +8,11 @@ internal sealed class ClientContext
 {
     private readonly ClientSigner _withoutMacs;
 
-    /// <summary>Takes the key's mailbox from the route. The caller returns it.</summary>
+    /// <summary>Rents the key's mailbox from the route. The caller returns it.</summary>
     public ClientContext(EpochRoute route, KeyPair keyPair, PbftClientOptions options, ClientClock clock)
     {
         (Info, Transport, Options, Clock) = (route.Cluster, route.Transport, options, clock);
-        Mailbox = route.Mailboxes.Take(keyPair);
+        Mailbox = route.Mailboxes.Rent(keyPair);
         Signer = new(Info.Membership.Id, keyPair, Mailbox.Limits, sessions: Mailbox.Sessions);
         _withoutMacs = new(Info.Membership.Id, keyPair, Mailbox.Limits);
     }

@@ -23,17 +23,14 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
     private ulong _lost;
 
     /// <summary>Makes a mailbox and begins to receive.</summary>
-    /// <param name="cluster">The cluster that replies.</param>
     /// <param name="keyPair">The key that the replies are for. Not disposed with this.</param>
-    /// <param name="transport">Receives the replies.</param>
-    /// <param name="verifier">Verifies signatures.</param>
-    /// <param name="sessions">The session keys; null if everything is signed. Disposed with this.</param>
+    /// <param name="sessions">Disposed with this.</param>
     public ClientMailbox(
         ClusterInfo cluster,
         KeyPair keyPair,
         IClusterTransport transport,
         SignatureVerifier verifier,
-        SessionKeys? sessions
+        SessionKeys sessions
     )
     {
         _cluster = cluster;
@@ -44,16 +41,13 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
         _attachment = transport.Attach(_client, this);
     }
 
-    /// <summary>The session keys; null if everything is signed.</summary>
-    public SessionKeys? Sessions { get; }
+    public SessionKeys Sessions { get; }
 
     /// <summary>The replicas that the transport cannot reach, although it may reach others.</summary>
     public ReplicaSet Lost => new(Volatile.Read(ref _lost));
 
-    /// <summary>The limits for messages.</summary>
     public WireLimits Limits => _verifier.Limits;
 
-    /// <inheritdoc/>
     public bool IsWaiting => Array.Exists(_handlers, static handler => handler.IsWaiting);
 
     /// <summary>How many sessions are open.</summary>
@@ -84,7 +78,6 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
     /// <summary>Forgets a session.</summary>
     public void Close(SessionId session) => _bySession.TryRemove(session, out _);
 
-    /// <inheritdoc/>
     public void OnEnvelope(ReadOnlyMemory<byte> envelope)
     {
         // Only f + 1 of the 3f + 1 replies are needed. The others are dropped here, before they cost a verification.
@@ -125,12 +118,11 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
         }
     }
 
-    /// <inheritdoc/>
     public void OnConnected(ReplicaSet replicas)
     {
         Interlocked.And(ref _lost, ~replicas.Bits);
         // First, because requests can have MACs only after the replicas have answered this.
-        Sessions?.Announce(replicas);
+        Sessions.Announce(replicas);
         foreach (var handler in _handlers)
         {
             handler.OnConnected(replicas);
@@ -138,7 +130,6 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
         }
     }
 
-    /// <inheritdoc/>
     public void OnLost(ReplicaSet replicas)
     {
         Interlocked.Or(ref _lost, replicas.Bits);
@@ -146,32 +137,28 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
             handler.OnLost();
     }
 
-    /// <inheritdoc/>
     public void OnNotListed()
     {
         foreach (var handler in _handlers)
             handler.OnNotListed();
     }
 
-    /// <inheritdoc/>
     public void OnClosed()
     {
         foreach (var handler in _handlers)
             handler.OnClosed();
     }
 
-    /// <inheritdoc/>
     public void OnFailed(Exception failure)
     {
         foreach (var handler in _handlers)
             handler.OnFailed(failure);
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         _attachment.Dispose();
-        Sessions?.Dispose();
+        Sessions.Dispose();
     }
 
     private bool IsWanted(MessageKind kind, RequestId request)

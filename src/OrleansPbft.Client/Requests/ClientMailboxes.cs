@@ -7,38 +7,23 @@ namespace OrleansPbft.Client;
 /// The mailboxes of one connection, one for each key. Clients with the same key share a mailbox and its session keys.
 /// Thread-safe.
 /// </summary>
-internal sealed class ClientMailboxes : IEnvelopeSink
+internal sealed class ClientMailboxes(
+    ClusterInfo cluster,
+    IClusterTransport transport,
+    SignatureVerifier verifier,
+    TimeProvider? time
+) : IEnvelopeSink
 {
-    private readonly ClusterInfo _cluster;
-    private readonly IClusterTransport _transport;
-    private readonly SignatureVerifier _verifier;
-    private readonly TimeProvider _time;
     private readonly Lock _gate = new();
     private readonly Dictionary<PublicKey, (ClientMailbox Mailbox, int Users)> _byKey = []; // guarded by _gate
 
-    public ClientMailboxes(
-        ClusterInfo cluster,
-        IClusterTransport transport,
-        SignatureVerifier verifier,
-        TimeProvider? time
-    )
-    {
-        ArgumentNullException.ThrowIfNull(cluster);
-        ArgumentNullException.ThrowIfNull(transport);
-        ArgumentNullException.ThrowIfNull(verifier);
-        _cluster = cluster;
-        _transport = transport;
-        _verifier = verifier;
-        _time = time ?? TimeProvider.System;
-    }
-
     /// <summary>Gets the mailbox of a key for one more client.</summary>
-    public ClientMailbox Take(KeyPair keyPair)
+    public ClientMailbox Rent(KeyPair keyPair)
     {
         lock (_gate)
         {
             if (!_byKey.TryGetValue(keyPair.PublicKey, out var shared))
-                shared.Mailbox = new(_cluster, keyPair, _transport, _verifier, SessionsOf(keyPair));
+                shared.Mailbox = new(cluster, keyPair, transport, verifier, CreateSessions(keyPair));
             _byKey[keyPair.PublicKey] = (shared.Mailbox, shared.Users + 1);
             return shared.Mailbox;
         }
@@ -63,18 +48,16 @@ internal sealed class ClientMailboxes : IEnvelopeSink
     }
 
     public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
-        _transport.Send(ReplicaSet.Empty.With(to), envelope, traceParent);
+        transport.Send(ReplicaSet.Empty.With(to), envelope, traceParent);
 
     public void ToClient(ClientId to, ReadOnlyMemory<byte> envelope)
     {
         // Clients send nothing to clients.
     }
 
-    private SessionKeys? SessionsOf(KeyPair keyPair)
+    private SessionKeys CreateSessions(KeyPair keyPair)
     {
-        if (_cluster.Options.Authentication != AuthenticationMode.Macs)
-            return null;
-        var sessions = SessionKeys.OfClient(_cluster.Membership.Id, _cluster.Cluster.Replicas, keyPair, time: _time);
+        var sessions = SessionKeys.OfClient(cluster.Membership.Id, cluster.Cluster.Replicas, keyPair, time: time);
         sessions.Attach(this);
         return sessions;
     }

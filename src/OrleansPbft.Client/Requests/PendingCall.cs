@@ -18,11 +18,11 @@ internal abstract class QueuedCall(ReadOnlyMemory<byte>[] operations, Instant su
     public Instant Deadline { get; } =
         timeout == System.Threading.Timeout.InfiniteTimeSpan ? Instant.Never : submitted.Plus(timeout);
 
-    /// <summary>Its place among the calls that wait; null while it is under way.</summary>
-    public LinkedListNode<QueuedCall>? Place { get; set; }
+    /// <summary>Its node in the queue; null while it is under way.</summary>
+    public LinkedListNode<QueuedCall>? Node { get; set; }
 
-    /// <summary>True if its result needs a whole request.</summary>
-    public bool GoesAlone { get; set; }
+    /// <summary>True if its result is too large to share a request.</summary>
+    public bool NeedsOwnRequest { get; set; }
 
     public bool HasEnded => Task.IsCompleted;
 
@@ -55,7 +55,7 @@ internal sealed class PendingCall(
     /// <summary>Ends the call with its results, unless it has ended already.</summary>
     public void Accept(BundleOutcome outcome, Instant now)
     {
-        if (Task.IsCompleted)
+        if (HasEnded)
             return;
         Cancellation.Unregister();
         CallSpans.OnAccepted(this, outcome, now);
@@ -68,12 +68,12 @@ internal sealed class PendingCall(
 /// dispatcher guards its fields.
 /// </summary>
 /// <remarks>
-/// It is also the work item that authenticates the request. Signing takes longer than everything else here, so it has
-/// its own turn on the thread pool.
+/// It is also the work item that authenticates the request. Signing takes longer than everything else here, so it runs
+/// by itself on the thread pool.
 /// </remarks>
-internal sealed class OpenRequest(SessionInUse session, long number, PendingCall[] calls) : IThreadPoolWorkItem
+internal sealed class OpenRequest(ActiveSession session, long number, PendingCall[] calls) : IThreadPoolWorkItem
 {
-    public SessionInUse Session => session;
+    public ActiveSession Session => session;
 
     public long Number => number;
 
@@ -86,7 +86,7 @@ internal sealed class OpenRequest(SessionInUse session, long number, PendingCall
     /// <summary>How many of its calls wait for the answer. At 0 it is never sent again.</summary>
     public int Waiting { get; set; } = calls.Length;
 
-    /// <summary>What it carries; none until <see cref="Close"/>.</summary>
+    /// <summary>What it carries; none until <see cref="Seal"/>.</summary>
     public ReadOnlyMemory<byte>[] Operations { get; private set; } = [];
 
     /// <summary>The trace context to send along: that of its first call that is recorded. Null if none is.</summary>
@@ -112,12 +112,12 @@ internal sealed class OpenRequest(SessionInUse session, long number, PendingCall
     public TimeSpan RetryAfter { get; set; }
 
     /// <summary>Fixes what the request will carry: the calls that still wait, of which there is at least one.</summary>
-    public void Close()
+    public void Seal()
     {
         if (Operations.Length > 0)
             return;
         if (Waiting < Calls.Length)
-            Calls = Array.FindAll(Calls, static call => !call.Task.IsCompleted);
+            Calls = Array.FindAll(Calls, static call => !call.HasEnded);
         Operations = Calls is [var only] ? only.Operations : Array.ConvertAll(Calls, static call => call.Operations[0]);
     }
 

@@ -4,7 +4,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Has a client's queries answered without ordering. <see cref="QuorumRead"/> makes the decisions. Thread-safe.
+/// Sends a client's queries as READs, without ordering. <see cref="QuorumRead"/> makes the decisions. Thread-safe.
 /// </summary>
 /// <remarks>
 /// Concurrent queries share a READ (ADR 0032). A query joins only one that has not been sent, so it sees all that ended

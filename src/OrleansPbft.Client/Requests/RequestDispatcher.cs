@@ -5,7 +5,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Has a client's calls ordered: puts them into requests, signs and sends those, and ends each call. Thread-safe.
+/// Submits a client's calls: puts them into requests, signs and sends those, and ends each call. Thread-safe.
 /// </summary>
 /// <remarks>
 /// <see cref="ClientSession"/> makes the decisions of the protocol. Signing and sending happen outside the lock.
@@ -20,7 +20,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     private readonly SessionIdSource _sessionIds;
 
     // The last takes new requests; the others still have some in flight.
-    private readonly List<SessionInUse> _sessions = [];
+    private readonly List<ActiveSession> _sessions = [];
     private readonly List<ClientEffect> _effects = [];
     private volatile ClientContext _context;
     private ClientSessionOptions _sessionOptions;
@@ -53,9 +53,9 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     }
 
     /// <summary>
-    /// How far the numbers may run ahead of an unanswered request that calls could share. Replicas keep the largest
-    /// results of that many, so no caller loses its result because of other callers. A request costs as much as hundreds
-    /// of calls in it, so few calls wait earlier.
+    /// How far request numbers may run ahead of the oldest unanswered shared request: 2, so that calls gather, or up to
+    /// 4 while enough wait to fill a request. It never exceeds the number of largest results that replicas keep for a
+    /// session, unless that is 1, so no caller loses its result because of other callers.
     /// </summary>
     private int Window =>
         _queue.IsNearlyFull
@@ -67,7 +67,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     private PendingCall[] Calls =>
         [
             .. _queue.Calls,
-            .. Requests.SelectMany(static request => request.Calls).Where(static call => !call.Task.IsCompleted),
+            .. Requests.SelectMany(static request => request.Calls).Where(static call => !call.HasEnded),
         ];
 
     /// <summary>
@@ -104,17 +104,9 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             if (!_queue.IsPaused)
                 StartRequests(now, authenticatedByCaller: call);
             authenticateHere = call.Request;
-            if (authenticateHere is null && _context.Options.MaxWaitingCalls is var most && _queue.Count > most)
-            {
-                return Fail(
-                    call,
-                    new PbftBusyException(
-                        $"This client already has {most} requests waiting.",
-                        _context.Options.RetransmitAfter,
-                        mayHaveExecuted: false
-                    )
-                );
-            }
+            var isQueued = call.Request is null;
+            if (isQueued && _queue.Count > _context.Options.MaxWaitingCalls)
+                return Fail(call, _errors.QueueFull());
 
             _timer.FireBy(call.Deadline, now);
             call.Cancellation = cancellationToken.UnsafeRegister(
@@ -156,7 +148,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         {
             if (request.Waiting == 0)
                 return; // it was given up meanwhile
-            request.Close();
+            request.Seal();
             context = _context;
         }
 
@@ -221,13 +213,9 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             // A request that waited for the connection until its session expired would be refused, perhaps with an
             // unknown outcome.
             var wallTime = ReadWallClock(_context.Now);
-            foreach (
-                var stale in Requests
-                    .Where(one => !one.WasSent && _sessionIds.IsAboutToExpire(one.Session.Machine.Id, wallTime))
-                    .Reverse()
-                    .ToArray()
-            )
-                Abandon(stale);
+            var stale = Requests.Where(one => !one.WasSent && _sessionIds.IsAboutToExpire(one.Session.Machine.Id, wallTime));
+            foreach (var request in stale.Reverse().ToArray())
+                Abandon(request);
             requests = [.. Requests];
             StartRequests(_context.Now);
         }
@@ -263,8 +251,11 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     /// <summary>Makes requests of the waiting calls, as far as there is room.</summary>
     private void StartRequests(Instant now, PendingCall? authenticatedByCaller = null)
     {
-        while (_queue.Count > 0 && CurrentSession(now) is var session && session.HasRoom(Window))
+        while (_queue.Count > 0)
         {
+            var session = CurrentSession(now);
+            if (!session.HasRoom(Window))
+                return;
             var calls = _queue.Take(out var isShared);
             var request = new OpenRequest(session, session.Machine.Begin(now, _effects), calls);
             session.Add(request, isShared);
@@ -277,7 +268,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     /// <summary>
     /// Returns the session for new requests. Begins another one if the last is refused, used up or about to expire.
     /// </summary>
-    private SessionInUse CurrentSession(Instant now)
+    private ActiveSession CurrentSession(Instant now)
     {
         var (last, wallTime) = (_sessions.LastOrDefault(), ReadWallClock(now));
         if (
@@ -286,7 +277,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         )
             return last;
         var id = _sessionIds.Next(wallTime, RandomNumberGenerator.GetInt32(int.MaxValue));
-        var session = new SessionInUse(new(_context.Signer.Client, _sessionOptions, id, last?.Machine));
+        var session = new ActiveSession(new(_context.Signer.Client, _sessionOptions, id, last?.Machine));
         session.Machine.OnLost(now, _context.Mailbox.Lost, _effects);
         _context.Mailbox.Open(id, this);
         _sessions.Add(session);
@@ -295,7 +286,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         return session;
     }
 
-    private void DropIfDrained(SessionInUse session)
+    private void DropIfDrained(ActiveSession session)
     {
         if (session.InFlight.Count > 0 || session == _sessions[^1])
             return;
@@ -307,7 +298,6 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     /// Sends a request. It counts as sent just before it leaves, so no caller is told wrongly that nothing was
     /// executed.
     /// </summary>
-    /// <param name="request">The request.</param>
     /// <param name="to">The replicas that get it; null for those that its session chose last.</param>
     private void Send(OpenRequest request, ReplicaSet? to)
     {
@@ -360,7 +350,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         StepSessions((machine, now) => machine.Tick(now, _effects));
     }
 
-    /// <summary>Tells all sessions something, and sends again what they say.</summary>
+    /// <summary>Steps all sessions, and retransmits the requests that they name.</summary>
     private void StepSessions(Action<ClientSession, Instant> step)
     {
         List<(OpenRequest Request, ReplicaSet To)> resend = [];
@@ -381,7 +371,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     }
 
     /// <summary>Handles the effects of a session's last step. Returns the reply that it has accepted, if any.</summary>
-    private AcceptedReply? TakeEffects(SessionInUse session, Instant now, List<(OpenRequest, ReplicaSet)>? resend)
+    private AcceptedReply? TakeEffects(ActiveSession session, Instant now, List<(OpenRequest, ReplicaSet)>? resend)
     {
         AcceptedReply? accepted = null;
         foreach (var effect in _effects)
@@ -464,7 +454,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     {
         lock (_gate)
         {
-            if (call.Task.IsCompleted)
+            if (call.HasEnded)
                 return;
             CallSpans.OnCancelled(call);
             call.TrySetCanceled(token);
@@ -487,7 +477,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
 
     private Task<BundleOutcome> Fail(PendingCall call, Exception cause)
     {
-        if (call.Task.IsCompleted)
+        if (call.HasEnded)
             return call.Task!;
         call.Cancellation.Unregister(); // Dispose would wait for a callback, which may wait for the lock
         _spans.OnFailed(call, cause, _context.Now);
@@ -507,12 +497,12 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     private void Withdraw(PendingCall call)
     {
         _queue.Remove(call);
-        if (
-            call.Request is not { } request
-            || (--request.Waiting > 0 && request is not { WasSent: false, Operations.Length: > 0 })
-        )
+        if (call.Request is not { } request)
             return;
-        Abandon(request);
+        request.Waiting--;
+        var isSealedButUnsent = request is { WasSent: false, Operations.Length: > 0 };
+        if (request.Waiting == 0 || isSealedButUnsent)
+            Abandon(request);
     }
 
     /// <summary>

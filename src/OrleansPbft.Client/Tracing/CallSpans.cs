@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Client;
 
@@ -10,7 +11,7 @@ internal sealed class CallSpans
     private const int MaxRetransmissions = 32;
 
     // Failed calls get a span even if they were not chosen for tracing, but only this many in a second.
-    private readonly TraceBudget _failures = new(10);
+    private readonly TokenBucket _failures = new(burst: 10, perSecond: 10, TimeSpan.MicrosecondsPerSecond);
 
     /// <summary>Begins the span of a call: in the caller's trace if that is recorded, or in a new one if the call is
     /// sampled. Otherwise returns null.</summary>

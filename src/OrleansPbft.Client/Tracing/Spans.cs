@@ -12,12 +12,7 @@ internal static class Spans
     /// Begins a span under exactly this parent; null if nobody records it. It does not become
     /// <see cref="Activity.Current"/>.
     /// </summary>
-    /// <param name="source">The source of the span.</param>
-    /// <param name="name">The name of the span.</param>
-    /// <param name="kind">OpenTelemetry's kind of span.</param>
     /// <param name="parent">Its parent, or the trace that it begins. Default for a new trace.</param>
-    /// <param name="began">When it began; now by default.</param>
-    /// <param name="links">Links to related spans.</param>
     public static Activity? Begin(
         ActivitySource source,
         string name,

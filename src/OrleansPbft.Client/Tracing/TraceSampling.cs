@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Client;
 
@@ -12,8 +13,11 @@ namespace OrleansPbft.Client;
 /// </remarks>
 internal static class TraceSampling
 {
-    // The bits of the ratio, so that reads and writes are atomic. NaN if the listeners' samplers decide.
-    private static long _ratio = BitConverter.DoubleToInt64Bits(double.NaN);
+    /// <summary>The most traces that others can make a replica record in a second.</summary>
+    public const int MaxPerSecond = 100;
+
+    // NaN if the samplers of the listeners decide.
+    private static double _ratio = double.NaN;
 
     /// <summary>
     /// The share of requests that begin a trace, from 0 (none) to 1 (all). Null, the default, leaves the choice to the
@@ -22,19 +26,21 @@ internal static class TraceSampling
     /// <exception cref="ArgumentOutOfRangeException">The ratio is below 0 or above 1.</exception>
     public static double? Ratio
     {
-        get =>
-            Volatile.Read(ref _ratio) is var bits
-            && BitConverter.Int64BitsToDouble(bits) is var ratio
-            && !double.IsNaN(ratio)
-                ? ratio
-                : null;
+        get
+        {
+            var ratio = Volatile.Read(ref _ratio);
+            return double.IsNaN(ratio) ? null : ratio;
+        }
         set
         {
             if (value is { } ratio && !(ratio is >= 0 and <= 1))
                 throw new ArgumentOutOfRangeException(nameof(value), value, "The ratio must be 0 to 1.");
-            Volatile.Write(ref _ratio, BitConverter.DoubleToInt64Bits(value ?? double.NaN));
+            Volatile.Write(ref _ratio, value ?? double.NaN);
         }
     }
+
+    /// <summary>Makes the limiter for <see cref="MaxPerSecond"/>. It takes the time in microseconds.</summary>
+    public static TokenBucket CreateLimiter() => new(MaxPerSecond, MaxPerSecond, TimeSpan.MicrosecondsPerSecond);
 
     /// <summary>
     /// Decides whether a request without a trace begins one, and makes the parent of its first span. Allocates nothing

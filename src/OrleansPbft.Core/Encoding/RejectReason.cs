@@ -67,9 +67,6 @@ internal enum RejectReason : byte
     /// <summary>The client is not on the list of those allowed.</summary>
     ClientNotAllowed,
 
-    /// <summary>A MAC or a session key in a cluster whose replicas sign everything.</summary>
-    WrongMode,
-
     /// <summary>
     /// The receiver does not know the session key of the MAC, or no longer. Both sides then tell each other their keys.
     /// </summary>

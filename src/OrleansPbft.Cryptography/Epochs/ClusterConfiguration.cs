@@ -116,7 +116,7 @@ internal sealed class ClusterConfiguration
     /// <summary>Makes a founding document.</summary>
     /// <param name="members">The founders.</param>
     /// <param name="service">The names of the services, with commas.</param>
-    /// <param name="options">Only the <see cref="ClusterParameters"/> and the mode of authentication are used.</param>
+    /// <param name="options">Only the <see cref="ClusterParameters"/> are used.</param>
     /// <param name="clients">The first clients; none if all are served.</param>
     /// <param name="more">Further settings, such as the role authority and the program.</param>
     /// <inheritdoc cref="ClusterConfiguration(ConfigurationChanges)"/>
@@ -141,11 +141,9 @@ internal sealed class ClusterConfiguration
 
     /// <summary>The settings that a configuration has of these options.</summary>
     public static IEnumerable<KeyValuePair<string, string>> SettingsOf(ProtocolOptions options) =>
-        ClusterParameters
-            .Names.Zip(ClusterParameters.ValuesOf(options), static (name, value) =>
-                KeyValuePair.Create(Setting.Option + name, Format(value))
-            )
-            .Append(new(Setting.Authentication, options.Authentication.ToString()));
+        ClusterParameters.Names.Zip(ClusterParameters.ValuesOf(options), static (name, value) =>
+            KeyValuePair.Create(Setting.Option + name, Format(value))
+        );
 
     /// <summary>The member of this name; null if there is none.</summary>
     public Member? Find(string name) => Members.FirstOrDefault(one => one.Name == name);
@@ -226,15 +224,9 @@ internal sealed class ClusterConfiguration
 
     private ProtocolOptions ReadOptions()
     {
-        var mode = Text(Setting.Authentication);
-        Require(
-            Enum.GetNames<AuthenticationMode>().Contains(mode),
-            $"The mode of authentication ('{mode}') must be one of {string.Join(", ", Enum.GetNames<AuthenticationMode>())}."
-        );
         var options = ClusterParameters.OptionsOf(
             new(Members.Length),
-            [.. ClusterParameters.Names.Select(name => (int)Math.Min(int.MaxValue, Number(Setting.Option + name)))],
-            Enum.Parse<AuthenticationMode>(mode)
+            [.. ClusterParameters.Names.Select(name => (int)Math.Min(int.MaxValue, Number(Setting.Option + name)))]
         );
         var problems = options.Problems();
         Require(problems.Count == 0, string.Join(' ', problems));

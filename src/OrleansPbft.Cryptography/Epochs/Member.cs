@@ -35,7 +35,6 @@ internal static class Setting
     public const string Cluster = "cluster";
     public const string Members = "members";
     public const string Service = "service";
-    public const string Authentication = "authentication";
     public const string RoleAuthority = "roleAuthority";
     public const string RecoveredFrom = "recovered:from";
     public const string RecoveredSequence = "recovered:sequence";

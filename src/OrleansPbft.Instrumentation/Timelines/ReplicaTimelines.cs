@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
 using OrleansPbft.EventLoop;
 using OrleansPbft.Instrumentation.Rates;
 
@@ -37,7 +38,7 @@ internal sealed class ReplicaTimelines
     private readonly ActivitySource _source;
 
     // Guarded by _gate, as are all fields below.
-    private readonly TraceBudget _budget = new(TraceBudget.MaxBatchesPerSecond);
+    private readonly TokenBucket _budget = TraceSampling.CreateLimiter();
     private readonly Lock _gate = new();
     private readonly TimelineRing<SlotTimeline> _slots;
     private readonly TimelineRing<ViewTimeline> _views;

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.Instrumentation.Tracing;
 
@@ -22,7 +23,7 @@ internal sealed class RequestTraces(ActivitySource source, bool beginsTraces)
     private const int MaxCount = 256;
 
     private readonly OrderedDictionary<RequestId, RequestTrace> _traces = [];
-    private readonly TraceBudget _budget = new(TraceBudget.MaxBatchesPerSecond);
+    private readonly TokenBucket _budget = TraceSampling.CreateLimiter();
 
     /// <summary>How many traces are remembered.</summary>
     public int Count => _traces.Count;

@@ -26,10 +26,10 @@ internal sealed class EventStreams : IDisposable
     private readonly CurrentEpoch _epochs;
     private readonly TimeProvider _time;
     private readonly CancellationToken _stopping;
-    private readonly SharedAnswer _status;
-    private readonly SharedAnswer _live;
-    private readonly SharedAnswer _trace; // empty if there is no trace yet
-    private readonly int _most;
+    private readonly CachedResponse _status;
+    private readonly CachedResponse _live;
+    private readonly CachedResponse _trace; // empty if there is no trace yet
+    private readonly int _maxStreams;
     private int _streams;
 
     public EventStreams(
@@ -43,7 +43,7 @@ internal sealed class EventStreams : IDisposable
         _epochs = epochs;
         _time = time;
         _stopping = lifetime.ApplicationStopping;
-        _most = http.MaxEventStreams;
+        _maxStreams = http.MaxEventStreams;
         _status = new(Interval, time, async () =>
             Encode(await status.ReadAsync(_stopping), StatusJson.Default.StatusDocument)
         );
@@ -64,7 +64,7 @@ internal sealed class EventStreams : IDisposable
     /// </summary>
     public bool TryEnter()
     {
-        if (Interlocked.Increment(ref _streams) <= _most)
+        if (Interlocked.Increment(ref _streams) <= _maxStreams)
             return true;
         Leave();
         return false;
@@ -75,16 +75,15 @@ internal sealed class EventStreams : IDisposable
     /// <summary>Makes the answer for a listener who is not admitted.</summary>
     public IResult Refuse(HttpResponse response)
     {
-        response.Headers.RetryAfter = 5.ToString(CultureInfo.InvariantCulture);
+        response.Headers.RetryAfter = "5";
         return ProblemMapper.Answer(
             StatusCodes.Status429TooManyRequests,
             "busy",
-            $"There are already {_most} listeners, the most that Pbft:Http:MaxEventStreams allows. Close one, or try again after the time in Retry-After."
+            $"There are already {_maxStreams} listeners, the most that Pbft:Http:MaxEventStreams allows. Close one, or try again after the time in Retry-After."
         );
     }
 
     /// <summary>Sends events to one listener, until it leaves or stops reading, or the silo or its epoch ends.</summary>
-    /// <param name="context">The listener's request.</param>
     /// <param name="after">The number of the last protocol event that it knows.</param>
     public async Task SendAsync(HttpContext context, long after)
     {
@@ -141,8 +140,8 @@ internal sealed class EventStreams : IDisposable
             listener.Add("trace", listener.Trace = trace);
 
         if (listener.Text.WrittenCount > 0)
-            listener.ToldAt = now;
-        else if (Listener.IsDue(ref listener.ToldAt, now, CommentInterval, _time))
+            listener.SentAt = now;
+        else if (Listener.IsDue(ref listener.SentAt, now, CommentInterval, _time))
             listener.Text.Write(": here\n\n"u8);
     }
 
@@ -177,7 +176,7 @@ internal sealed class EventStreams : IDisposable
 
         public long LiveAt;
 
-        public long ToldAt;
+        public long SentAt;
 
         public ArrayBufferWriter<byte> Text { get; } = new();
 

@@ -37,7 +37,7 @@ internal static class EventsApi
         int limit = EventListDocument.LimitDefault
     )
     {
-        if (TracesApi.FindOff(history) is { } off)
+        if (TracesApi.RefuseWithoutRecorder(history) is { } off)
             return off;
         if (limit is < 1 or > ProtocolHistory.EventsKept)
             throw new BadHttpRequestException($"limit ({limit}) must be 1 to {ProtocolHistory.EventsKept}.");

@@ -4,7 +4,7 @@ using OrleansPbft.Faults;
 namespace OrleansPbft.Silo.Api;
 
 /// <summary>
-/// <c>/v1/faults</c> and <c>/v1/replicas/{id}/fault</c>: makes replicas faulty on purpose, and heals them.
+/// <c>/v1/faults</c> and <c>/v1/replicas/{id}/fault</c>: injects faults into replicas, and clears them.
 /// </summary>
 /// <remarks>
 /// More than f faulty replicas are allowed, because people want to see a cluster break. The answer then has a warning.
@@ -13,18 +13,18 @@ internal static class FaultApi
 {
     public static void MapFaultApi(this IEndpointRouteBuilder endpoints)
     {
-        var group = endpoints.MapGroup("").WithTags("Faults on purpose").AddEndpointFilter(RequireEnabledAsync);
+        var group = endpoints.MapGroup("").WithTags("Fault injection").AddEndpointFilter(RequireEnabledAsync);
         group
             .MapGet(FaultsDocument.Path, ReadAllAsync)
             .Produces<FaultsDocument>()
             .ProducesFaultProblems()
-            .WithSummary("Which replicas are faulty on purpose, how many are tolerated, and which modes there are.");
+            .WithSummary("Which replicas have injected faults, how many are tolerated, and which modes there are.");
         group
             .MapGet("/v1/replicas/{id:int}/fault", ReadAsync)
             .Produces<FaultDocument>()
             .ProducesFaultProblems()
             .ProducesProblem(StatusCodes.Status404NotFound)
-            .WithSummary("The fault that one replica has on purpose.");
+            .WithSummary("The injected fault of one replica.");
         group
             .MapPost("/v1/replicas/{id:int}/fault", SetAsync)
             .Produces<FaultAnswer>()
@@ -46,7 +46,7 @@ internal static class FaultApi
     private static async Task<IResult> ReadAllAsync(ReplicaFaults faults, CancellationToken cancelled)
     {
         var replicas = await faults.ReadAsync(cancelled);
-        var (faulty, tolerated, warning) = faults.Judge(replicas);
+        var (faulty, tolerated, warning) = faults.Summarize(replicas);
         return TypedResults.Ok(
             new FaultsDocument
             {

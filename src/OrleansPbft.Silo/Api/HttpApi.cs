@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text.Json.Serialization;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Http.Metadata;
@@ -32,11 +31,13 @@ internal static class HttpApi
     /// </summary>
     private const int MaxReadAheadBytes = 64 << 10;
 
+    private static readonly TimeSpan HeadersTimeout = TimeSpan.FromSeconds(10);
+
     public static void AddHttpApi(this WebApplicationBuilder builder, HttpOptions http, bool isFederation)
     {
         var services = builder.Services;
         // A federation sets up each endpoint itself.
-        builder.LimitConnections(http, withPlaces: !isFederation);
+        builder.LimitConnections(http, onAllEndpoints: !isFederation);
         services.ConfigureHttpJsonOptions(static json =>
         {
             json.SerializerOptions.TypeInfoResolverChain.Insert(0, ApiJson.Default);
@@ -95,19 +96,19 @@ internal static class HttpApi
     }
 
     /// <summary>Limits what the connections of strangers can cost a server.</summary>
-    public static void LimitConnections(this WebApplicationBuilder builder, HttpOptions http, bool withPlaces)
+    public static void LimitConnections(this WebApplicationBuilder builder, HttpOptions http, bool onAllEndpoints)
     {
         builder.WebHost.ConfigureKestrel(kestrel =>
         {
             kestrel.AddServerHeader = false;
-            if (withPlaces)
+            if (onAllEndpoints)
             {
                 var addresses = builder.Configuration[WebHostDefaults.ServerUrlsKey]?.Split(';').Length ?? 1;
                 var maxConnections = OpenFileBudget.Fit(kestrel, http.MaxConnections, addresses);
                 kestrel.ConfigureEndpointDefaults(endpoint => endpoint.UsePbftPlaces(maxConnections));
             }
 
-            kestrel.Limits.RequestHeadersTimeout = http.HeadersTimeout;
+            kestrel.Limits.RequestHeadersTimeout = HeadersTimeout;
             kestrel.Limits.KeepAliveTimeout = http.KeepAliveTimeout;
         });
         builder.Services.Configure<SocketTransportOptions>(static sockets =>
@@ -147,15 +148,15 @@ internal static class HttpApi
     private static void Limit(RateLimiterOptions limiter, HttpOptions http)
     {
         limiter.RejectionStatusCode = StatusCodes.Status429TooManyRequests;
-        limiter.OnRejected = static (rejected, _) =>
+        limiter.OnRejected = (rejected, _) =>
         {
-            rejected.HttpContext.Response.Headers.RetryAfter = 1.ToString(CultureInfo.InvariantCulture);
+            rejected.HttpContext.Response.Headers.RetryAfter = "1";
             return new(
                 ProblemMapper.WriteAsync(
                     rejected.HttpContext,
                     StatusCodes.Status429TooManyRequests,
                     "busy",
-                    "This silo already has the most operations under way that Pbft:Http:MaxOperationsInFlight allows. Nothing was sent. Try again after the time in Retry-After."
+                    $"This silo has {http.MaxOperationsInFlight} operations under way, which is the limit (Pbft:Http:MaxOperationsInFlight). Nothing was sent. Try again after the time in Retry-After."
                 )
             );
         };

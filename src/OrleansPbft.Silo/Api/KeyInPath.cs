@@ -14,7 +14,6 @@ internal static class KeyInPath
     private const string Prefix = "/v1/kv/";
 
     /// <summary>Reads the key.</summary>
-    /// <param name="context">The request.</param>
     /// <param name="routed">
     /// The key as the framework decoded it, for servers that do not keep the original path.
     /// </param>
@@ -77,7 +76,8 @@ internal static class KeyInPath
     private static bool HasDotSegments(string target)
     {
         var path = target.AsSpan();
-        if (path.IndexOfAny('?', '#') is >= 0 and var end)
+        var end = path.IndexOfAny('?', '#');
+        if (end >= 0)
             path = path[..end];
         foreach (var range in path.Split('/'))
         {

@@ -26,5 +26,5 @@ internal static class LiveApi
     }
 
     private static IResult Measure(ProtocolHistory history) =>
-        TracesApi.FindOff(history) ?? TypedResults.Ok(history.Measure());
+        TracesApi.RefuseWithoutRecorder(history) ?? TypedResults.Ok(history.Measure());
 }

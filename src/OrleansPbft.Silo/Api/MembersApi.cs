@@ -18,7 +18,7 @@ internal static class MembersApi
             .WithSummary("The members, the open proposals and the past epochs, as this silo knows them.");
         group
             .MapGet(ClusterFile.EpochsPath, static (PbftCluster cluster, long from = 0) =>
-                TypedResults.Bytes(EpochCertificate.EncodePage(cluster.File?.PageFrom(from) ?? []), "application/json")
+                TypedResults.Bytes(cluster.EncodeEpochs(from), "application/json")
             )
             .AllowAnonymous()
             .WithSummary(

@@ -6,11 +6,13 @@ namespace OrleansPbft.Silo.Api;
 /// <summary>
 /// The clients that all callers of the HTTP API share. They take turns, so that signing uses all cores.
 /// </summary>
-internal sealed class OrderingClients(IServiceProvider services, int sessions)
+internal sealed class OrderingClients(IServiceProvider services)
 {
+    private const int Sessions = 8;
+
     private readonly IPbftClient[] _clients =
     [
-        .. Enumerable.Range(0, sessions).Select(_ => services.GetRequiredService<SiloClient>()),
+        .. Enumerable.Range(0, Sessions).Select(_ => services.GetRequiredService<SiloClient>()),
     ];
     private uint _turn;
 

@@ -13,9 +13,9 @@ internal sealed class OtherSilos(PbftCluster cluster, IGrainFactory grains, Time
     /// <summary>Gets what each of them knows of a trace. A silo that does not answer in time is left out.</summary>
     public async Task<TraceDocument[]> FindAsync(string id, CancellationToken cancellationToken)
     {
-        var told = cluster.Elsewhere.Select(replica =>
+        var answers = cluster.Elsewhere.Select(replica =>
             grains.AskAsync(cluster, replica, replica => replica.GetTrace(id), AnswerTimeout, time, cancellationToken)
         );
-        return [.. (await Task.WhenAll(told)).OfType<TraceDocument>()];
+        return [.. (await Task.WhenAll(answers)).OfType<TraceDocument>()];
     }
 }

@@ -58,7 +58,6 @@ internal sealed class ProblemMapper : IExceptionHandler
         }
     }
 
-    /// <summary>Writes one problem.</summary>
     public static async Task WriteAsync(
         HttpContext context,
         int status,
@@ -77,7 +76,6 @@ internal sealed class ProblemMapper : IExceptionHandler
             .TryWriteAsync(new() { HttpContext = context, ProblemDetails = problem });
     }
 
-    /// <summary>Answers with one problem.</summary>
     public static IResult Answer(
         int status,
         string code,

@@ -4,7 +4,7 @@ using OrleansPbft.Faults;
 
 namespace OrleansPbft.Silo.Api;
 
-/// <summary>Makes the replicas of this silo faulty on purpose, and asks them for their faults.</summary>
+/// <summary>Injects faults into the replicas of this silo, and reads them.</summary>
 internal sealed class ReplicaFaults(
     PbftCluster cluster,
     IGrainFactory grains,
@@ -14,7 +14,6 @@ internal sealed class ReplicaFaults(
 {
     private static readonly TimeSpan AnswerTimeout = TimeSpan.FromSeconds(2);
 
-    /// <summary>Whether faults on purpose are allowed.</summary>
     public bool IsEnabled => options.Value.FaultInjection.Enabled;
 
     /// <summary>Makes the answer for a replica that this silo does not have; null if it has it.</summary>
@@ -32,13 +31,7 @@ internal sealed class ReplicaFaults(
                     time,
                     cancellationToken
                 );
-                return answer
-                    ?? new()
-                    {
-                        Replica = id.Index,
-                        Mode = null,
-                        Acts = 0,
-                    }; // no answer, so no known fault
+                return answer ?? FaultDocument.None(id.Index);
             })
         );
 
@@ -55,7 +48,7 @@ internal sealed class ReplicaFaults(
             .SetFault(fault?.ToString())
             .WaitAsync(AnswerTimeout, time, cancellationToken);
         var replicas = await ReadAsync(cancellationToken);
-        var (faulty, tolerated, warning) = Judge(replicas);
+        var (faulty, tolerated, warning) = Summarize(replicas);
         return new()
         {
             Replica = id,
@@ -67,7 +60,7 @@ internal sealed class ReplicaFaults(
     }
 
     /// <summary>Counts the faulty replicas, and warns if they are more than the cluster tolerates.</summary>
-    public (int Faulty, int Tolerated, string? Warning) Judge(FaultDocument[] replicas)
+    public (int Faulty, int Tolerated, string? Warning) Summarize(FaultDocument[] replicas)
     {
         var faulty = replicas.Count(static replica => replica.Mode is not null);
         var size = cluster.Options.Cluster;

@@ -43,7 +43,7 @@ internal static class TracesApi
     }
 
     /// <summary>Makes the answer for a silo that records nothing; null if it does record.</summary>
-    public static IResult? FindOff(ProtocolHistory history) =>
+    public static IResult? RefuseWithoutRecorder(ProtocolHistory history) =>
         history.IsKept
             ? null
             : ProblemMapper.Answer(
@@ -58,7 +58,7 @@ internal static class TracesApi
         string? kind = null
     )
     {
-        if (FindOff(history) is { } off)
+        if (RefuseWithoutRecorder(history) is { } off)
             return off;
         if (limit is < 1 or > MaxLimit)
             throw new BadHttpRequestException($"limit ({limit}) must be 1 to {MaxLimit}.");
@@ -74,12 +74,12 @@ internal static class TracesApi
         CancellationToken cancelled
     )
     {
-        if (FindOff(history) is { } off)
+        if (RefuseWithoutRecorder(history) is { } off)
             return off;
         var known = history.Find(id);
-        var told = await others.FindAsync(known?.Id ?? id, cancelled);
-        if (known is not null || told.Length > 0)
-            return TypedResults.Ok(TraceMerge.Join([.. told.Prepend(known).OfType<TraceDocument>()]));
+        var remote = await others.FindAsync(known?.Id ?? id, cancelled);
+        if (known is not null || remote.Length > 0)
+            return TypedResults.Ok(TraceMerge.Join([.. remote.Prepend(known).OfType<TraceDocument>()]));
         var detail =
             id == TraceDocument.Last
                 ? "There is no trace of a request yet. Put a key first."

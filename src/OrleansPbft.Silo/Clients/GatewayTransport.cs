@@ -16,7 +16,7 @@ internal sealed class GatewayTransport(
     EpochFollower? follower = null
 ) : IClusterTransport
 {
-    // A silo answers within a tenth of a second, also if there is nothing to tell. One that is far away or busy is
+    // A silo answers a poll within 100 ms, also if it has no replies. One that is far away or busy is
     // given more time.
     private static readonly TimeSpan MinPollTimeout = 2.2 * GatewayMailboxes.Mailbox.MaxWait;
     private static readonly TimeSpan MaxPollTimeout = TimeSpan.FromSeconds(8);
@@ -63,7 +63,7 @@ internal sealed class GatewayTransport(
             {
                 var began = time.GetTimestamp();
                 var replies = await Gateway.Receive(client.Value, listener).WaitAsync(pollTimeout, time, ended);
-                pollTimeout = Limited(Math.Max(2 * time.GetElapsedTime(began).Ticks, pollTimeout.Ticks * 7 / 8));
+                pollTimeout = Clamp(Math.Max(2 * time.GetElapsedTime(began).Ticks, pollTimeout.Ticks * 7 / 8));
                 failures = 0;
                 foreach (var reply in replies)
                     receiver.OnEnvelope(reply);
@@ -85,7 +85,7 @@ internal sealed class GatewayTransport(
             {
                 Interlocked.CompareExchange(ref _gateway, gateway + 1, gateway);
                 if (failure is TimeoutException)
-                    pollTimeout = Limited(2 * pollTimeout.Ticks);
+                    pollTimeout = Clamp(2 * pollTimeout.Ticks);
                 else
                     await Task.Delay(MinPollTimeout / 10 * (1 << Math.Min(failures++, MaxDoublings)), time, ended)
                         .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -95,7 +95,7 @@ internal sealed class GatewayTransport(
         }
     }
 
-    private static TimeSpan Limited(long ticks) => new(Math.Clamp(ticks, MinPollTimeout.Ticks, MaxPollTimeout.Ticks));
+    private static TimeSpan Clamp(long ticks) => new(Math.Clamp(ticks, MinPollTimeout.Ticks, MaxPollTimeout.Ticks));
 
     private sealed class Attachment(CancellationTokenSource ended) : IDisposable
     {

@@ -5,8 +5,8 @@ using OrleansPbft.Silo.Network;
 namespace OrleansPbft.Silo.Clients;
 
 /// <summary>
-/// Connects one client with the replicas of this process: by grain calls, and through the router for replies. It opens
-/// replies in order, but not on the threads that bring them.
+/// Connects one client with the replicas of this process: by grain calls, and through the router for replies. It
+/// verifies replies in order, but not on the threads that bring them.
 /// </summary>
 internal sealed class GrainTransport(ReplicaGrains replicas, ReplyRouter replies)
     : IClusterTransport,
@@ -18,7 +18,7 @@ internal sealed class GrainTransport(ReplicaGrains replicas, ReplyRouter replies
 
     private readonly Lock _gate = new();
     private Queue<Envelope> _received = []; // guarded by _gate
-    private Queue<Envelope> _opening = []; // used only by the one thread that runs Execute
+    private Queue<Envelope> _verifying = []; // used only by the one thread that runs Execute
     private bool _scheduled; // guarded by _gate
     private ClientId _client; // set once, together with _receiver
     private volatile GuardedReceiver? _receiver;
@@ -70,10 +70,10 @@ internal sealed class GrainTransport(ReplicaGrains replicas, ReplyRouter replies
                 return;
             }
 
-            (_received, _opening) = (_opening, _received);
+            (_received, _verifying) = (_verifying, _received);
         }
 
-        while (_opening.TryDequeue(out var reply))
+        while (_verifying.TryDequeue(out var reply))
             _receiver?.OnEnvelope(reply.Bytes);
         // Looks for more later, so that other work gets a turn.
         ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: true);

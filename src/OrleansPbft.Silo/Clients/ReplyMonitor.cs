@@ -4,8 +4,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Silo.Clients;
 
 /// <summary>
-/// Has the replies compared that a silo with one replica gets to see, so that an event names an operation that is not
-/// deterministic.
+/// Compares the replies that pass through a member's silo, so that an event names a nondeterministic operation.
 /// </summary>
 /// <remarks>
 /// In an Orleans cluster, those are the replies to all clients of this silo. In a federation, they are the replies to

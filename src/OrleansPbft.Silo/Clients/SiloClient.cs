@@ -18,22 +18,19 @@ internal sealed class SiloClient : IPbftClient, IAsyncDisposable
     private readonly PbftClient _client;
     private readonly Action? _unsubscribe;
 
-    private SiloClient(
-        CurrentEpoch epochs,
-        ReplyRouter replies,
-        IOptions<PbftOptions> options,
-        TimeProvider time,
-        RemoteCluster? remote,
-        KeyPair? keys = null
-    )
+    private SiloClient(IServiceProvider provider, KeyPair? keys)
     {
-        var behaviour = new PbftClientOptions { RequestTimeout = options.Value.ClientTimeout };
-        if (remote is not null)
+        var timeout = provider.GetRequiredService<IOptions<PbftOptions>>().Value.ClientTimeout;
+        var options = new PbftClientOptions { RequestTimeout = timeout };
+        if (provider.GetService<RemoteCluster>() is { } remote)
         {
-            _client = remote.CreateClient(behaviour);
+            _client = remote.CreateClient(options);
             return;
         }
 
+        var epochs = provider.GetRequiredService<CurrentEpoch>();
+        var replies = provider.GetRequiredService<ReplyRouter>();
+        var time = provider.GetRequiredService<TimeProvider>();
         if (keys is null)
             keys = _keys = KeyPair.Create();
         var follower = new EpochFollower(
@@ -42,45 +39,30 @@ internal sealed class SiloClient : IPbftClient, IAsyncDisposable
             epochs.Cluster.Signatures,
             time
         );
-        _unsubscribe = epochs.Lead(follower);
-        _client = new(follower, keys, behaviour, time);
+        _unsubscribe = epochs.Subscribe(follower);
+        _client = new(follower, keys, options, time);
     }
 
-    /// <summary>Makes a client from what the silo has.</summary>
-    /// <param name="provider">The silo's services.</param>
     /// <param name="keys">
     /// Its key, which is not disposed with it; null for a new one. A federation always uses that of the silo.
     /// </param>
-    public static SiloClient Create(IServiceProvider provider, KeyPair? keys = null) =>
-        new(
-            provider.GetRequiredService<CurrentEpoch>(),
-            provider.GetRequiredService<ReplyRouter>(),
-            provider.GetRequiredService<IOptions<PbftOptions>>(),
-            provider.GetRequiredService<TimeProvider>(),
-            provider.GetService<RemoteCluster>(),
-            keys
-        );
+    public static SiloClient Create(IServiceProvider provider, KeyPair? keys = null) => new(provider, keys);
 
-    /// <inheritdoc/>
     public IPbftClient For(string service) => _client.For(service);
 
-    /// <inheritdoc/>
     public Task<BundleOutcome> SubmitAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken
     ) => _client.SubmitAsync(operations, cancellationToken);
 
-    /// <inheritdoc/>
     public Task<BundleOutcome> QueryAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken
     ) => _client.QueryAsync(operations, cancellationToken);
 
-    /// <inheritdoc/>
     public Task<Receipt> GetReceiptAsync(long ledgerIndex, CancellationToken cancellationToken) =>
         _client.GetReceiptAsync(ledgerIndex, cancellationToken);
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         _unsubscribe?.Invoke();

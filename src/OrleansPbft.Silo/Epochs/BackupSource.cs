@@ -9,7 +9,6 @@ namespace OrleansPbft.Silo.Epochs;
 
 /// <summary>A certified state, whose pages stay until its lease is disposed of.</summary>
 /// <param name="Pieces">The bytes of the file. Each enumeration reads the state again.</param>
-/// <param name="Lease">The state.</param>
 /// <param name="Missing">
 /// How many batches it lacks that the cluster had executed when the backup was asked for; null if the cluster did not answer.
 /// </param>
@@ -28,7 +27,7 @@ internal sealed class BackupSource(
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
 
     /// <summary>How long nothing may move before a backup stops waiting. A view change or the leader's pause fits into it.</summary>
-    private TimeSpan Patience => 2.5 * epochs.Cluster.Options.CheckpointRequestPause;
+    private TimeSpan StallTimeout => 2.5 * epochs.Cluster.Options.CheckpointRequestPause;
 
     private (long Executed, long Stable) Position =>
         machines.Own?.Gauges is { } gauges ? (gauges.LastExecuted, gauges.StableCheckpoint) : default;
@@ -79,9 +78,9 @@ internal sealed class BackupSource(
             }
             catch (DamagedPageException damaged)
             {
-                if (time.GetElapsedTime(writtenAt) > Patience)
+                if (time.GetElapsedTime(writtenAt) > StallTimeout)
                 {
-                    log.BackupBrokenOff(damaged.Message);
+                    log.BackupAborted(damaged.Message);
                     return false;
                 }
 
@@ -90,7 +89,7 @@ internal sealed class BackupSource(
         }
     }
 
-    /// <returns>Where the cluster has ordered the request, on the word of f + 1 replicas; null if it does not answer.</returns>
+    /// <returns>The sequence number that f + 1 replicas report for the request; null if they do not answer.</returns>
     private async Task<SequenceNumber?> RequestCheckpointAsync(CancellationToken cancellationToken)
     {
         try
@@ -124,12 +123,14 @@ internal sealed class BackupSource(
     /// <summary>Waits for as long as the replica advances, because distant members need longer for the same batches.</summary>
     private async Task<bool> WaitUntilStableAsync(SequenceNumber wanted, CancellationToken cancellationToken)
     {
-        for (var (seen, seenAt) = (Position, time.GetTimestamp()); seen.Stable < wanted.Value; )
+        var (seen, seenAt) = (Position, time.GetTimestamp());
+        while (seen.Stable < wanted.Value)
         {
             await Task.Delay(PollInterval, time, cancellationToken);
-            if (Position is var now && now != seen)
+            var now = Position;
+            if (now != seen)
                 (seen, seenAt) = (now, time.GetTimestamp());
-            else if (time.GetElapsedTime(seenAt) > Patience)
+            else if (time.GetElapsedTime(seenAt) > StallTimeout)
                 return false;
         }
 

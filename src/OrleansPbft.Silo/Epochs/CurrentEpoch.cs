@@ -59,9 +59,9 @@ internal sealed class CurrentEpoch(PbftCluster first, IServiceProvider services)
 
     public PbftCluster Cluster => _value.Cluster;
 
-    /// <summary>Takes a client of this silo along into each epoch.</summary>
-    /// <returns>What ends that.</returns>
-    public Action Lead(EpochFollower follower)
+    /// <summary>Moves a client of this silo into each new epoch.</summary>
+    /// <returns>The action that unsubscribes it.</returns>
+    public Action Subscribe(EpochFollower follower)
     {
         Changed += Enter;
         Enter();

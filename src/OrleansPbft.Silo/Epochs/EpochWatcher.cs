@@ -24,32 +24,25 @@ internal sealed class EpochWatcher(
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
     private readonly ReplicaLinks? _links = services.GetService<ReplicaLinks>();
-    private readonly Dictionary<string, Task> _asking = [];
-    private (PbftCluster? Cluster, ReplicaSet Unlinked) _before;
+    private readonly Dictionary<string, Task> _requests = [];
+    private (PbftCluster? Cluster, ReplicaSet Unlinked) _lastTick;
 
     protected override ValueTask OnTickAsync(CancellationToken stop)
     {
         var cluster = epochs.Cluster;
         var unlinked = cluster.Options.Cluster.All.Except(_links?.Linked ?? default);
-        var hasNoLinks = _links?.Identity is null;
         foreach (var (index, member) in cluster.Configuration!.Members.Index())
         {
-            if (
-                member.Name != folder.Member
-                && unlinked.Contains(new(index))
-                && (hasNoLinks || (_before.Cluster == cluster && _before.Unlinked.Contains(new(index))))
-                && _asking.GetValueOrDefault(member.Name)?.IsCompleted != false
-            )
-                _asking[member.Name] = AskAsync(
-                    _links is null
-                        ? OfSilo(cluster, new(index))
-                        : EpochSources.OfMember(member.Address, folder.Certificate),
-                    cluster.File!,
-                    stop
-                );
+            var peer = new ReplicaId(index);
+            var wasUnlinked = _links?.Identity is null || (_lastTick.Cluster == cluster && _lastTick.Unlinked.Contains(peer));
+            var isPending = _requests.GetValueOrDefault(member.Name) is { IsCompleted: false };
+            if (member.Name == folder.Member || !unlinked.Contains(peer) || !wasUnlinked || isPending)
+                continue;
+            var source = _links is null ? OfSilo(cluster, peer) : EpochSources.OfMember(member.Address, folder.Certificate);
+            _requests[member.Name] = AskAsync(source, cluster.File!, stop);
         }
 
-        _before = (cluster, unlinked);
+        _lastTick = (cluster, unlinked);
         return default;
     }
 
@@ -68,10 +61,8 @@ internal sealed class EpochWatcher(
     private EpochSource OfSilo(PbftCluster cluster, ReplicaId replica) =>
         async (from, cancelled) =>
         {
-            if (
-                ReplicaPlacement.TryFind(replica, cluster, services.GetRequiredService<IClusterMembershipService>())
-                is null
-            )
+            var silos = services.GetRequiredService<IClusterMembershipService>();
+            if (ReplicaPlacement.TryFind(replica, cluster, silos) is null)
                 return [];
             var page = await services
                 .GetRequiredService<IGrainFactory>()

@@ -10,8 +10,7 @@ using OrleansPbft.Silo.Silos;
 namespace OrleansPbft.Silo.Epochs;
 
 /// <summary>
-/// Says to the cluster what a member's silo says without its administrator: which program it has, and that it is ready
-/// for a proposal.
+/// Submits the commands that need no administrator: which program this silo has, and that it is ready for a proposal.
 /// </summary>
 internal sealed class MemberAgent(
     MemberHost host,
@@ -25,13 +24,13 @@ internal sealed class MemberAgent(
 ) : PeriodicService(Interval, time)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
-    private static readonly TimeSpan AfterRefusal = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(2);
 
     private readonly Lazy<ConfigurationClient> _client = new(() =>
         new(services.GetRequiredService<SiloClient>(), () => epochs.Cluster.Configuration!)
     );
-    private readonly Dictionary<string, string> _said = []; // the last sentence about each subject, so that the log does not repeat it
-    private readonly Dictionary<Digest, string?> _built = []; // why each approved configuration cannot be built
+    private readonly Dictionary<string, string> _lastLogged = []; // by subject, so that the log does not repeat it
+    private readonly Dictionary<Digest, string?> _buildProblems = []; // by the digest of a configuration
     private bool _isSafeToStop;
 
     /// <summary>The name of this silo's member.</summary>
@@ -47,7 +46,7 @@ internal sealed class MemberAgent(
     {
         try
         {
-            await SpeakAsync(epochs.Value, stop);
+            await ReportAsync(epochs.Value, stop);
         }
         catch (Exception failure)
             when (failure
@@ -59,15 +58,15 @@ internal sealed class MemberAgent(
                         or UnauthorizedAccessException
             )
         {
-            // Other refusals are usual, such as when the others have just decided without this silo.
-            var matters = failure is not PbftException;
-            if (IsNews("", failure.Message))
-                log.NotSaid(matters ? LogLevel.Warning : LogLevel.Debug, failure.Message);
-            await Task.Delay(AfterRefusal, Time, stop);
+            // Refusals are usual, such as when the others have just decided without this silo.
+            var isUnexpected = failure is not PbftException;
+            if (IsNewMessage("", failure.Message))
+                log.ReportFailed(isUnexpected ? LogLevel.Warning : LogLevel.Debug, failure.Message);
+            await Task.Delay(RetryDelay, Time, stop);
         }
     }
 
-    private async Task SpeakAsync(SiloEpoch epoch, CancellationToken stop)
+    private async Task ReportAsync(SiloEpoch epoch, CancellationToken stop)
     {
         var (cluster, current) = (epoch.Cluster, epoch.Cluster.Configuration!);
         if (epoch.Standing == MemberStanding.Removed)
@@ -77,44 +76,38 @@ internal sealed class MemberAgent(
         else if (current.Program.IsEmpty)
         {
             var program = ConfigurationChanges.Of(host.OwnProgram);
-            if (
-                machines.TryInspect(
-                    (ConfigurationService service) => service.HasEnded ? null : service.RecordOf(Member)
-                )
-                    is { } record
-                && record.Program != host.ProgramDigest
-            )
+            var record = machines.TryInspect(
+                (ConfigurationService service) => service.HasEnded ? null : service.RecordOf(Member)
+            );
+            if (record is not null && record.Program != host.ProgramDigest)
                 await _client.Value.SubmitAsync(DeclareProgram.Of(current, record, program, folder.Identity), stop);
         }
         else if (cluster.Inactive is null)
         {
             if (machines.Own?.Gauges.State == nameof(ReplicaCondition.Normal))
-                await SayReadyAsync(current, Proposals, stop);
+                await ConfirmReadyAsync(current, Proposals.Where(AwaitsThisSilo), stop);
         }
         else if (epoch.Standing == MemberStanding.Voting)
         {
-            // It was restarted with the next program or identity key. The proposal of that needs its word all the same.
+            // It was restarted with the next program or identity key. That proposal still needs its confirmation.
             var open = await _client.Value.ReadProposalsAsync(stop);
-            await SayReadyAsync(
-                current,
-                open.Where(one =>
-                    one.Round is not null && current.Next(one.Changes).DescribeDifference(host.OwnProgram) is null
-                ),
-                stop
-            );
-            await Task.Delay(AfterRefusal, Time, stop);
+            var runnable = open.Where(AwaitsThisSilo)
+                .Where(one => current.Next(one.Changes).DescribeDifference(host.OwnProgram) is null);
+            await ConfirmReadyAsync(current, runnable, stop);
+            await Task.Delay(RetryDelay, Time, stop);
         }
     }
 
-    /// <summary>Answers all at once, so that a proposal which refuses the answer holds up no other.</summary>
-    private Task<MemberRecord[]> SayReadyAsync(
+    private bool AwaitsThisSilo(Proposal proposal) => proposal.Round is not null && !proposal.Ready.Contains(Member);
+
+    /// <summary>Confirms all at once, so that one refusal delays no other proposal.</summary>
+    private Task<MemberRecord[]> ConfirmReadyAsync(
         ClusterConfiguration current,
         IEnumerable<Proposal> proposals,
         CancellationToken stop
     ) =>
         Task.WhenAll(
             proposals
-                .Where(one => one.Round is not null && !one.Ready.Contains(Member))
                 .Select(one => TrySignReady(current, one))
                 .OfType<Respond>()
                 .Select(ready => _client.Value.SubmitAsync(ready, stop))
@@ -128,7 +121,7 @@ internal sealed class MemberAgent(
         using var identity = folder.LoadIdentityOf(next);
         if (FindObstacle(next, identity) is not { } obstacle)
             return Respond.Of(current, Member, proposal, ProposalResponse.Ready, identity!);
-        if (IsNews(Proposal.ProposerOf(proposal.Id), proposal.Id + obstacle))
+        if (IsNewMessage(Proposal.ProposerOf(proposal.Id), proposal.Id + obstacle))
             log.NotReady(proposal.Id, obstacle);
         return null;
     }
@@ -143,8 +136,8 @@ internal sealed class MemberAgent(
         )
             return $"The proposed program is not installed here: {difference}. Install it, and run 'pbft upgrade check'. "
                 + $"That writes {ConfigFolder.NextProgram}, which must be in {folder.Path}.";
-        if (!_built.TryGetValue(next.Digest, out var problem))
-            problem = _built[next.Digest] = host.TryBuild(next, identity);
+        if (!_buildProblems.TryGetValue(next.Digest, out var problem))
+            problem = _buildProblems[next.Digest] = host.TryBuild(next, identity);
         return problem;
     }
 
@@ -160,10 +153,10 @@ internal sealed class MemberAgent(
             lifetime.StopApplication();
     }
 
-    private bool IsNews(string subject, string sentence)
+    private bool IsNewMessage(string subject, string message)
     {
-        var isNews = _said.GetValueOrDefault(subject) != sentence;
-        _said[subject] = sentence;
-        return isNews;
+        var isNew = _lastLogged.GetValueOrDefault(subject) != message;
+        _lastLogged[subject] = message;
+        return isNew;
     }
 }

@@ -30,12 +30,9 @@ internal sealed class MemberHost(
     IHostApplicationLifetime lifetime,
     TimeProvider time,
     ILogger<MemberHost> log
-) : IHostedLifecycleService, IDisposable
+) : LifecycleService, IDisposable
 {
-    /// <summary>The exit code of a silo that has ended because the cluster has switched to another program.</summary>
-    public const int UpgradeExitCode = 3;
-
-    /// <summary>How often it looks for work that nobody tells it of.</summary>
+    /// <summary>How often it polls for work that does not wake it.</summary>
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
 
     /// <summary>How long it waits after its disk has failed, and before it ends for an upgrade. Peers may need its certificate.</summary>
@@ -68,7 +65,7 @@ internal sealed class MemberHost(
     /// <summary>The cluster as far as this silo has heard of it. It may not have entered that epoch yet.</summary>
     public ClusterFile Newest => _newest;
 
-    public Task StartingAsync(CancellationToken cancellationToken)
+    public override Task StartingAsync(CancellationToken cancellationToken)
     {
         journals.Guard(Open);
         UpdateFolder();
@@ -80,23 +77,17 @@ internal sealed class MemberHost(
         return Task.CompletedTask;
     }
 
-    public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public Task StartedAsync(CancellationToken cancellationToken)
+    public override Task StartedAsync(CancellationToken cancellationToken)
     {
         _running = Task.Run(RunAsync, CancellationToken.None);
         return Task.CompletedTask;
     }
 
-    public async Task StoppingAsync(CancellationToken cancellationToken)
+    public override async Task StoppingAsync(CancellationToken cancellationToken)
     {
         await _stopping.CancelAsync();
         await _running.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
-
-    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <summary>Takes a verified cluster file that may know later epochs.</summary>
     /// <exception cref="InvalidDataException">It is of another history.</exception>
@@ -297,8 +288,7 @@ internal sealed class MemberHost(
     /// <summary>Says why this silo's own settings do not allow it to run a configuration; null if they do.</summary>
     private string? FindProblemWithOptions(ClusterConfiguration configuration)
     {
-        var merged = ClusterParameters.Merge(options.Value.Protocol, configuration.Options);
-        var problems = merged.Problems() is { Count: > 0 } found ? found : _links?.FindProblems(new(merged)) ?? [];
+        var problems = ClusterParameters.Merge(options.Value.Protocol, configuration.Options).Problems();
         return problems.Count == 0
             ? null
             : $"Its own settings do not fit the agreed options. {string.Join(' ', problems)} Change them, and restart it.";
@@ -421,9 +411,9 @@ internal sealed class MemberHost(
             && newest.Current.DescribeDifference(OwnProgram) is not null
         )
         {
-            log.StopsForUpgrade(newest.Current.Epoch, UpgradeExitCode);
+            log.StopsForUpgrade(newest.Current.Epoch, SiloExitCode.Upgrade);
             await Task.Delay(Pause, time, _stopping.Token);
-            Environment.ExitCode = UpgradeExitCode;
+            Environment.ExitCode = SiloExitCode.Upgrade;
             lifetime.StopApplication();
         }
     }

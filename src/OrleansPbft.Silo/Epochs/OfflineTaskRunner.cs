@@ -9,9 +9,9 @@ namespace OrleansPbft.Silo.Epochs;
 /// If the console has started this program for an <see cref="OfflineTask"/>, does that and ends the process. It runs
 /// before anything listens, and before the member's own journal is opened.
 /// </summary>
-internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider provider) : IHostedLifecycleService
+internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider provider) : LifecycleService
 {
-    public Task StartingAsync(CancellationToken cancellationToken)
+    public override Task StartingAsync(CancellationToken cancellationToken)
     {
         if (Environment.GetEnvironmentVariable(OfflineTask.Variable) is not { Length: > 0 } directory)
             return Task.CompletedTask;
@@ -19,16 +19,6 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
         Environment.Exit(0); // the host has no other way not to start
         return Task.CompletedTask;
     }
-
-    public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public Task StoppingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     private OfflineResult Run(OfflineTask task, string directory)
     {

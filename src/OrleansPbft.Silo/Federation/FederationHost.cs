@@ -13,16 +13,12 @@ using OrleansPbft.Silo.Silos;
 namespace OrleansPbft.Silo.Federation;
 
 /// <summary>
-/// Sets up the silo of one organisation in a federation (shape S3). It has one replica, and one port for links to peers
-/// and for clients.
+/// Sets up the silo of one organisation in a federation: one replica, and one port for peers and clients.
 /// </summary>
 internal static class FederationHost
 {
-    /// <summary>
-    /// Adds what a federation has in place of the services of a local cluster. Call this before <c>AddPbft</c>, which
-    /// adds the rest.
-    /// </summary>
-    public static void AddFederation(this IServiceCollection services, ReplicaFolder folder, Settings settings)
+    /// <summary>Adds the links, and a client of all replicas. They replace the defaults that are added later.</summary>
+    public static void AddFederation(this IServiceCollection services, ReplicaFolder folder)
     {
         services.AddSingleton<IPeers, FederationPeers>();
         services.AddSingleton(provider =>
@@ -34,7 +30,7 @@ internal static class FederationHost
                 verifier: epochs.Cluster.Signatures,
                 time: provider.GetRequiredService<TimeProvider>()
             );
-            epochs.Lead(connection.Follower);
+            epochs.Subscribe(connection.Follower);
             return connection;
         });
         services.AddSingleton(provider => new RemoteCluster(
@@ -42,11 +38,15 @@ internal static class FederationHost
             folder.ClientKeys,
             provider.GetRequiredService<ReplyMonitor>()
         ));
-        services.AddPbftReplicaLinks(settings.BindLinks);
+        services.AddPbftReplicaLinks();
     }
 
     /// <summary>Listens for peers and clients over TLS, and for the operator at the usual addresses.</summary>
-    public static void ListenForFederation(this WebApplicationBuilder builder, ReplicaFolder folder, Settings settings)
+    public static void ListenForFederation(
+        this WebApplicationBuilder builder,
+        ReplicaFolder folder,
+        HostSettings settings
+    )
     {
         // TLS must be set up by code, and then all addresses must be. A setting with addresses would only cause a
         // warning. The value here is not empty, because the server would then look for the setting elsewhere.
@@ -87,7 +87,7 @@ internal static class FederationHost
                             context,
                             StatusCodes.Status404NotFound,
                             "not-found",
-                            "There is nothing here for others."
+                            "This port serves only the links, the client port, the replica's status and the epochs."
                         );
                 }
 

@@ -13,7 +13,7 @@ public static class PbftHealthChecksBuilderExtensions
     /// Adds two checks. <c>pbft-live</c>, with the tag <c>live</c>, fails when the replica has halted and the process
     /// needs a restart. <c>pbft-ready</c>, with the tag <c>ready</c>, fails while it cannot vote or has no quorum.
     /// </summary>
-    /// <param name="builder">The health checks of an application whose silo has <c>AddPbft</c>.</param>
+    /// <param name="builder">The health checks of an application whose silo has replicas.</param>
     public static IHealthChecksBuilder AddPbft(this IHealthChecksBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);

@@ -147,7 +147,7 @@ internal abstract class MachineHost : ILoopObserver
     public void OnSpaceChanged(string? reason)
     {
         if (reason is null)
-            _log.RoomAgain(Id, GetType().Name);
+            _log.SpaceAvailable(Id, GetType().Name);
         else
             _log.OutOfSpace(Id, GetType().Name, reason);
     }

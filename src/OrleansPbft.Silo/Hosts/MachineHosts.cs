@@ -162,7 +162,7 @@ internal sealed class MachineHosts : IDisposable
     public void Dispose()
     {
         foreach (var one in _running.Machines)
-            one.Sessions?.Dispose();
+            one.Sessions.Dispose();
     }
 
     private Machines Get(long id) =>
@@ -242,7 +242,7 @@ internal sealed class MachineHosts : IDisposable
                 && disk.List(default, 1) is []
                 && disk.Damage == 0,
             LacksProgram = cluster.Configuration is { Program.IsEmpty: true },
-            Disk = _options.Durability == Durability.None ? null : new(_options.JournalDirectory),
+            Disk = _options.HasJournals ? new(_options.JournalDirectory) : null,
         };
         leader.Halting += replica.Halt; // they share the journal, and status and probes ask only the replica
         return new(replica, leader, services, sessions);
@@ -253,7 +253,7 @@ internal sealed class MachineHosts : IDisposable
         ReplicaHost Replica,
         LeaderHost Leader,
         IStateMachine[] Services,
-        SessionKeys? Sessions
+        SessionKeys Sessions
     );
 
     private sealed record Running(PbftCluster Cluster, ImmutableArray<Machines> Machines);

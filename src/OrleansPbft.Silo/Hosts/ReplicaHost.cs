@@ -33,17 +33,8 @@ internal sealed class ReplicaHost : MachineHost
     private long _accusations;
     private long _refusedBusy;
     private long _repairs;
-    private long _view;
-    private long _lastExecuted;
-    private long _stableCheckpoint;
-    private int _pending;
-    private int _inFlight;
-    private int _sessionsOpen;
-    private ReplicaCondition _condition;
+    private volatile Stats _stats = new();
     private volatile DivergenceDocument? _divergence;
-    private long _stateSize;
-    private volatile bool _isStateDamaged;
-    private volatile Tuple<long, long>? _transfer;
     private volatile LedgerDocument? _ledgerDocument;
     private volatile bool _hasStarted;
 
@@ -77,23 +68,29 @@ internal sealed class ReplicaHost : MachineHost
     public override RejectCounter Rejects { get; }
 
     /// <summary>The values of the gauges, as of the last turn of the loop.</summary>
-    public ReplicaGauges Gauges =>
-        new(
-            Id.Index,
-            Halted is not null ? ReplicaStatusDocument.Halted
-                : Silent is not null ? ReplicaStatusDocument.OutOfSpace
-                : _condition.ToString(),
-            Volatile.Read(ref _view),
-            Volatile.Read(ref _lastExecuted),
-            Volatile.Read(ref _stableCheckpoint),
-            Volatile.Read(ref _pending),
-            Volatile.Read(ref _inFlight),
-            Volatile.Read(ref _sessionsOpen),
-            _loop.Inbound.Waiting,
-            _loop.Inbound.Backlog,
-            _loop.Outbound.Waiting,
-            _observer.Peers
-        );
+    public ReplicaGauges Gauges
+    {
+        get
+        {
+            var stats = _stats;
+            return new(
+                Id.Index,
+                Halted is not null ? ReplicaStatusDocument.Halted
+                    : Silent is not null ? ReplicaStatusDocument.OutOfSpace
+                    : stats.Condition.ToString(),
+                stats.View.Number,
+                stats.LastExecuted.Value,
+                stats.StableCheckpoint.Value,
+                stats.Pending,
+                stats.InFlight,
+                stats.Sessions,
+                _loop.Inbound.Waiting,
+                _loop.Inbound.Backlog,
+                _loop.Outbound.Waiting,
+                _observer.Peers
+            );
+        }
+    }
 
     protected override MachineLoop Loop => _loop;
 
@@ -140,12 +137,12 @@ internal sealed class ReplicaHost : MachineHost
                 State = Silent is not null
                     ? ReplicaStatusDocument.OutOfSpace
                     : snapshot?.Condition.ToString() ?? ReplicaStatusDocument.Halted,
-                View = snapshot?.View.Number ?? _view,
-                LastExecuted = snapshot?.LastExecuted.Value ?? _lastExecuted,
-                StableCheckpoint = snapshot?.StableCheckpoint.Value ?? _stableCheckpoint,
+                View = snapshot?.View.Number ?? _stats.View.Number,
+                LastExecuted = snapshot?.LastExecuted.Value ?? _stats.LastExecuted.Value,
+                StableCheckpoint = snapshot?.StableCheckpoint.Value ?? _stats.StableCheckpoint.Value,
                 StateDigest = snapshot?.StateDigest.ToHex() ?? "",
-                Pending = snapshot?.Pending ?? _pending,
-                InFlight = snapshot?.InFlight ?? _inFlight,
+                Pending = snapshot?.Pending ?? _stats.Pending,
+                InFlight = snapshot?.InFlight ?? _stats.InFlight,
                 Sessions = snapshot?.Sessions ?? 0,
                 Accusations = _accusations,
                 Evidence = _evidence,
@@ -211,7 +208,7 @@ internal sealed class ReplicaHost : MachineHost
     public void Forget(ReplicaId from) => _loop.Forget(from);
 
     /// <summary>The primary of the replica's view, as of the last turn of the loop.</summary>
-    public ReplicaId Primary => _options.Cluster.PrimaryOf(new(Volatile.Read(ref _view)));
+    public ReplicaId Primary => _options.Cluster.PrimaryOf(_stats.View);
 
     /// <inheritdoc cref="ReplicaLoop.Resign"/>
     public void Resign() => _loop.Resign();
@@ -281,15 +278,18 @@ internal sealed class ReplicaHost : MachineHost
 
     public override void OnDrained()
     {
-        Volatile.Write(ref _view, _machine.View.Number);
-        Volatile.Write(ref _lastExecuted, _machine.LastExecuted.Value);
-        Volatile.Write(ref _stableCheckpoint, _machine.StableCheckpoint.Value);
-        Volatile.Write(ref _pending, _machine.Pending);
-        Volatile.Write(ref _inFlight, _machine.InFlight);
-        Volatile.Write(ref _sessionsOpen, _machine.Sessions);
-        _condition = _machine.Condition;
-        Volatile.Write(ref _stateSize, _machine.StateSize);
-        (_isStateDamaged, _transfer) = (_machine.IsStateDamaged && !LacksState, _machine.TransferProgress?.ToTuple());
+        _stats = new(
+            _machine.Condition,
+            _machine.View,
+            _machine.LastExecuted,
+            _machine.StableCheckpoint,
+            _machine.Pending,
+            _machine.InFlight,
+            _machine.Sessions,
+            _machine.StateSize,
+            _machine.IsStateDamaged && !LacksState,
+            _machine.TransferProgress
+        );
         if (Ledger is { Range: var range } && range.Count != _ledgerDocument?.Count)
         {
             _ledgerDocument = new()
@@ -303,7 +303,7 @@ internal sealed class ReplicaHost : MachineHost
 
         // It leaves with the votes, so whatever holds those up also silences this.
         var progress = new ReplicaProgress(
-            _condition,
+            _machine.Condition,
             _machine.View,
             _machine.LastExecuted,
             _machine.Pending > 0,
@@ -325,16 +325,16 @@ internal sealed class ReplicaHost : MachineHost
 
     private StateStorageDocument DescribeStorage()
     {
-        var transfer = _transfer;
+        var stats = _stats;
         return new()
         {
-            SizeBytes = Volatile.Read(ref _stateSize),
+            SizeBytes = stats.StateSize,
             QuotaBytes = _options.MaxStateBytes,
             Ledger = _ledgerDocument,
-            IsDamaged = _isStateDamaged,
+            IsDamaged = stats.IsStateDamaged,
             Repairs = Volatile.Read(ref _repairs),
-            TransferredBytes = transfer?.Item1,
-            TransferBytes = transfer?.Item2,
+            TransferredBytes = stats.Transfer?.Done,
+            TransferBytes = stats.Transfer?.Total,
         };
     }
 
@@ -375,4 +375,18 @@ internal sealed class ReplicaHost : MachineHost
 
         return counts.ToImmutable();
     }
+
+    /// <summary>The machine after one iteration of the loop. Readers never see half an update.</summary>
+    private sealed record Stats(
+        ReplicaCondition Condition = default,
+        View View = default,
+        SequenceNumber LastExecuted = default,
+        SequenceNumber StableCheckpoint = default,
+        int Pending = 0,
+        int InFlight = 0,
+        int Sessions = 0,
+        long StateSize = 0,
+        bool IsStateDamaged = false,
+        (long Done, long Total)? Transfer = null
+    );
 }

@@ -32,24 +32,14 @@ internal sealed class ReplicaJournals(
     // Each only until its replica has recovered.
     private readonly Dictionary<ReplicaId, RecoveredJournal> _recovered = [];
 
-    /// <summary>
-    /// Opens the journals of a local cluster. With <see cref="Durability.None"/> it only checks that there are
-    /// none to ignore.
-    /// </summary>
-    /// <param name="cluster">The cluster.</param>
-    /// <param name="program">The application code of this process.</param>
+    /// <summary>Opens the journals of a local cluster, if it has a journal directory.</summary>
     /// <exception cref="JournalException">
-    /// A journal is in use, damaged, lost, unreadable, another replica's or another program's. Or there is one, but
-    /// durability is off.
+    /// A journal is in use, damaged, lost, unreadable, another replica's or another program's.
     /// </exception>
     public void Open(PbftCluster cluster, ApplicationProgram program)
     {
-        if (options.Value.Durability == Durability.None)
-        {
-            RefuseToPassOver(cluster);
+        if (!options.Value.HasJournals)
             return;
-        }
-
         var (present, identity) = (
             cluster.Hosted.Where(Exists).ToArray(),
             program.Identify().WithLimits(cluster.Options)
@@ -110,12 +100,12 @@ internal sealed class ReplicaJournals(
     /// <summary>Makes the store for the pages of a replica that has yet to recover.</summary>
     public PageStore CreatePages(ReplicaId replica) =>
         new(
-            options.Value.Durability == Durability.None ? new MemoryPageStorage() : _recovered[replica].Pages,
+            options.Value.HasJournals ? _recovered[replica].Pages : new MemoryPageStorage(),
             (long)options.Value.StateCacheMiB << 20
         );
 
     /// <summary>Restores a replica from its journal.</summary>
-    /// <returns>The journal to go on with. It keeps nothing if durability is off.</returns>
+    /// <returns>The journal to go on with. It keeps nothing if there is no journal directory.</returns>
     /// <exception cref="JournalException">
     /// The journal is damaged, or was written with another service or other options.
     /// </exception>
@@ -160,21 +150,6 @@ internal sealed class ReplicaJournals(
     /// Waits for the last flush. Service containers that are disposed synchronously need this method.
     /// </summary>
     public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
-
-    /// <summary>
-    /// Refuses to start a replica without the journal that it has. It would acknowledge writes that the journal lacks,
-    /// and could contradict what it signed before.
-    /// </summary>
-    private void RefuseToPassOver(PbftCluster cluster)
-    {
-        if (options.Value.JournalDirectory.Trim().Length == 0)
-            return;
-        foreach (var replica in cluster.Hosted.Where(Exists))
-            throw new JournalPassedOverException(
-                $"There is a journal of {replica} in {PathOf(replica)}, but Durability is None. The journal would miss what the replica sends now, so the replica could "
-                    + "contradict itself later. Set Durability to Sync. To work without journals, leave out JournalDirectory."
-            );
-    }
 
     private static void Record(JournalDirectory directory, ProgramIdentity identity)
     {

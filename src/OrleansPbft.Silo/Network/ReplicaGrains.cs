@@ -12,13 +12,13 @@ internal sealed class ReplicaGrains
     private readonly IReplicaGrain?[] _replicas = new IReplicaGrain?[ClusterSize.MaxReplicas];
 
     // Our replica's messages to those of other silos.
-    private readonly CallQueue<Envelope>?[] _messages = new CallQueue<Envelope>?[ClusterSize.MaxReplicas];
+    private readonly BatchingSender<Envelope>?[] _messages = new BatchingSender<Envelope>?[ClusterSize.MaxReplicas];
 
     // Our clients' requests, kept apart so that votes do not wait.
-    private readonly CallQueue<Envelope>?[] _requests = new CallQueue<Envelope>?[ClusterSize.MaxReplicas];
+    private readonly BatchingSender<Envelope>?[] _requests = new BatchingSender<Envelope>?[ClusterSize.MaxReplicas];
 
     // Our replica's replies to clients of other silos.
-    private readonly CallQueue<ClientReply>?[] _replies = new CallQueue<ClientReply>?[ClusterSize.MaxReplicas];
+    private readonly BatchingSender<ClientReply>?[] _replies = new BatchingSender<ClientReply>?[ClusterSize.MaxReplicas];
     private readonly PbftCluster _cluster;
     private readonly IGrainFactory _grains;
     private readonly ReplyRouter _here;

@@ -13,7 +13,6 @@ namespace OrleansPbft.Silo.Programs;
 internal sealed record ServiceDescriptors(IServiceCollection All);
 
 /// <summary>The application code that this process's replicas execute (ADR 0039).</summary>
-/// <param name="provider">The silo's services.</param>
 /// <param name="services">The replicated services of one replica.</param>
 internal sealed class ApplicationProgram(IServiceProvider provider, IStateMachine[] services)
 {
@@ -100,13 +99,13 @@ internal sealed class ApplicationProgram(IServiceProvider provider, IStateMachin
         || OptionsConfiguredBy(service) == parameter;
 
     /// <summary>The application's options class that a service configures; null for any other service.</summary>
-    private static Type? OptionsConfiguredBy(Type service) =>
-        service.GenericTypeArguments is [var options]
-        && !IsPlatform(options.Assembly)
-        && service.GetGenericTypeDefinition() is var kind
-        && (kind == typeof(IConfigureOptions<>) || kind == typeof(IPostConfigureOptions<>))
-            ? options
-            : null;
+    private static Type? OptionsConfiguredBy(Type service)
+    {
+        if (service.GenericTypeArguments is not [var options] || IsPlatform(options.Assembly))
+            return null;
+        var definition = service.GetGenericTypeDefinition();
+        return definition == typeof(IConfigureOptions<>) || definition == typeof(IPostConfigureOptions<>) ? options : null;
+    }
 
     private static Type? ClassOf(ServiceDescriptor one) =>
         InstanceOf(one)?.GetType() ?? (one.IsKeyedService ? one.KeyedImplementationType : one.ImplementationType);

@@ -94,7 +94,8 @@ internal sealed partial class AssemblyDigest : IDisposable
     {
         Add(field.Name, field.Signature);
         Add((int)field.Attributes, field.GetOffset());
-        if (field.GetRelativeVirtualAddress() is > 0 and var address)
+        var address = field.GetRelativeVirtualAddress();
+        if (address > 0)
             Add(_image.GetSectionData(address).GetContent(0, DataBytesOf(field)).AsSpan());
     }
 

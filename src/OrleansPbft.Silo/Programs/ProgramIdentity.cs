@@ -12,7 +12,6 @@ internal sealed class ProgramIdentity
 {
     private readonly SortedDictionary<string, string> _digests = new(StringComparer.Ordinal);
 
-    /// <param name="assemblies">The name and the digest of each assembly. A digest has no spaces.</param>
     public ProgramIdentity(IEnumerable<(string Name, string Digest)> assemblies)
     {
         foreach (var (name, digest) in assemblies)

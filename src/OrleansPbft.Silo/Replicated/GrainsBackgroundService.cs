@@ -4,10 +4,7 @@ using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Silo.Replicated;
 
-/// <summary>
-/// Does what replicated grains need besides calls: compares this silo's grains with those of the others, and asks the
-/// cluster to run reminders.
-/// </summary>
+/// <summary>Has the cluster run due reminders, and warns of grains whose steps are not counted.</summary>
 internal sealed class GrainsBackgroundService(
     IServiceProvider services,
     CurrentEpoch epochs,
@@ -37,9 +34,9 @@ internal sealed class GrainsBackgroundService(
     {
         while (true)
         {
-            var turn = Stagger * epochs.Cluster.Hosted.FirstOrDefault().Index;
+            var offset = Stagger * epochs.Cluster.Hosted.FirstOrDefault().Index;
             var (due, changed) = clock.Next;
-            var wait = due == Instant.Never ? MaxWait : due.ToDateTimeOffset() + turn - time.GetUtcNow();
+            var wait = due == Instant.Never ? MaxWait : due.ToDateTimeOffset() + offset - time.GetUtcNow();
             if (wait > TimeSpan.Zero)
             {
                 await changed

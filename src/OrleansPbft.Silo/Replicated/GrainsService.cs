@@ -28,9 +28,7 @@ internal static class GrainsService
         {
             var options = provider.GetRequiredService<IOptions<PbftOptions>>().Value;
             return new CallerKey(
-                options.Durability == Durability.None
-                    ? KeyPair.Create()
-                    : LocalKeys.LoadOrCreateClient(options.JournalDirectory)
+                options.HasJournals ? LocalKeys.LoadOrCreateClient(options.JournalDirectory) : KeyPair.Create()
             );
         });
         services.TryAddKeyedSingleton(GrainCall.Service, static (provider, _) =>

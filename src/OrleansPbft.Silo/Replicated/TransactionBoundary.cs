@@ -1,3 +1,4 @@
+using System.Reflection;
 using Orleans.Transactions;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Services;
@@ -5,7 +6,7 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Silo.Replicated;
 
 /// <summary>
-/// Refuses Orleans calls that a rollback could not take back, before they are sent: those that replicated code makes,
+/// Refuses Orleans calls that a rollback could not undo, before they are sent: those that replicated code makes,
 /// and writes to replicas from inside an Orleans transaction.
 /// </summary>
 internal sealed class TransactionBoundary : IOutgoingGrainCallFilter
@@ -14,7 +15,7 @@ internal sealed class TransactionBoundary : IOutgoingGrainCallFilter
     {
         if (ExecutionScope.Current is { } scope)
             throw scope.Refuse($"{NameOf(context)} through Orleans");
-        if (TransactionContext.GetTransactionInfo() is null || !WritesToReplicas(context))
+        if (TransactionContext.GetTransactionInfo() is null || !WritesToReplicas(context.InterfaceMethod))
             return context.Invoke();
         throw new NotSupportedException(
             $"{NameOf(context)} was called inside an Orleans transaction, whose abort could not take it back. The call was not sent. "
@@ -22,8 +23,8 @@ internal sealed class TransactionBoundary : IOutgoingGrainCallFilter
         );
     }
 
-    private static bool WritesToReplicas(IOutgoingGrainCallContext context) =>
-        context.InterfaceMethod is var method && method.DeclaringType == typeof(IClientGrain)
+    private static bool WritesToReplicas(MethodInfo method) =>
+        method.DeclaringType == typeof(IClientGrain)
             ? method.Name == nameof(IClientGrain.Submit)
             : method.DeclaringType!.IsAssignableTo(typeof(IReplicatedGrain)) && !GrainMethod.Of(method).IsReadOnly;
 

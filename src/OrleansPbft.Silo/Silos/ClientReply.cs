@@ -21,7 +21,7 @@ internal readonly struct ClientReply
 /// <summary>
 /// Stands in a replica's silo for a client that listens at another one. Two for the same client and silo are equal.
 /// </summary>
-internal sealed record RemoteListener(ClientId Client, CallQueue<ClientReply> Silo) : IReplySink
+internal sealed record RemoteListener(ClientId Client, BatchingSender<ClientReply> Silo) : IReplySink
 {
     public void Send(ReplicaId from, in Envelope envelope) =>
         Silo.Add(new() { Client = Client.Value, Envelope = envelope });

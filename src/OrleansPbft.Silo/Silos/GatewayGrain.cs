@@ -15,8 +15,7 @@ internal sealed class GatewayGrain(CurrentEpoch epochs, GatewayMailboxes mailbox
 {
     public Task<string> Describe() => Task.FromResult(epochs.Cluster.Info.ToJson());
 
-    public Task<byte[]> GetEpochs(long from) =>
-        Task.FromResult(EpochCertificate.EncodePage(epochs.Cluster.File?.PageFrom(from) ?? []));
+    public Task<byte[]> GetEpochs(long from) => Task.FromResult(epochs.Cluster.EncodeEpochs(from));
 
     public Task Send(ulong to, ReadOnlyMemory<byte> envelope, string? traceParent)
     {
@@ -39,12 +38,12 @@ internal sealed class GatewayMailboxes(ReplyRouter replies, TimeProvider time)
 {
     private const int MaxListeners = 4096;
 
-    // A mailbox that nobody asks for so long is closed.
-    private static readonly TimeSpan MaxQuiet = TimeSpan.FromSeconds(10);
+    // A mailbox that is not polled for this long is closed.
+    private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(10);
 
     private readonly Lock _gate = new();
     private readonly Dictionary<Guid, LinkedListNode<Mailbox>> _byListener = [];
-    private readonly LinkedList<Mailbox> _quietFirst = new();
+    private readonly LinkedList<Mailbox> _leastRecentFirst = new();
 
     /// <summary>How many listeners fetch replies here.</summary>
     public int Count
@@ -61,23 +60,26 @@ internal sealed class GatewayMailboxes(ReplyRouter replies, TimeProvider time)
         lock (_gate)
         {
             if (_byListener.TryGetValue(listener, out var known))
-                _quietFirst.Remove(known);
+                _leastRecentFirst.Remove(known);
             else
                 _byListener.Add(listener, known = new(new(client, listener, time)));
-            _quietFirst.AddLast(known);
-            known.Value.AskedAt = time.GetTimestamp();
-            while (
-                _quietFirst.First!.Value is var quiet
-                && (_byListener.Count > MaxListeners || time.GetElapsedTime(quiet.AskedAt) > MaxQuiet)
-            )
-            {
-                _quietFirst.RemoveFirst();
-                _byListener.Remove(quiet.Listener);
-                replies.Unregister(quiet.Client, quiet);
-            }
-
-            replies.Register(client, known.Value); // every time, because the router forgets who was quiet longest
+            _leastRecentFirst.AddLast(known);
+            known.Value.PolledAt = time.GetTimestamp();
+            EvictIdle();
+            replies.Register(client, known.Value); // every time, because the router evicts the least recently used
             return known.Value;
+        }
+    }
+
+    private void EvictIdle()
+    {
+        while (_leastRecentFirst.First?.Value is { } oldest)
+        {
+            if (_byListener.Count <= MaxListeners && time.GetElapsedTime(oldest.PolledAt) <= IdleTimeout)
+                return;
+            _leastRecentFirst.RemoveFirst();
+            _byListener.Remove(oldest.Listener);
+            replies.Unregister(oldest.Client, oldest);
         }
     }
 
@@ -99,8 +101,8 @@ internal sealed class GatewayMailboxes(ReplyRouter replies, TimeProvider time)
 
         public Guid Listener => listener;
 
-        /// <summary>When it was last asked for replies; guarded by its owner.</summary>
-        public long AskedAt { get; set; }
+        /// <summary>When it was last polled; guarded by its owner.</summary>
+        public long PolledAt { get; set; }
 
         public void Send(ReplicaId from, in Envelope envelope)
         {

@@ -21,7 +21,6 @@ internal interface IGatewayGrain : IGrainWithIntegerKey
 
     /// <summary>Sends an authenticated request or read.</summary>
     /// <param name="to">The replicas that get it, as <see cref="Core.ReplicaSet.Bits"/>.</param>
-    /// <param name="envelope">What the client signed.</param>
     /// <param name="traceParent">The W3C trace context that it belongs to; null for none.</param>
     [Alias("Send")]
     Task Send(ulong to, ReadOnlyMemory<byte> envelope, string? traceParent);
@@ -29,7 +28,6 @@ internal interface IGatewayGrain : IGrainWithIntegerKey
     /// <summary>
     /// Gets the replies to a client that have arrived at this silo, and waits a moment if there are none.
     /// </summary>
-    /// <param name="client">The client's id.</param>
     /// <param name="listener">Chosen by who asks. Each listener gets all replies.</param>
     [Alias("Receive")]
     Task<ImmutableArray<ReadOnlyMemory<byte>>> Receive(UInt128 client, Guid listener);

@@ -18,8 +18,7 @@ internal sealed class MembershipFile(string path, string clusterId) : IMembershi
     // Nobody holds the lock for longer than it takes to write a few kilobytes.
     private static readonly TimeSpan LockTimeout = TimeSpan.FromSeconds(10);
 
-    public async Task InitializeMembershipTable(bool tryInitTableVersion) =>
-        await ChangeAsync(static table => (table, true));
+    public Task InitializeMembershipTable(bool tryInitTableVersion) => ChangeSilosAsync(static silos => silos);
 
     public async Task<MembershipTableData> ReadAll() => Describe(await ReadAsync(), static _ => true);
 
@@ -32,42 +31,20 @@ internal sealed class MembershipFile(string path, string clusterId) : IMembershi
     public Task<bool> UpdateRow(MembershipEntry entry, string etag, TableVersion tableVersion) =>
         WriteAsync(entry, etag, tableVersion);
 
-    public Task UpdateIAmAlive(MembershipEntry entry) =>
-        ChangeAsync(table =>
-        {
-            var address = entry.SiloAddress.ToParsableString();
-            return (
-                table with
-                {
-                    Silos =
-                    [
-                        .. table.Silos.Select(silo =>
-                            silo.Address == address ? silo with { Alive = entry.IAmAliveTime } : silo
-                        ),
-                    ],
-                },
-                true
-            );
-        });
+    public Task UpdateIAmAlive(MembershipEntry entry)
+    {
+        var address = entry.SiloAddress.ToParsableString();
+        return ChangeSilosAsync(silos =>
+            silos.Select(silo => silo.Address == address ? silo with { Alive = entry.IAmAliveTime } : silo)
+        );
+    }
 
     public Task CleanupDefunctSiloEntries(DateTimeOffset beforeDate) =>
-        ChangeAsync(table =>
-            (
-                table with
-                {
-                    Silos =
-                    [
-                        .. table.Silos.Where(silo =>
-                            silo.Status != SiloStatus.Dead || silo.Alive >= beforeDate.UtcDateTime
-                        ),
-                    ],
-                },
-                true
-            )
+        ChangeSilosAsync(silos =>
+            silos.Where(silo => silo.Status != SiloStatus.Dead || silo.Alive >= beforeDate.UtcDateTime)
         );
 
-    public Task DeleteMembershipTableEntries(string clusterId) =>
-        ChangeAsync(static table => (table with { Silos = [] }, true));
+    public Task DeleteMembershipTableEntries(string clusterId) => ChangeSilosAsync(static _ => []);
 
     private Task<bool> WriteAsync(MembershipEntry entry, string? etag, TableVersion version) =>
         ChangeAsync(table =>
@@ -76,46 +53,39 @@ internal sealed class MembershipFile(string path, string clusterId) : IMembershi
             var known = table.Silos.FirstOrDefault(silo => silo.Address == address);
             // Another silo was faster; Orleans reads again.
             if (version.Version != table.Version + 1 || known?.Etag != etag)
-                return (table, false);
-            var written = new SiloEntry
-            {
-                Address = address,
-                Name = entry.SiloName,
-                Host = entry.HostName,
-                Status = entry.Status,
-                GatewayPort = entry.ProxyPort,
-                Started = entry.StartTime,
-                Alive = entry.IAmAliveTime,
-                Suspected =
-                [
-                    .. (entry.SuspectTimes ?? []).Select(static one => new Suspicion(
-                        one.Item1.ToParsableString(),
-                        one.Item2
-                    )),
-                ],
-                Etag = version.VersionEtag,
-            };
-            return (
-                new(table.ClusterId, version.Version, [.. table.Silos.Where(silo => silo.Address != address), written]),
-                true
+                return null;
+            var suspicions = entry.SuspectTimes ?? [];
+            var written = new SiloEntry(
+                address,
+                entry.SiloName,
+                entry.HostName,
+                entry.Status,
+                entry.ProxyPort,
+                entry.StartTime,
+                entry.IAmAliveTime,
+                [.. suspicions.Select(static one => new Suspicion(one.Item1.ToParsableString(), one.Item2))],
+                version.VersionEtag
             );
+            return new(clusterId, version.Version, [.. table.Silos.Where(silo => silo.Address != address), written]);
         });
 
     private Task<MembershipTable> ReadAsync() => LockedAsync(Read);
 
-    private Task<bool> ChangeAsync(Func<MembershipTable, (MembershipTable Table, bool Result)> change) =>
+    private Task<bool> ChangeSilosAsync(Func<SiloEntry[], IEnumerable<SiloEntry>> change) =>
+        ChangeAsync(table => table with { Silos = [.. change(table.Silos)] });
+
+    /// <summary>Replaces the table under the lock. Returns false if <paramref name="change"/> returns null.</summary>
+    private Task<bool> ChangeAsync(Func<MembershipTable, MembershipTable?> change) =>
         LockedAsync(() =>
         {
-            var before = Read();
-            var (table, result) = change(before);
-            if (ReferenceEquals(table, before) && File.Exists(path))
-                return result;
+            if (change(Read()) is not { } table)
+                return false;
             File.WriteAllBytes(
                 path + ".new",
                 JsonSerializer.SerializeToUtf8Bytes(table, MembershipJson.Default.MembershipTable)
             );
             File.Move(path + ".new", path, overwrite: true); // a crash leaves the one or the other
-            return result;
+            return true;
         });
 
     private MembershipTable Read()
@@ -185,35 +155,27 @@ internal sealed class MembershipFile(string path, string clusterId) : IMembershi
         };
 }
 
-/// <summary>What the file has.</summary>
+/// <summary>The content of the file.</summary>
 internal sealed record MembershipTable(string ClusterId, int Version, SiloEntry[] Silos);
 
-internal sealed record SiloEntry
-{
-    public required string Address { get; init; }
-
-    public required string Name { get; init; }
-
-    public required string Host { get; init; }
-
-    public required SiloStatus Status { get; init; }
-
-    public required int GatewayPort { get; init; }
-
-    public required DateTime Started { get; init; }
-
-    public required DateTime Alive { get; init; }
-
-    public required Suspicion[] Suspected { get; init; }
-
-    public required string Etag { get; init; }
-}
+internal sealed record SiloEntry(
+    string Address,
+    string Name,
+    string Host,
+    SiloStatus Status,
+    int GatewayPort,
+    DateTime Started,
+    DateTime Alive,
+    Suspicion[] Suspected,
+    string Etag
+);
 
 internal sealed record Suspicion(string By, DateTime At);
 
 [JsonSourceGenerationOptions(
     WriteIndented = true,
     UseStringEnumConverter = true,
+    RespectRequiredConstructorParameters = true,
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase
 )]
 [JsonSerializable(typeof(MembershipTable))]

@@ -22,7 +22,7 @@ internal sealed class PrimaryMonitor(CurrentEpoch epochs, IServiceProvider servi
 
     private static readonly TimeSpan DialTimeout = TimeSpan.FromSeconds(1);
 
-    private int _ends; // of connections, that are yet to be looked into
+    private int _unchecked; // connections that have ended since the last check
 
     /// <summary>Watches the connections between silos, in one direction.</summary>
     public static void Watch(IConnectionBuilder connections) =>
@@ -57,25 +57,25 @@ internal sealed class PrimaryMonitor(CurrentEpoch epochs, IServiceProvider servi
         }
     }
 
-    /// <summary>Looks once at a time, and again if more connections ended meanwhile.</summary>
+    /// <summary>Runs one check at a time, and another if more connections ended meanwhile.</summary>
     private async Task OnEndedAsync()
     {
-        if (epochs.Cluster.Elsewhere.IsEmpty || Interlocked.Increment(ref _ends) > 1)
+        if (epochs.Cluster.Elsewhere.IsEmpty || Interlocked.Increment(ref _unchecked) > 1)
             return;
-        for (var ends = 1; ends > 0; ends = Interlocked.Add(ref _ends, -ends))
+        for (var ends = 1; ends > 0; ends = Interlocked.Add(ref _unchecked, -ends))
         {
             try
             {
-                await LookAsync();
+                await CheckPrimaryAsync();
             }
-            catch (Exception failure) // usual while this silo starts or stops, and then silence tells
+            catch (Exception failure) // usual while this silo starts or stops. SilenceTimeout still applies
             {
                 log.PrimaryNotChecked(failure);
             }
         }
     }
 
-    private async Task LookAsync()
+    private async Task CheckPrimaryAsync()
     {
         var machines = services.GetRequiredService<MachineHosts>();
         if ((machines.Cluster, machines.Own) is not (var cluster, { } replica))

@@ -2,7 +2,7 @@ using Orleans.GrainDirectory;
 
 namespace OrleansPbft.Silo.Silos;
 
-/// <summary>Knows nothing, so <see cref="ReplicaPlacement"/> decides each time where a replica is.</summary>
+/// <summary>Stores nothing, so <see cref="ReplicaPlacement"/> always locates a replica.</summary>
 /// <remarks>
 /// Orleans' own directory is spread over the silos. When one of them dies, replicas on other silos could not be found
 /// until Orleans has noticed, and would then be deactivated. It also keeps a grain from having two activations, which a

@@ -16,6 +16,9 @@ namespace OrleansPbft.Silo.Silos;
 /// <remarks>The folder may be read-only, such as a mounted secret. Its cluster file then falls behind that of the journal.</remarks>
 internal sealed class ReplicaFolder
 {
+    private const string UrlsKey = "Urls";
+    private const string TokenKey = $"{PbftOptions.Section}:{HttpOptions.Section}:{nameof(HttpOptions.Token)}";
+
     private readonly string? _token;
     private volatile Credentials _credentials;
 
@@ -33,7 +36,6 @@ internal sealed class ReplicaFolder
         _credentials = identity;
     }
 
-    /// <summary>Where it is.</summary>
     public string Path { get; }
 
     /// <summary>The cluster file as it was at the start.</summary>
@@ -63,8 +65,6 @@ internal sealed class ReplicaFolder
     public string? Urls { get; private set; }
 
     /// <summary>Reads a folder. If something is wrong with it, returns null and adds every problem.</summary>
-    /// <param name="path">The folder.</param>
-    /// <param name="problems">Receives a sentence for each problem.</param>
     public static ReplicaFolder? Load(string path, List<string> problems)
     {
         var before = problems.Count;
@@ -136,14 +136,11 @@ internal sealed class ReplicaFolder
             : null;
     }
 
-    private const string UrlsKey = "Urls";
-    private const string TokenKey = $"{PbftOptions.Section}:{HttpOptions.Section}:{nameof(HttpOptions.Token)}";
-
     /// <summary>Resolves a path relative to the folder, because a silo can be started from anywhere.</summary>
     public string PathOf(string path) => System.IO.Path.GetFullPath(path, System.IO.Path.GetFullPath(Path));
 
     /// <summary>
-    /// Adds the defaults of a federation and the folder's settings above those of the program's file, and the settings
+    /// Adds the defaults of a member and the folder's settings above those of the program's file, and the settings
     /// in the cluster file above everything.
     /// </summary>
     /// <param name="configuration">The program's file, the environment and the command line.</param>
@@ -166,7 +163,6 @@ internal sealed class ReplicaFolder
         {
             InitialData =
             [
-                new(KeyOf(nameof(PbftOptions.Durability)), nameof(Durability.Sync)),
                 new(KeyOf(nameof(PbftOptions.JournalDirectory)), ConfigFolder.Journals),
                 .. _token is null ? [] : new KeyValuePair<string, string?>[] { new(TokenKey, _token) },
             ],
@@ -182,7 +178,6 @@ internal sealed class ReplicaFolder
             [KeyOf(nameof(PbftOptions.Replicas))] = Text(File.Current.Membership.Cluster.Replicas),
             [KeyOf(nameof(PbftOptions.Service))] = File.Current.Service,
             [authorityKey] = RoleAuthorityList.Format(File.Current.RoleAuthority.AsSpan()),
-            [KeyOf(nameof(ProtocolOptions.Authentication))] = File.Current.Options.Authentication.ToString(),
         };
         for (var i = 0; i < values.Length; i++)
             shared.Add(KeyOf(ClusterParameters.Names[i]), Text(values[i]));
@@ -226,7 +221,7 @@ internal sealed class ReplicaFolder
         public static Credentials Load(string path, PublicKey? wanted)
         {
             var next = ConfigFolder.NextOf(path);
-            // After the key was lost, the silo runs with the next one, so that it can say that it is ready for it.
+            // After the key was lost, the silo runs with the next one, to confirm the proposal that installs it.
             if (!System.IO.File.Exists(path) && KeyFile.PublicKeyIn(next) is { } waiting && waiting != wanted)
                 return new(KeyFile.Load(next), NotErased: null);
             try

@@ -6,12 +6,12 @@ namespace OrleansPbft.Silo.Silos;
 
 /// <summary>Places the grains of a replica on the silo that has its key and its journal, and nowhere else.</summary>
 [AttributeUsage(AttributeTargets.Class)]
-internal sealed class OnItsSiloAttribute() : PlacementAttribute(new OnItsSilo());
+internal sealed class MemberSiloPlacementAttribute() : PlacementAttribute(new MemberSiloPlacement());
 
 [GenerateSerializer]
 [Immutable]
 [SuppressReferenceTracking]
-internal sealed class OnItsSilo : PlacementStrategy;
+internal sealed class MemberSiloPlacement : PlacementStrategy;
 
 /// <summary>
 /// Finds the silo of a replica by its name (<see cref="NameOf"/>). Without it, a call fails at once instead of making a

@@ -23,19 +23,19 @@ internal sealed class SingleSiloCheck(
 {
     public void Participate(ISiloLifecycle lifecycle)
     {
-        if (services.GetService<ReplicaFolder>() is not null)
-            return; // a member of a cluster of several processes
         // Also before it joins, so that the usual refusal leaves nothing in the table.
         lifecycle.Subscribe<SingleSiloCheck>(ServiceLifecycleStage.AfterRuntimeGrainServices - 2, RequireAloneAsync);
         lifecycle.Subscribe<SingleSiloCheck>(ServiceLifecycleStage.ApplicationServices, async cancellationToken =>
-            WatchAsync(await RequireAloneAsync(cancellationToken)).Ignore() // until the silo ends
-        );
+        {
+            var known = await RequireAloneAsync(cancellationToken);
+            _ = WatchAsync(known); // runs until the silo ends, and logs its own failure
+        });
     }
 
     private static string DescribeRefusal(SiloAddress other) =>
-        $"AddPbft() without a folder keeps all replicas on this silo, but the Orleans cluster also has the silo {other.Endpoint}. "
+        $"AddPbftLocalCluster() keeps all replicas on this silo, but the Orleans cluster also has the silo {other.Endpoint}. "
         + "Each silo would have a state of its own. Run one silo, also in a TestCluster. "
-        + $"Or give each silo one replica with AddPbft(folder): '{Commands.Console} keys init --access Open' makes the folders.";
+        + $"Or give each silo one replica with AddPbftReplica(folder): '{Commands.Console} keys init --access Open' makes the folders.";
 
     /// <returns>All silos in the table: this one, and those that are gone.</returns>
     private async Task<HashSet<SiloAddress>> RequireAloneAsync(CancellationToken cancellationToken)
@@ -45,7 +45,7 @@ internal sealed class SingleSiloCheck(
             .Members.Select(static one => one.Item1)
             .Where(one => !one.SiloAddress.Equals(self.SiloAddress));
 
-        // A silo that has crashed stays in the table. Orleans too ignores one that has missed this many signs of life.
+        // A silo that has crashed stays in the table. Orleans too ignores one that has missed this many heartbeats.
         var silence = options.Value.IAmAliveTablePublishTimeout * options.Value.NumMissedTableIAmAliveLimit;
         var since = TimeProvider.System.GetUtcNow().UtcDateTime - silence;
         if (others.FirstOrDefault(one => one.Status != SiloStatus.Dead && one.IAmAliveTime > since) is { } other)
@@ -60,16 +60,23 @@ internal sealed class SingleSiloCheck(
 
     private async Task WatchAsync(HashSet<SiloAddress> known)
     {
-        await foreach (var silos in services.GetRequiredService<IClusterMembershipService>().MembershipUpdates)
+        try
         {
-            var other = silos.Members.Values.FirstOrDefault(one =>
-                one.Status == SiloStatus.Active && !known.Contains(one.SiloAddress)
-            );
-            if (other is null)
-                continue;
-            log.StopsBesideAnotherSilo(DescribeRefusal(other.SiloAddress));
-            lifetime.StopApplication();
-            return;
+            await foreach (var silos in services.GetRequiredService<IClusterMembershipService>().MembershipUpdates)
+            {
+                var other = silos.Members.Values.FirstOrDefault(one =>
+                    one.Status == SiloStatus.Active && !known.Contains(one.SiloAddress)
+                );
+                if (other is null)
+                    continue;
+                log.StopsBesideAnotherSilo(DescribeRefusal(other.SiloAddress));
+                lifetime.StopApplication();
+                return;
+            }
+        }
+        catch (Exception failure) // whatever the application's clustering throws
+        {
+            log.SiloWatchFailed(failure);
         }
     }
 }

@@ -6,16 +6,11 @@ using OrleansPbft.Silo.Network;
 namespace OrleansPbft.Silo;
 
 /// <summary>Connects the client port with the replica grains of this silo, in one epoch.</summary>
-internal sealed class ClientGateway : IClientGateway
+internal sealed class ClientGateway(CurrentEpoch epochs, ReplyRouter replies) : IClientGateway
 {
-    private readonly CurrentEpoch _epochs;
-    private readonly SiloEpoch _epoch;
-    private readonly ReplyRouter _replies;
+    private readonly SiloEpoch _epoch = epochs.Value;
 
-    public ClientGateway(CurrentEpoch epochs, ReplyRouter replies) =>
-        (_epochs, _epoch, _replies) = (epochs, epochs.Value, replies);
-
-    public IClientGateway Current => new ClientGateway(_epochs, _replies);
+    public IClientGateway Current => new ClientGateway(epochs, replies);
 
     public Membership Membership => _epoch.Cluster.Membership;
 
@@ -31,7 +26,7 @@ internal sealed class ClientGateway : IClientGateway
 
     public bool Serves(ReplicaId replica) => _epoch.Cluster.Callable.Contains(replica);
 
-    public IClientLink Attach(IReplyReceiver receiver) => new Link(_epoch, _replies, receiver);
+    public IClientLink Attach(IReplyReceiver receiver) => new Link(_epoch, replies, receiver);
 
     /// <summary>
     /// Serves one connection of clients: delivers their requests to the replicas, and gets their replies from the
@@ -43,8 +38,8 @@ internal sealed class ClientGateway : IClientGateway
 
         public void Unregister(ClientId client) => replies.Unregister(client, this);
 
-        public void Deliver(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent, IClientMessage? opened) =>
-            epoch.Replicas.Deliver(to, new(envelope, Envelope.FromClients, traceParent, opened));
+        public void Deliver(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent, IClientMessage? verified) =>
+            epoch.Replicas.Deliver(to, new(envelope, Envelope.FromClients, traceParent, verified));
 
         public void Send(ReplicaId from, in Envelope envelope)
         {

@@ -22,10 +22,7 @@ internal sealed class FinalCheckpoint(
     /// </summary>
     private const int MaxPollsWithoutProgress = 200;
 
-    /// <summary>
-    /// Saves the state, if the cluster is local and durable. If it cannot, it logs why. The
-    /// journals are complete either way.
-    /// </summary>
+    /// <summary>Saves the state of a local cluster with journals, or logs why not. Nothing is lost.</summary>
     /// <param name="cancellationToken">The host's shutdown time-out.</param>
     public async Task SaveAsync(CancellationToken cancellationToken)
     {
@@ -70,21 +67,16 @@ internal sealed class FinalCheckpoint(
             faulty.SetFault(null);
         foreach (var leader in leaders)
             leader.Close();
-        for (var (executed, polls) = (0L, 0); ; polls++)
+        MachineHost[] hosts = [.. replicas, .. leaders];
+        var executed = 0L;
+        for (var polls = 0; ; polls++)
         {
-            if (
-                replicas
-                    .Concat<MachineHost>(leaders)
-                    .FirstOrDefault(static one => (one.Halted ?? one.Silent) is not null) is
-                { } stopped
-            )
-            {
+            if (hosts.FirstOrDefault(static one => (one.Halted ?? one.Silent) is not null) is { } stopped)
                 return $"{stopped.Id} does not work: {stopped.Halted ?? stopped.Silent}";
-            }
-
             if (leaders.All(static leader => leader.IsDrained) && IsAtOneCheckpoint(replicas))
                 return null;
-            if (replicas.Max(static replica => replica.Gauges.LastExecuted) is var highest && highest > executed)
+            var highest = replicas.Max(static replica => replica.Gauges.LastExecuted);
+            if (highest > executed)
                 (executed, polls) = (highest, 0);
             if (polls == MaxPollsWithoutProgress)
             {

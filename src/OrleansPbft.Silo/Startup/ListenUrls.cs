@@ -6,10 +6,7 @@ namespace OrleansPbft.Silo;
 internal static class ListenUrls
 {
     /// <summary>Returns the valid addresses, and adds a problem for each other one.</summary>
-    /// <param name="setting">The setting's name.</param>
     /// <param name="text">Its value: any number of addresses, with ';'.</param>
-    /// <param name="example">A valid value.</param>
-    /// <param name="problems">Receives a sentence for each problem.</param>
     public static List<Uri> Parse(string setting, string text, string example, ICollection<string> problems)
     {
         var urls = new List<Uri>();
@@ -19,11 +16,7 @@ internal static class ListenUrls
             {
                 problems.Add($"{setting} ('{url}') must be an address such as {example}, or several separated by ';'.");
             }
-            else if (
-                BindingAddress.Parse(url).Host is var host
-                && !IPAddress.TryParse(host, out _)
-                && !host.Equals("localhost", StringComparison.OrdinalIgnoreCase)
-            )
+            else if (!IsAddressOrLocalhost(BindingAddress.Parse(url).Host))
             {
                 problems.Add(
                     $"{setting} ('{url}') must have an IP address or localhost. "
@@ -38,4 +31,7 @@ internal static class ListenUrls
 
         return urls;
     }
+
+    private static bool IsAddressOrLocalhost(string host) =>
+        IPAddress.TryParse(host, out _) || host.Equals("localhost", StringComparison.OrdinalIgnoreCase);
 }

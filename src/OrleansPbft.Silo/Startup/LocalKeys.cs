@@ -7,10 +7,7 @@ using OrleansPbft.Journal.Storage;
 
 namespace OrleansPbft.Silo;
 
-/// <summary>
-/// The keys of a local cluster (shape S1) that keeps its state. The first start makes them, beside the journals, and
-/// later starts read them.
-/// </summary>
+/// <summary>The keys of a local cluster with journals. The first start makes them, and later ones read them.</summary>
 internal static class LocalKeys
 {
     private const string Folder = "keys";
@@ -101,10 +98,11 @@ internal static class LocalKeys
         FileSync.Flush(file, path);
     }
 
-    private static bool HasJournal(string journalDirectory, int replica) =>
-        ConfigFolder.JournalOf(journalDirectory, replica) is var path
-        && Directory.Exists(path)
-        && Directory.EnumerateFiles(path, "*.segment").Any();
+    private static bool HasJournal(string journalDirectory, int replica)
+    {
+        var path = ConfigFolder.JournalOf(journalDirectory, replica);
+        return Directory.Exists(path) && Directory.EnumerateFiles(path, "*.segment").Any();
+    }
 
     /// <summary>Makes all keys or none. The folder gets its name only when it is complete.</summary>
     private static void Create(string folder, int replicas, ImmutableArray<ClientId> roleAuthority)

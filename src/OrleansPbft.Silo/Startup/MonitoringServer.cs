@@ -37,8 +37,8 @@ internal sealed class MonitoringServer : IHostedService, IAsyncDisposable, IDisp
             $"{epochs.Cluster.Id}",
             application.GetService<ReplicaFolder>()?.Member
         );
-        var builder = SideServer.CreateBuilder(application, urls);
-        builder.LimitConnections(new() { MaxConnections = MaxConnections }, withPlaces: true);
+        var builder = EndpointServer.CreateBuilder(application, urls);
+        builder.LimitConnections(new() { MaxConnections = MaxConnections }, onAllEndpoints: true);
         builder
             .Services.AddHealthChecks()
             .AddPbft()

@@ -7,23 +7,20 @@ namespace OrleansPbft.Silo;
 /// <summary>
 /// Shares the process's limit of open files, so that connections cannot take those that the journals need.
 /// </summary>
-/// <param name="Limit">How many files the process may open.</param>
 /// <param name="Journals">How many journals it keeps.</param>
-/// <param name="Replicas">n, for the links.</param>
 internal sealed record OpenFileBudget(long Limit, int Journals, int Replicas)
 {
     /// <summary>What docs/guides/deployment.md advises.</summary>
     public const int AdvisedLimit = 65_536;
 
-    private const int OfRuntime = 480; // each assembly that is loaded takes two
-    private const int OfJournal = 256 + 32; // RocksDB's tables, its other files, and the segments
-    private const int OfPeer = 10;
+    private const int RuntimeFiles = 480; // each assembly that is loaded takes two
+    private const int FilesPerJournal = 256 + 32; // RocksDB's tables, its other files, and the segments
+    private const int FilesPerPeer = 10;
     private const int MinConnections = 16;
     private const string LimitsFile = "/proc/self/limits";
     private const string LimitName = "Max open files";
 
     /// <summary>Lowers a number of connections until it fits, and logs that. Only Linux tells the limit.</summary>
-    /// <param name="kestrel">The server.</param>
     /// <param name="wanted">How many connections the settings allow at each address.</param>
     /// <param name="addresses">At how many addresses without TLS the silo serves its operator.</param>
     public static int Fit(KestrelServerOptions kestrel, int wanted, int addresses)
@@ -31,13 +28,13 @@ internal sealed record OpenFileBudget(long Limit, int Journals, int Replicas)
         if (!File.Exists(LimitsFile) || ParseLimit(File.ReadLines(LimitsFile)) is not { } limit)
             return wanted;
         var services = kestrel.ApplicationServices;
-        if (services.GetService<Settings>() is { Problems: [_, ..] })
+        if (services.GetService<HostSettings>() is { Problems: [_, ..] })
             return wanted; // the silo will not start, and is about to list all of its problems
         var cluster = services.GetRequiredService<CurrentEpoch>().Cluster;
-        var isDurable = services.GetRequiredService<IOptions<PbftOptions>>().Value.Durability != Durability.None;
+        var hasJournals = services.GetRequiredService<IOptions<PbftOptions>>().Value.HasJournals;
         var budget = new OpenFileBudget(
             limit,
-            Journals: isDurable ? Math.Max(1, cluster.Hosted.Length) : 0,
+            Journals: hasJournals ? Math.Max(1, cluster.Hosted.Length) : 0,
             cluster.Options.Cluster.Replicas
         );
         var fitted = (int)Math.Min(wanted, budget.ConnectionsAtEach(addresses));
@@ -63,7 +60,7 @@ internal sealed record OpenFileBudget(long Limit, int Journals, int Replicas)
     /// </summary>
     public long ConnectionsAtEach(int addresses)
     {
-        var left = Limit - OfRuntime - (Journals * OfJournal) - (Replicas * OfPeer);
+        var left = Limit - RuntimeFiles - (Journals * FilesPerJournal) - (Replicas * FilesPerPeer);
         return Math.Max(MinConnections, left * 3 / 4 / (Math.Max(1, addresses) + 2));
     }
 }

@@ -1,9 +1,9 @@
-using Microsoft.Extensions.Options;
 using OrleansPbft.Client;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Links;
 using OrleansPbft.Silo.Api;
 using OrleansPbft.Silo.Dashboard;
+using OrleansPbft.Silo.Epochs;
 using OrleansPbft.Silo.Federation;
 using OrleansPbft.Silo.Silos;
 
@@ -20,11 +20,9 @@ public static class PbftEndpoints
 {
     internal const string DefaultUrls = "http://127.0.0.1:5080";
 
-    private static readonly TimeSpan VisitFor = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan WarmUpDuration = TimeSpan.FromSeconds(3);
 
-    /// <summary>
-    /// Serves the replicas that <c>AddPbft</c> added. The settings in <c>Pbft:Http</c> say who may use them.
-    /// </summary>
+    /// <summary>Serves the replicas of this silo. The settings in <c>Pbft:Http</c> say who may use them.</summary>
     /// <param name="builder">The silo.</param>
     /// <param name="urls">
     /// Where to listen; several with ';'. By default the address in the replica's folder, or else
@@ -33,40 +31,19 @@ public static class PbftEndpoints
     public static ISiloBuilder AddPbftEndpoints(this ISiloBuilder builder, string? urls = null)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        builder.Services.AddHostedService(services => new SideServer(services, urls));
+        if (urls is not null)
+            builder.Services.AddSingleton(new EndpointUrls(urls));
+        builder.Services.AddHostedService(static services => new EndpointServer(services));
         return builder;
     }
 
-    /// <summary>
-    /// Hosts one organisation's replica of a federation, with the links to its peers and with the endpoints. Call it
-    /// instead of <c>AddPbft</c>.
-    /// </summary>
-    /// <param name="builder">
-    /// The silo. It must be the only one of its Orleans cluster, as with <c>UseOneProcess</c>.
-    /// </param>
-    /// <param name="folder">The folder of the replica. <c>pbft keys init</c> makes one for each organisation.</param>
-    /// <param name="urls">
-    /// Where to listen for the operator; several with ';'. By default the address in the folder.
-    /// </param>
-    /// <exception cref="OptionsValidationException">
-    /// Something is wrong with the folder. The message lists all problems.
-    /// </exception>
-    public static ISiloBuilder AddPbftFederation(this ISiloBuilder builder, string folder, string? urls = null)
-    {
-        var loaded = builder.LoadFolder(folder);
-        // The server reports the problems.
-        builder.Services.AddFederation(
-            loaded,
-            new(SideServer.Configuration(builder.Configuration, DefaultUrls), [], [])
-        );
-        return builder.AddPbft(loaded, isFederation: true).AddPbftEndpoints(urls);
-    }
-
-    /// <summary>
-    /// Sets up a web server that serves nothing else. <paramref name="federation"/> is the replica's folder in a
-    /// federation, and else null.
-    /// </summary>
-    internal static void AddEndpoints(this WebApplicationBuilder builder, Settings settings, ReplicaFolder? federation)
+    /// <summary>Sets up a web server that serves nothing else.</summary>
+    /// <param name="federation">The member's folder in a federation; else null.</param>
+    internal static void AddEndpoints(
+        this WebApplicationBuilder builder,
+        HostSettings settings,
+        ReplicaFolder? federation
+    )
     {
         if (federation is not null)
             builder.ListenForFederation(federation, settings);
@@ -74,7 +51,9 @@ public static class PbftEndpoints
             .Services.AddSingleton(settings)
             .AddSingleton(settings.Http)
             .AddSingleton(new OperatorAccess { Token = settings.Http.Token, Hosts = settings.Http.HostNames });
-        builder.Services.AddPbftClientPort().Configure<ClientPortOptions>(settings.BindClientPort);
+        builder.Services.AddPbftClientPort();
+        if (settings.Problems.Count == 0) // otherwise the silo is about to list them, and must not open its keys
+            builder.Services.AddOptions<ClientPortOptions>().Configure<CurrentEpoch>(FitLongestRequest);
         builder.AddHttpApi(settings.Http, federation is not null);
     }
 
@@ -89,15 +68,18 @@ public static class PbftEndpoints
         app.MapDashboard();
         var cluster = app.Services.GetRequiredService<PbftCluster>();
         if (!cluster.Elsewhere.IsEmpty)
-            app.Lifetime.ApplicationStarted.Register(() => VisitItselfAsync(app, cluster).Ignore());
+            app.Lifetime.ApplicationStarted.Register(() => WarmUpAsync(app, cluster).Ignore());
     }
 
+    /// <summary>The memory that all connections may hold follows this limit.</summary>
+    private static void FitLongestRequest(ClientPortOptions port, CurrentEpoch epochs) =>
+        port.MaxMessageBytes = Math.Max(port.MaxMessageBytes, epochs.Cluster.Options.MaxRequestBytes);
+
     /// <summary>
-    /// Is the server's first client for a moment, so that routes and port are compiled. That takes half a second, which
-    /// a client would wait otherwise whose own silo has just stopped. It exchanges session keys and asks nothing.
-    /// Nothing else depends on it.
+    /// Connects to its own client port and exchanges session keys, so that routes and port are compiled. Otherwise the
+    /// first client that fails over to this silo would wait half a second for that. Nothing else depends on it.
     /// </summary>
-    private static async Task VisitItselfAsync(WebApplication app, PbftCluster cluster)
+    private static async Task WarmUpAsync(WebApplication app, PbftCluster cluster)
     {
         var address = new UriBuilder(app.Urls.First());
         if (address.Host is "0.0.0.0" or "[::]")
@@ -108,6 +90,6 @@ public static class PbftEndpoints
             ? connection.CreateClient(keys)
             : null;
         ((WebSocketClusterTransport)connection.Transport).Connect();
-        await Task.Delay(VisitFor, app.Lifetime.ApplicationStopping);
+        await Task.Delay(WarmUpDuration, app.Lifetime.ApplicationStopping);
     }
 }

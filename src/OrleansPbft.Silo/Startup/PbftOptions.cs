@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Options;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Silo;
@@ -11,11 +12,8 @@ public sealed class PbftOptions
     /// <summary>The section's name.</summary>
     internal const string Section = "Pbft";
 
-    /// <summary>
-    /// The parts of the section that other classes read: those of the client console, the HTTP API, the client port and
-    /// the links.
-    /// </summary>
-    internal static readonly string[] ForeignSections = ["Client", "Http", "ClientPort", "Links", "Silos"];
+    /// <summary>The parts of the section that <see cref="HostSettings"/> and the console read.</summary>
+    internal static readonly string[] ForeignSections = ["Client", "Http", "Links", "Silos"];
 
     /// <summary>n, the number of replicas.</summary>
     /// <value>
@@ -38,9 +36,7 @@ public sealed class PbftOptions
     /// </value>
     public string RoleAuthority { get; set; } = "";
 
-    /// <summary>
-    /// How long a session key is used before a new one replaces it. Only mode <c>Macs</c> has session keys.
-    /// </summary>
+    /// <summary>How long a session key is used for MACs before a new one replaces it.</summary>
     /// <value>1 h by default; 1 s to 7 days. Each replica may have its own.</value>
     public TimeSpan SessionKeyLifetime { get; set; } = TimeSpan.FromHours(1);
 
@@ -48,30 +44,20 @@ public sealed class PbftOptions
     /// The settings of the protocol itself. The configuration names them without this word, as in
     /// <c>Pbft:CheckpointInterval</c>.
     /// </summary>
-    /// <value>
-    /// The defaults of <see cref="ProtocolOptions"/>, with <see cref="AuthenticationMode.Macs"/>.
-    /// <see cref="Replicas"/> decides the size of the cluster.
-    /// </value>
-    public ProtocolOptions Protocol { get; set; } =
-        new() { Cluster = new(4), Authentication = AuthenticationMode.Macs };
+    /// <value>The defaults of <see cref="ProtocolOptions"/>. <see cref="Replicas"/> overrides its size.</value>
+    public ProtocolOptions Protocol { get; set; } = new() { Cluster = new(4) };
 
     /// <summary>How long client grains, and with them the HTTP API, wait for f + 1 equal replies.</summary>
     /// <value>10 s by default; above 0, at most 1 h.</value>
     public TimeSpan ClientTimeout { get; set; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>Whether replicas keep journals, so that nothing is lost when any or all of them restart.</summary>
-    /// <value>
-    /// <c>None</c> by default, so each start makes a new cluster. A member of a federation or an Orleans cluster always has <c>Sync</c>.
-    /// <c>Sync</c> needs <see cref="JournalDirectory"/>.
-    /// </value>
-    public Durability Durability { get; set; }
-
     /// <summary>
-    /// The directory of the journals, with a folder for each replica of this process. It is made if it does not exist.
+    /// The directory of the journals, with which a restart of any or all replicas loses nothing. It is made if it does
+    /// not exist.
     /// </summary>
     /// <value>
-    /// Empty by default, and <c>journal</c> for the silo of a federation. Relative to the working directory, or to the
-    /// folder of that silo.
+    /// For a local cluster: relative to the working directory. Empty by default, and then each start makes a new
+    /// cluster. For a member: relative to its folder, and <c>journal</c> by default.
     /// </value>
     public string JournalDirectory { get; set; } = "";
 
@@ -88,11 +74,24 @@ public sealed class PbftOptions
     /// <summary>The address for probes and for Prometheus.</summary>
     public MonitoringOptions Monitoring { get; set; } = new();
 
-    /// <summary>Faults on purpose.</summary>
+    /// <summary>Fault injection, for tests and demonstrations.</summary>
     public FaultInjectionOptions FaultInjection { get; set; } = new();
 
     /// <summary>The problems that were found while the configuration was read.</summary>
     internal List<string> ConfigurationProblems { get; } = [];
+
+    internal bool HasJournals => !string.IsNullOrWhiteSpace(JournalDirectory);
+
+    /// <summary>Makes the exception with which a silo refuses its configuration.</summary>
+    internal static OptionsValidationException Invalid(IEnumerable<string> problems) =>
+        new(Section, typeof(PbftOptions), problems);
+
+    /// <summary>Reads the section, and keeps its problems for the validator.</summary>
+    internal void Bind(IConfiguration configuration, IHostEnvironment environment)
+    {
+        FaultInjection.Enabled = environment.IsDevelopment();
+        StrictConfiguration.Bind(configuration.GetSection(Section), this, ConfigurationProblems, ForeignSections);
+    }
 
     /// <summary>The settings of the protocol, for a local cluster of <see cref="Replicas"/>.</summary>
     /// <exception cref="ArgumentOutOfRangeException">A cluster cannot have that many replicas.</exception>
@@ -153,28 +152,15 @@ public sealed class FaultInjectionOptions
 {
     /// <summary>The error when someone asks for a fault but fault injection is off.</summary>
     internal const string Disabled =
-        "Faults on purpose are not enabled here. Set Pbft:FaultInjection:Enabled to true, or run in the Development environment, and start the silo again.";
+        "Fault injection is disabled. Set Pbft:FaultInjection:Enabled to true, or run in the Development environment, and start the silo again.";
 
-    /// <summary>Whether replicas can be made faulty on purpose while they run.</summary>
+    /// <summary>Whether faults can be injected into replicas while they run.</summary>
     /// <value>True by default in the Development environment, false in every other.</value>
     public bool Enabled { get; set; }
 
-    /// <summary>
-    /// How far this silo's clock is ahead of the machine's clock, on purpose. A negative offset puts it behind.
-    /// </summary>
+    /// <summary>How far this silo's clock is set ahead of the machine's. A negative offset puts it behind.</summary>
     /// <value>0 by default; at most one day, ahead or behind. Needs <see cref="Enabled"/>.</value>
     public TimeSpan ClockOffset { get; set; }
 
-    /// <summary>The largest <see cref="ClockOffset"/>, ahead or behind.</summary>
-    internal static readonly TimeSpan MaxClockOffset = TimeSpan.FromDays(1);
-}
-
-/// <summary>Whether replicas keep a journal of what they sent.</summary>
-public enum Durability
-{
-    /// <summary>Nothing is kept. Each start makes a new cluster.</summary>
-    None = 0,
-
-    /// <summary>A vote is on disk before it is sent.</summary>
-    Sync,
+    internal static bool IsInRange(TimeSpan clockOffset) => Math.Abs(clockOffset.TotalDays) <= 1;
 }

@@ -34,10 +34,6 @@ internal sealed class PbftOptionsValidator(AddedServices services) : IValidateOp
             $"ClientTimeout ({options.ClientTimeout}) must be above 0, and at most 1 h."
         );
         Require(options.StateCacheMiB >= 1, $"StateCacheMiB ({options.StateCacheMiB}) must be 1 or more.");
-        Require(
-            options.Durability == Durability.None || options.JournalDirectory.Trim().Length > 0,
-            $"JournalDirectory must name a directory, since Durability is {options.Durability}."
-        );
         problems.AddRange(new SessionKeyOptions { Lifetime = options.SessionKeyLifetime }.Problems());
         Require(
             options.Telemetry.SampleRatio is >= 0 and <= 1,
@@ -46,12 +42,12 @@ internal sealed class PbftOptionsValidator(AddedServices services) : IValidateOp
         ListenUrls.Parse("Monitoring:Urls", options.Monitoring.Urls, MonitoringServer.ExampleUrl, problems);
         var offset = options.FaultInjection.ClockOffset;
         Require(
-            offset >= -FaultInjectionOptions.MaxClockOffset && offset <= FaultInjectionOptions.MaxClockOffset,
+            FaultInjectionOptions.IsInRange(offset),
             $"FaultInjection:ClockOffset ({offset}) must be at most one day, ahead or behind."
         );
         Require(
             offset == TimeSpan.Zero || options.FaultInjection.Enabled,
-            $"FaultInjection:ClockOffset ({offset}) is a fault on purpose, so it needs FaultInjection:Enabled to be true."
+            $"FaultInjection:ClockOffset ({offset}) needs FaultInjection:Enabled to be true."
         );
         problems.AddRange(services.FindProblems());
         return problems.Count == 0 ? ValidateOptionsResult.Success : ValidateOptionsResult.Fail(problems);

@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using System.Net;
 using System.Security.Authentication;
 using Microsoft.AspNetCore.Connections;
@@ -14,6 +13,7 @@ using OrleansPbft.Instrumentation.Metrics;
 using OrleansPbft.Silo;
 using OrleansPbft.Silo.Clients;
 using OrleansPbft.Silo.Epochs;
+using OrleansPbft.Silo.Federation;
 using OrleansPbft.Silo.Health;
 using OrleansPbft.Silo.Hosts;
 using OrleansPbft.Silo.Network;
@@ -22,6 +22,9 @@ using OrleansPbft.Silo.Replicated;
 using OrleansPbft.Silo.Silos;
 
 namespace Orleans.Hosting;
+
+/// <summary>Which method has added a silo's replicas, and from which folder; null for a local cluster.</summary>
+internal sealed record ClusterChoice(string Method, ReplicaFolder? Folder = null);
 
 /// <summary>Hosts PBFT replicas on a silo.</summary>
 public static class PbftSiloBuilderExtensions
@@ -33,16 +36,82 @@ public static class PbftSiloBuilderExtensions
     private const int MaxEnqueuedRequests = 65_536;
 
     /// <summary>
+    /// Runs a local cluster: all replicas in this process, for development and tests. With a
+    /// <see cref="PbftOptions.JournalDirectory"/> it keeps its keys and its state from one start to the next.
+    /// </summary>
+    /// <param name="builder">The silo. It must be the only one of its Orleans cluster.</param>
+    /// <param name="configure">Applied after the section <c>Pbft</c> of the configuration.</param>
+    /// <exception cref="InvalidOperationException">The silo has replicas already.</exception>
+    /// <remarks>
+    /// Invalid options stop the start with an <see cref="OptionsValidationException"/> that lists all problems. Beside
+    /// another silo, the start ends with a <see cref="CannotJoinException"/>, and a running host stops.
+    /// </remarks>
+    public static ISiloBuilder AddPbftLocalCluster(this ISiloBuilder builder, Action<PbftOptions>? configure = null)
+    {
+        builder.Choose(new(nameof(AddPbftLocalCluster)));
+        builder.Services.AddSingleton(static provider =>
+        {
+            var options = provider.GetRequiredService<IOptions<PbftOptions>>().Value;
+            return new CurrentEpoch(PbftCluster.CreateLocal(options), provider);
+        });
+        builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SingleSiloCheck>();
+        builder.Services.AddReplicas(configure);
+        return builder;
+    }
+
+    /// <summary>
+    /// Runs one replica on this silo, beside the application's own grains. The other replicas are on other silos of
+    /// the same Orleans cluster.
+    /// </summary>
+    /// <param name="builder">
+    /// The silo. It gets the member's name, as in <c>pbft-alice-1f0c88ab</c>, by which the others find it.
+    /// </param>
+    /// <param name="folder">The member's folder. <c>pbft keys init --access Open</c> makes one for each.</param>
+    /// <param name="configure">Applied after the section <c>Pbft</c>. The cluster file overrides both.</param>
+    /// <exception cref="OptionsValidationException">The folder is invalid. The message lists all problems.</exception>
+    /// <exception cref="InvalidOperationException">The silo has replicas already.</exception>
+    /// <remarks>Whoever reaches the silo's port can end the process, unless you call <c>UseReplicaTls</c>.</remarks>
+    public static ISiloBuilder AddPbftReplica(
+        this ISiloBuilder builder,
+        string folder,
+        Action<PbftOptions>? configure = null
+    ) => builder.AddReplica(builder.LoadFolder(folder), configure);
+
+    /// <summary>
+    /// Runs one organisation's replica of a federation, with the links to its peers and with the endpoints. To serve
+    /// those at other addresses than the folder's, also call <c>AddPbftEndpoints</c>.
+    /// </summary>
+    /// <param name="builder">The silo. It must be alone in its Orleans cluster, as with <c>UseOneProcess</c>.</param>
+    /// <param name="folder">The member's folder. <c>pbft keys init</c> makes one for each organisation.</param>
+    /// <param name="configure">Applied after the section <c>Pbft</c>. The cluster file overrides both.</param>
+    /// <exception cref="OptionsValidationException">The folder is invalid. The message lists all problems.</exception>
+    /// <exception cref="InvalidOperationException">The silo has replicas already.</exception>
+    public static ISiloBuilder AddPbftFederationMember(
+        this ISiloBuilder builder,
+        string folder,
+        Action<PbftOptions>? configure = null
+    ) => builder.AddFederationMember(builder.LoadFolder(folder), configure).AddPbftEndpoints();
+
+    /// <summary>
+    /// Makes the silos of an Orleans cluster talk over TLS 1.3 with the keys of their replicas, and admit nobody else.
+    /// So every silo needs a replica.
+    /// </summary>
+    /// <exception cref="InvalidOperationException"><see cref="AddPbftReplica"/> was not called before.</exception>
+    public static ISiloBuilder UseReplicaTls(this ISiloBuilder builder) =>
+        ChoiceOf(builder) is { Method: nameof(AddPbftReplica), Folder: { } folder }
+            ? builder.UseReplicaTls(folder, folder.PathOf(ConfigFolder.Cluster))
+            : throw new InvalidOperationException(
+                "UseReplicaTls secures the silos of an Orleans cluster. Call AddPbftReplica(folder) before it."
+            );
+
+    /// <summary>
     /// Makes an Orleans cluster of this process alone. It listens on loopback, at a port that the system chooses, so
     /// any number can run side by side.
     /// </summary>
-    /// <remarks>
-    /// Without the filters, Orleans and Polly log some forty lines at every good start, and false warnings among them.
-    /// Orleans always listens, and trusts whoever connects. So every connection is closed before anything is read.
-    /// </remarks>
+    /// <remarks>Orleans always listens, and trusts whoever connects. So each connection is closed unread.</remarks>
     public static ISiloBuilder UseOneProcess(this ISiloBuilder builder) =>
         builder
-            .LogLittle()
+            .FilterOrleansLogs()
             .UseLocalhostClustering()
             .Configure<EndpointOptions>(static endpoint =>
             {
@@ -93,7 +162,7 @@ public static class PbftSiloBuilderExtensions
         ArgumentNullException.ThrowIfNull(builder);
         builder.Services.AddSingleton<IMembershipTable>(new MembershipFile(path, clusterId));
         return builder
-            .LogLittle()
+            .FilterOrleansLogs()
             .Configure<ClusterOptions>(options => options.ClusterId = options.ServiceId = clusterId)
             .Configure<ClusterMembershipOptions>(static membership =>
                 // Silos that crashed together are noticed sooner.
@@ -107,113 +176,70 @@ public static class PbftSiloBuilderExtensions
             });
     }
 
-    /// <summary>
-    /// Hosts all replicas of a cluster on this silo (shape S1). With <see cref="Durability.Sync"/> they keep keys and
-    /// state from one start to the next.
-    /// </summary>
-    /// <param name="builder">The silo.</param>
-    /// <param name="configure">Applied after the section <c>Pbft</c> of the configuration.</param>
-    /// <remarks>
-    /// A configuration with problems stops the start
-    /// with an <see cref="OptionsValidationException"/> that lists all of them. It must be the only silo of its Orleans
-    /// cluster: beside another one, the start ends with a <see cref="CannotJoinException"/>, and a running host stops.
-    /// </remarks>
-    public static ISiloBuilder AddPbft(this ISiloBuilder builder, Action<PbftOptions>? configure = null)
+    internal static ISiloBuilder AddReplica(
+        this ISiloBuilder builder,
+        ReplicaFolder folder,
+        Action<PbftOptions>? configure = null
+    )
     {
-        ArgumentNullException.ThrowIfNull(builder);
-        var services = builder.Services;
-        var options = services.AddOptionsWithValidateOnStart<PbftOptions, PbftOptionsValidator>();
-        services.TryAddEnumerable(ServiceDescriptor.Singleton<IConfigureOptions<PbftOptions>, PbftOptionsBinder>());
-        if (configure is not null)
-            options.Configure(configure);
+        if (folder.File.Current.Access == AccessMode.Listed)
+        {
+            throw PbftOptions.Invalid([
+                $"The cluster of {folder.Path} serves listed clients only, which needs a federation. "
+                    + $"Make new folders with: {Commands.Console} keys init --access Open",
+            ]);
+        }
 
-        services.TryAddSingleton<AddedServices>();
-        services.TryAddEnumerable(
-            ServiceDescriptor.Singleton<IPostConfigureOptions<PbftOptions>, AddedServices>(static provider =>
-                provider.GetRequiredService<AddedServices>()
-            )
+        builder.Choose(new(nameof(AddPbftReplica), folder));
+        builder.Services.PostConfigure<Orleans.Configuration.SiloOptions>(silo =>
+            silo.SiloName = ReplicaPlacement.NameOf(folder.Member, folder.File.Id)
         );
-        services.TryAddSingleton(TimeProvider.System);
-        services.TryAddSingleton(static provider =>
+        // Inside TLS, whenever that is added, so that a stranger's connection makes nobody check the primary.
+        builder.Services.PostConfigure<SiloConnectionOptions>(static connections =>
         {
-            var options = provider.GetRequiredService<IOptions<PbftOptions>>().Value;
-            var authority = RoleAuthorityList.Parse(options.RoleAuthority);
-            ImmutableArray<KeyPair>? keys =
-                options.Durability == Durability.None
-                    ? null
-                    : LocalKeys.LoadOrCreate(options.JournalDirectory, options.Replicas, authority);
-            return new CurrentEpoch(
-                PbftCluster.CreateLocal(options.ToProtocolOptions(), options.Service, authority, keys),
-                provider
-            );
+            connections.ConfigureSiloInboundConnection(PrimaryMonitor.Watch);
+            connections.ConfigureSiloOutboundConnection(PrimaryMonitor.Watch);
         });
-        services.AddCurrentEpoch();
-        services.TryAddSingleton<ReplicaJournals>();
-        services.TryAddSingleton<ReplyMonitor>();
-        services.TryAddSingleton(static provider => new ReplyRouter
-        {
-            Watch = provider.GetRequiredService<PbftCluster>().Elsewhere.IsEmpty
-                ? null
-                : provider.GetRequiredService<ReplyMonitor>().OnRouted,
-        });
-        services.TryAddSingleton(static provider => new GatewayMailboxes(
-            provider.GetRequiredService<ReplyRouter>(),
-            provider.GetRequiredService<TimeProvider>()
-        ));
-        services.AddPlacementDirector<OnItsSilo, ReplicaPlacement>();
-        services.AddGrainDirectory(ReplicaDirectory.Name, static (_, _) => new ReplicaDirectory());
-        services.TryAddSingleton<IPeers, GrainPeers>();
-        services.TryAddTransient(static provider => SiloClient.Create(provider));
-        services.AddReplicatedGrains();
-        services.TryAddSingleton<ReplicaMetrics>();
-        services.TryAddSingleton(static provider => new ClusterJournals(
-            provider.GetRequiredService<ReplicaJournals>(),
-            provider.GetRequiredService<CurrentEpoch>(),
-            provider.GetRequiredService<IOptions<PbftOptions>>()
-        ));
-        services.TryAddSingleton(new ServiceDescriptors(services));
-        services.TryAddSingleton<FailureLog>();
-        services.TryAddSingleton<MachineHosts>();
-        services.TryAddSingleton<FinalCheckpoint>();
-        if (
-            !services.Any(static one =>
-                one.ServiceType == typeof(IHostedService) && one.ImplementationType == typeof(OfflineTaskRunner)
-            )
-        )
-            services.Insert(0, ServiceDescriptor.Singleton<IHostedService, OfflineTaskRunner>());
-        services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, PbftStarter>());
-        services.TryAddEnumerable(
-            ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, SingleSiloCheck>()
-        );
-        services.TryAddSingleton<HealthMonitor>();
-        services.AddHostedService(static provider => provider.GetRequiredService<HealthMonitor>());
-        services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, MonitoringServer>());
+        builder.Services.AddSingleton<PrimaryMonitor>().AddHostedService<DuplicateSiloCheck>();
+        builder.Services.AddMember(folder, isOneOrleansCluster: true, configure);
         return builder;
     }
 
-    /// <summary>
-    /// Hosts one replica on this silo, beside the application's own grains. The other replicas are on other silos of
-    /// the same Orleans cluster (shape S2).
-    /// </summary>
-    /// <param name="builder">
-    /// The silo. It gets the member's name, as in <c>pbft-alice-1f0c88ab</c>, by which the others find it.
-    /// </param>
-    /// <param name="folder">The folder of the replica. <c>pbft keys init --access Open</c> makes one for each.</param>
-    /// <param name="usesTls">
-    /// True if every silo of the Orleans cluster has a replica. Then they talk over TLS 1.3 with the keys of their
-    /// replicas, and let nobody else in. By default, whoever reaches the silo's port can end the process.
-    /// </param>
-    /// <exception cref="OptionsValidationException">
-    /// Something is wrong with the folder. The message lists all problems.
-    /// </exception>
-    public static ISiloBuilder AddPbft(this ISiloBuilder builder, string folder, bool usesTls = false)
+    internal static ISiloBuilder AddFederationMember(
+        this ISiloBuilder builder,
+        ReplicaFolder folder,
+        Action<PbftOptions>? configure = null
+    )
     {
-        var loaded = builder.LoadFolder(folder);
-        return (usesTls ? builder.UseReplicaTls(loaded, loaded.PathOf(ConfigFolder.Cluster)) : builder).AddPbft(loaded);
+        builder.Choose(new(nameof(AddPbftFederationMember), folder));
+        builder.Services.AddFederation(folder);
+        builder.Services.AddMember(folder, isOneOrleansCluster: false, configure);
+        return builder;
     }
 
-    /// <summary>Reads a replica's folder for an application's own silo, and applies its settings.</summary>
-    internal static ReplicaFolder LoadFolder(this ISiloBuilder builder, string folder)
+    /// <summary>Records which kind of cluster the silo runs, and refuses a second one.</summary>
+    private static void Choose(this ISiloBuilder builder, ClusterChoice choice)
+    {
+        if (ChoiceOf(builder) is { } first)
+        {
+            throw new InvalidOperationException(
+                $"{choice.Method} was called after {first.Method}, but a silo runs one cluster. "
+                    + "To set options, pass them to the first call, or use Configure<PbftOptions>."
+            );
+        }
+
+        builder.Services.AddSingleton(choice);
+    }
+
+    private static ClusterChoice? ChoiceOf(ISiloBuilder builder)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        var registration = builder.Services.FirstOrDefault(static one => one.ServiceType == typeof(ClusterChoice));
+        return (ClusterChoice?)registration?.ImplementationInstance;
+    }
+
+    /// <summary>Reads a member's folder for an application's own silo, and applies its settings.</summary>
+    private static ReplicaFolder LoadFolder(this ISiloBuilder builder, string folder)
     {
         ArgumentNullException.ThrowIfNull(builder);
         var problems = new List<string>();
@@ -222,91 +248,90 @@ public static class PbftSiloBuilderExtensions
             problems.Add("A replica's folder needs a host that is made with Host.CreateApplicationBuilder.");
         else
             loaded?.Configure(configuration, problems, withUrls: false);
-        return problems.Count == 0
-            ? loaded!
-            : throw new OptionsValidationException(PbftOptions.Section, typeof(PbftOptions), problems);
+        return problems.Count == 0 ? loaded! : throw PbftOptions.Invalid(problems);
     }
 
-    /// <summary>The same with a folder that is loaded, and whose settings are applied.</summary>
-    /// <param name="builder">The silo.</param>
-    /// <param name="folder">The folder of the replica.</param>
-    /// <param name="isFederation">
-    /// True if each silo is an Orleans cluster by itself (shape S3). The <see cref="IPeers"/> added before then reach
-    /// the other replicas.
-    /// </param>
-    internal static ISiloBuilder AddPbft(this ISiloBuilder builder, ReplicaFolder folder, bool isFederation = false)
+    /// <summary>Adds what members of an Orleans cluster and of a federation have in common.</summary>
+    private static void AddMember(
+        this IServiceCollection services,
+        ReplicaFolder folder,
+        bool isOneOrleansCluster,
+        Action<PbftOptions>? configure
+    )
     {
-        ArgumentNullException.ThrowIfNull(builder);
-        ArgumentNullException.ThrowIfNull(folder);
-        if (!isFederation && folder.File.Current.Access == AccessMode.Listed)
-        {
-            throw new OptionsValidationException(
-                PbftOptions.Section,
-                typeof(PbftOptions),
-                [
-                    $"The cluster of {folder.Path} serves listed clients only, which needs a federation. "
-                        + $"Make new folders with: {Commands.Console} keys init --access Open",
-                ]
-            );
-        }
-
-        builder.Services.AddSingleton(folder).AddSingleton(new CallerKey(folder.ClientKeys));
-        builder.Services.AddSingleton(provider =>
+        services.AddSingleton(folder).AddSingleton(new CallerKey(folder.ClientKeys));
+        services.AddSingleton(provider =>
         {
             var own = provider.GetRequiredService<IOptions<PbftOptions>>().Value.Protocol;
+            const string Inactive = "It is starting.";
             return new CurrentEpoch(
-                PbftCluster.CreateMember(
-                    folder.File,
-                    folder.Member,
-                    own,
-                    isOneOrleansCluster: !isFederation,
-                    votingKey: null,
-                    "It is starting."
-                ),
+                PbftCluster.CreateMember(folder.File, folder.Member, own, isOneOrleansCluster, null, Inactive),
                 provider
             );
         });
-        builder
-            .Services.AddOptions<PbftOptions>()
+        var authority = folder.File.Current.RoleAuthority;
+        services
+            .AddOptions<PbftOptions>()
+            // A member always has a journal, because only that keeps it from voting twice.
+            .PostConfigure(options =>
+                options.JournalDirectory = folder.PathOf(
+                    options.HasJournals ? options.JournalDirectory : ConfigFolder.Journals
+                )
+            )
             .Validate(
-                options => RoleAuthorityList.Matches(options.RoleAuthority, folder.File.Current.RoleAuthority),
-                $"RoleAuthority must be the same for all replicas, and the cluster file has '{RoleAuthorityList.Format(folder.File.Current.RoleAuthority.AsSpan())}'. "
+                options => RoleAuthorityList.Matches(options.RoleAuthority, authority),
+                $"RoleAuthority must be the same for all replicas, and the cluster file has '{RoleAuthorityList.Format(authority.AsSpan())}'. "
                     + "Do not set it for a replica with a folder. 'keys init --role-authority' and 'proposals create' set it."
-            )
-            .Validate(
-                static options => options.Durability == Durability.Sync,
-                "Durability must be Sync for a member, because only its journal keeps it from voting twice. Remove this setting."
             );
-        builder.Services.PostConfigure<PbftOptions>(options =>
-            options.JournalDirectory = folder.PathOf(
-                options.JournalDirectory.Trim().Length > 0 ? options.JournalDirectory : ConfigFolder.Journals
-            )
-        );
-        if (!isFederation)
-            builder.Services.PostConfigure<Orleans.Configuration.SiloOptions>(silo =>
-                silo.SiloName = ReplicaPlacement.NameOf(folder.Member, folder.File.Id)
-            );
-        builder.Services.AddSingleton<PrimaryMonitor>();
-        builder.Configure<SiloConnectionOptions>(static connections =>
-        {
-            connections.ConfigureSiloInboundConnection(PrimaryMonitor.Watch);
-            connections.ConfigureSiloOutboundConnection(PrimaryMonitor.Watch);
-        });
-        builder
-            .Services.AddSingleton<MemberHost>()
-            .AddSingleton<MemberAgent>()
-            .AddSingleton<BackupSource>()
-            .AddHostedService<MemberCheck>()
-            .AddHostedService(static provider => provider.GetRequiredService<MemberHost>());
+        services.AddSingleton<MemberHost>().AddSingleton<MemberAgent>().AddSingleton<BackupSource>();
+        services.AddHostedService(static provider => provider.GetRequiredService<MemberHost>());
+        services.AddReplicas(configure);
         // After the replica, so that they stop before it.
-        builder
-            .AddPbft()
-            .Services.AddHostedService(static provider => provider.GetRequiredService<MemberAgent>())
-            .AddHostedService<EpochWatcher>();
-        return builder;
+        services.AddHostedService(static provider => provider.GetRequiredService<MemberAgent>());
+        services.AddHostedService<EpochWatcher>();
     }
 
-    /// <summary>Lets a container hand out the parts of the epoch that is current when it is asked.</summary>
+    /// <summary>Adds what every kind of cluster needs, except its <see cref="CurrentEpoch"/>.</summary>
+    private static void AddReplicas(this IServiceCollection services, Action<PbftOptions>? configure)
+    {
+        services
+            .AddOptionsWithValidateOnStart<PbftOptions, PbftOptionsValidator>()
+            .Configure<IConfiguration, IHostEnvironment>(static (options, from, host) => options.Bind(from, host))
+            .Configure(options => configure?.Invoke(options));
+        services.AddSingleton<AddedServices>();
+        services.AddSingleton<IPostConfigureOptions<PbftOptions>>(static provider =>
+            provider.GetRequiredService<AddedServices>()
+        );
+        services.TryAddSingleton(TimeProvider.System);
+        services.AddCurrentEpoch();
+        services.TryAddSingleton<ReplicaJournals>();
+        services.AddSingleton<ReplyMonitor>();
+        services.AddSingleton(static provider => new ReplyRouter
+        {
+            Watch = provider.GetRequiredService<PbftCluster>().Elsewhere.IsEmpty
+                ? null
+                : provider.GetRequiredService<ReplyMonitor>().OnRouted,
+        });
+        services.AddSingleton<GatewayMailboxes>();
+        services.AddPlacementDirector<MemberSiloPlacement, ReplicaPlacement>();
+        services.AddGrainDirectory(ReplicaDirectory.Name, static (_, _) => new ReplicaDirectory());
+        services.TryAddSingleton<IPeers, GrainPeers>();
+        services.AddTransient(static provider => SiloClient.Create(provider));
+        services.AddReplicatedGrains();
+        services.AddSingleton<ReplicaMetrics>();
+        services.AddSingleton<ClusterJournals>();
+        services.AddSingleton(new ServiceDescriptors(services));
+        services.AddSingleton<FailureLog>();
+        services.AddSingleton<MachineHosts>();
+        services.AddSingleton<FinalCheckpoint>();
+        services.Insert(0, ServiceDescriptor.Singleton<IHostedService, OfflineTaskRunner>());
+        services.AddHostedService<PbftStarter>();
+        services.AddSingleton<HealthMonitor>();
+        services.AddHostedService(static provider => provider.GetRequiredService<HealthMonitor>());
+        services.AddHostedService<MonitoringServer>();
+    }
+
+    /// <summary>Registers the cluster and the history of the epoch that is current when they are resolved.</summary>
     internal static void AddCurrentEpoch(this IServiceCollection services)
     {
         services.TryAddTransient(static provider => provider.GetRequiredService<CurrentEpoch>().Cluster);
@@ -314,12 +339,9 @@ public static class PbftSiloBuilderExtensions
     }
 
     /// <summary>Lets in only silos that prove to have a replica of the cluster, over TLS 1.3.</summary>
-    /// <param name="builder">The silo.</param>
-    /// <param name="folder">The member's folder.</param>
     /// <param name="sharedFile">The path of the <see cref="SharedClusterFile"/>.</param>
     internal static ISiloBuilder UseReplicaTls(this ISiloBuilder builder, ReplicaFolder folder, string sharedFile)
     {
-        ArgumentNullException.ThrowIfNull(folder);
         builder.Services.AddSingleton(provider =>
             ActivatorUtilities.CreateInstance<SharedClusterFile>(provider, sharedFile)
         );
@@ -349,7 +371,8 @@ public static class PbftSiloBuilderExtensions
             };
     }
 
-    private static ISiloBuilder LogLittle(this ISiloBuilder builder) =>
+    /// <summary>Without this, Orleans and Polly log some forty lines at each start, with false warnings.</summary>
+    private static ISiloBuilder FilterOrleansLogs(this ISiloBuilder builder) =>
         builder.ConfigureLogging(static logging =>
             logging
                 .AddFilter("Orleans.", LogLevel.Warning) // not "OrleansPbft"
@@ -370,7 +393,7 @@ public static class PbftSiloBuilderExtensions
     /// <typeparam name="TService">
     /// The service. The constructor gets what it asks for, which must be the same at every replica.
     /// </typeparam>
-    /// <param name="builder">The silo, to which <c>AddPbft</c> adds the replicas.</param>
+    /// <param name="builder">The silo, which also needs the replicas of a cluster.</param>
     /// <param name="name">Its name in the cluster; that of its class by default.</param>
     public static ISiloBuilder AddService<TService>(this ISiloBuilder builder, string? name = null)
         where TService : IStateMachine =>

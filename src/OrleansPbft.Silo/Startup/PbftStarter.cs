@@ -19,49 +19,46 @@ internal sealed class PbftStarter(
     IOptions<PbftOptions> options,
     IHostEnvironment environment,
     ILogger<PbftStarter> log
-) : IHostedLifecycleService
+) : LifecycleService
 {
     /// <summary>
     /// How long a primary goes on after it has resigned. It helps to begin the next view, and passes on the requests of
     /// clients that have yet to hear of it.
     /// </summary>
-    private static readonly TimeSpan HandOver = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan HandoverDelay = TimeSpan.FromMilliseconds(500);
 
     /// <summary>
-    /// How long a silo stays in its Orleans cluster after it has sent its clients away. Once it leaves, the silos that
-    /// they move to are busy with that.
+    /// How long a silo stays in its Orleans cluster after it has disconnected its clients. They should reconnect
+    /// before the other silos are busy with its departure.
     /// </summary>
-    private static readonly TimeSpan MoveOver = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan DrainDelay = TimeSpan.FromMilliseconds(250);
 
-    public Task StartingAsync(CancellationToken cancellationToken)
+    public override Task StartingAsync(CancellationToken cancellationToken)
     {
         if (!epochs.Cluster.IsLocal)
             WarmUp.Run();
         return Task.CompletedTask;
     }
 
-    public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
     /// <summary>Has a primary resign, so that its peers need not find out that it is gone.</summary>
-    public async Task StoppingAsync(CancellationToken cancellationToken)
+    public override async Task StoppingAsync(CancellationToken cancellationToken)
     {
         if (epochs.Cluster.IsLocal || machines.Own is not { } own || own.Primary != own.Id)
             return;
         own.Resign();
-        await Task.Delay(HandOver, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.Delay(HandoverDelay, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    public async Task StartAsync(CancellationToken cancellationToken)
+    public override async Task StartAsync(CancellationToken cancellationToken)
     {
         await machines.ActivateAsync().WaitAsync(cancellationToken);
         var cluster = epochs.Cluster;
-        log.ClusterStarted(cluster.Id, cluster.Options.Cluster, cluster.Service, options.Value.Durability);
-        if (options.Value.FaultInjection.Enabled && !environment.IsDevelopment())
+        log.ClusterStarted(cluster.Id, cluster.Options.Cluster, cluster.Service, options.Value.HasJournals);
+        var faults = options.Value.FaultInjection;
+        if (faults.Enabled && !environment.IsDevelopment())
             log.FaultsEnabled();
-        if (options.Value.FaultInjection.ClockOffset is var offset && offset != TimeSpan.Zero)
-            log.ClockIsOff(offset);
+        if (faults.ClockOffset != TimeSpan.Zero)
+            log.ClockIsOff(faults.ClockOffset);
     }
 
     /// <summary>
@@ -72,10 +69,10 @@ internal sealed class PbftStarter(
     /// A replica whose disk is full does not stop until there is space. The host then gives up after its shutdown
     /// time-out, which is not an error.
     /// </remarks>
-    public async Task StopAsync(CancellationToken cancellationToken)
+    public override async Task StopAsync(CancellationToken cancellationToken)
     {
         if (!epochs.Cluster.Elsewhere.IsEmpty)
-            await Task.Delay(MoveOver, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(DrainDelay, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await final.SaveAsync(cancellationToken);
         await machines.StopAsync().WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Options;
+using OrleansPbft.Client;
 
 namespace OrleansPbft.Silo;
 
@@ -25,7 +26,7 @@ internal sealed class ShutdownWatchdog : IDisposable
             errors.WriteLine(
                 $"The silo did not stop within {timeout.TotalSeconds:0} s, and ends now. Its journal has all that it has sent. Check the disk. To allow more time, set ShutdownTimeoutSeconds."
             );
-            Environment.Exit(Environment.ExitCode == SiloHost.Done ? SiloHost.Failure : Environment.ExitCode);
+            Environment.Exit(Environment.ExitCode == SiloExitCode.Done ? SiloExitCode.Failure : Environment.ExitCode);
         }
     }
 

@@ -5,12 +5,12 @@ using Microsoft.Extensions.Configuration.Memory;
 using Microsoft.Extensions.Logging.Console;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
+using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Exporters;
 using OrleansPbft.Journal;
 using OrleansPbft.Links;
 using OrleansPbft.Silo.Api;
-using OrleansPbft.Silo.Epochs;
 using OrleansPbft.Silo.Federation;
 using OrleansPbft.Silo.Health;
 using OrleansPbft.Silo.Silos;
@@ -20,20 +20,8 @@ namespace OrleansPbft.Silo;
 /// <summary>Runs a silo from its start to its end. If it cannot start, prints all reasons in one message.</summary>
 internal static class SiloHost
 {
-    /// <summary>The exit code of a silo that ran and was asked to stop.</summary>
-    public const int Done = 0;
-
-    /// <summary>
-    /// The exit code if the silo could not run for another reason than the configuration, such as a port in use or a
-    /// replica that has halted.
-    /// </summary>
-    public const int Failure = 1;
-
-    /// <summary>The exit code for a wrong configuration.</summary>
-    public const int BadConfiguration = 2;
-
     /// <summary>Runs a silo until it is asked to stop.</summary>
-    /// <returns>The exit code.</returns>
+    /// <returns>A <see cref="SiloExitCode"/>.</returns>
     public static async Task<int> RunAsync(
         string[] arguments,
         Action<ISiloBuilder>? configure,
@@ -44,7 +32,7 @@ internal static class SiloHost
         if (arguments is ["--help"] or ["-h"] or ["-?"])
         {
             await output.WriteAsync(Help);
-            return Done;
+            return SiloExitCode.Done;
         }
 
         try
@@ -53,22 +41,22 @@ internal static class SiloHost
             await using var app = Build(arguments, configure);
             watchdog.Watch(app, errors);
             if (!await TryStartAsync(app))
-                return Done;
+                return SiloExitCode.Done;
             var hasHalted = false;
             var health = app.Services.GetRequiredService<HealthMonitor>();
             health.OnHalted = () =>
             {
                 hasHalted = true;
-                app.Logger.StopsAfterHalt(Failure);
+                app.Logger.StopsAfterHalt(SiloExitCode.Failure);
                 app.Lifetime.StopApplication();
             };
             await health.WaitForLocalClusterAsync();
-            await output.WriteAsync(Announcement.Of(app.Services, AddressesOf(app)));
+            await output.WriteAsync(StartupBanner.Of(app.Services, [.. app.Urls]));
             await output.FlushAsync();
             await app.WaitForShutdownAsync();
-            return Environment.ExitCode == MemberHost.UpgradeExitCode ? MemberHost.UpgradeExitCode
-                : hasHalted ? Failure
-                : Done;
+            return Environment.ExitCode == SiloExitCode.Upgrade ? SiloExitCode.Upgrade
+                : hasHalted ? SiloExitCode.Failure
+                : SiloExitCode.Done;
         }
         catch (OptionsValidationException refused)
         {
@@ -78,26 +66,26 @@ internal static class SiloHost
             );
             foreach (var problem in problems)
                 await errors.WriteLineAsync($"  * {problem}");
-            return BadConfiguration;
+            return SiloExitCode.BadConfiguration;
         }
         catch (InvalidDataException unreadable) when (unreadable.InnerException is FormatException or JsonException)
         {
             await errors.WriteLineAsync(
                 $"The configuration cannot be read. Nothing was started. {unreadable.Message} {unreadable.GetBaseException().Message}"
             );
-            return BadConfiguration;
+            return SiloExitCode.BadConfiguration;
         }
         catch (Exception refused) when (refused is JournalException or CannotJoinException)
         {
             await errors.WriteLineAsync(refused.Message);
-            return Failure;
+            return SiloExitCode.Failure;
         }
         catch (IOException taken) when (taken.InnerException is AddressInUseException)
         {
             await errors.WriteLineAsync(
                 $"{taken.Message.TrimEnd('.')}. Another program uses that port. Is a silo already running? Stop it, or give this one another address: --Urls=http://127.0.0.1:5081"
             );
-            return Failure;
+            return SiloExitCode.Failure;
         }
     }
 
@@ -105,7 +93,7 @@ internal static class SiloHost
     private static readonly Dictionary<string, string?> Defaults = new()
     {
         ["Urls"] = PbftEndpoints.DefaultUrls,
-        [Settings.ShutdownTimeoutKey] = "20", // Kubernetes kills after 30 s
+        [HostSettings.ShutdownTimeoutKey] = "20", // Kubernetes kills after 30 s
         ["Logging:LogLevel:Microsoft.Extensions.Diagnostics.HealthChecks"] = "None", // else an error for each probe that fails
         ["Logging:LogLevel:Microsoft.AspNetCore"] = "Warning",
         ["Logging:LogLevel:Microsoft.AspNetCore.Server.Kestrel.Connections"] = "Error",
@@ -114,11 +102,11 @@ internal static class SiloHost
 
     /// <summary>How people start this program.</summary>
     private static string Command =>
-        Path.GetFileNameWithoutExtension(Environment.GetCommandLineArgs()[0])
-            is var program
-                and not "OrleansPbft.SiloProgram"
-            ? $"dotnet run --project {program} --"
-            : "dotnet run --project silo --";
+        Path.GetFileNameWithoutExtension(Environment.GetCommandLineArgs()[0]) switch
+        {
+            "OrleansPbft.SiloProgram" => "dotnet run --project silo --",
+            var program => $"dotnet run --project {program} --",
+        };
 
     private static string Help =>
         $"""
@@ -131,37 +119,38 @@ internal static class SiloHost
 
               --config FOLDER    the folder of the organisation, which the console's 'keys init' or 'keys member' makes
 
-            Settings are in appsettings.json, and docs/reference/options.md explains each. The appsettings.json in the --config folder overrides
-            that file, the environment (Pbft__Replicas=7) overrides both, and the command line overrides everything:
+            docs/reference/options.md explains all settings. The appsettings.json in the --config folder overrides the
+            program's, the environment (Pbft__Replicas=7) overrides both, and the command line overrides everything:
 
               --Pbft:Replicas=7                     n: 4 to {ClusterSize.MaxReplicas}, or 1 for development
               --Pbft:Service=Counter                run only this service, or several with commas
               --Urls=http://127.0.0.1:5081          the address to listen on
-              --Pbft:Durability=Sync                keep the state on disk, in --Pbft:JournalDirectory=FOLDER (always with --config)
+              --Pbft:JournalDirectory=FOLDER        keep the state on disk there (with --config it always is)
               --Pbft:Monitoring:Urls=URL            serve health and Prometheus metrics there, such as {MonitoringServer.ExampleUrl}
               --Pbft:Telemetry:Console=true         print each traced span (in Development)
               --Pbft:Telemetry:SampleRatio=1        trace every request
 
-            exit codes: 0 stopped on request, 1 could not run or has halted, 2 wrong configuration, {MemberHost.UpgradeExitCode} the cluster has switched to another program
+            exit codes: 0 stopped on request, 1 could not run or has halted, 2 wrong configuration, {SiloExitCode.Upgrade} the cluster has switched to another program
 
             """;
 
     private static WebApplication Build(string[] arguments, Action<ISiloBuilder>? configure)
     {
         var found = new List<string>();
-        var federation = FederationArguments.Parse(arguments, found);
-        var folder = federation.Folder is null ? null : ReplicaFolder.Load(federation.Folder, found);
-        if (federation.Folder is not null && folder is null)
-            throw new OptionsValidationException(PbftOptions.Section, typeof(PbftOptions), found);
+        var (path, settingArguments) = SiloArguments.Parse(arguments, found);
+        var folder = path is null ? null : ReplicaFolder.Load(path, found);
+        if (path is not null && folder is null)
+            throw PbftOptions.Invalid(found);
 
         // The silo reads the appsettings.json that was built with it, wherever it is started.
         var builder = WebApplication.CreateBuilder(
-            new WebApplicationOptions { Args = federation.Settings, ContentRootPath = AppContext.BaseDirectory }
+            new WebApplicationOptions { Args = settingArguments, ContentRootPath = AppContext.BaseDirectory }
         );
         builder.Configuration.Sources.Insert(0, new MemoryConfigurationSource { InitialData = Defaults });
         folder?.Configure(builder.Configuration, found);
         var otlp = new OtlpSettings(builder.Configuration);
-        var settings = new Settings(builder.Configuration, federation.Settings, [.. found, .. otlp.Problems]);
+        var settings = new HostSettings(builder.Configuration, settingArguments);
+        settings.Problems.InsertRange(0, [.. found, .. otlp.Problems]);
         builder
             .Logging.AddConsole(static options => options.FormatterName = nameof(LogFormatter))
             .AddConsoleFormatter<LogFormatter, ConsoleFormatterOptions>();
@@ -185,15 +174,13 @@ internal static class SiloHost
             );
         }
 
-        if (isFederation)
-            builder.Services.AddFederation(folder!, settings);
-        builder.Services.AddSingleton(ShiftedClock.Of(settings.ClockOffset));
+        builder.Services.AddSingleton(ShiftedClock.Of(settings.FaultInjection.ClockOffset));
         builder.UseOrleans(silo =>
         {
             silo = folder switch
             {
-                null => silo.UseOneProcess().AddPbft(),
-                _ when isFederation => silo.UseOneProcess().AddPbft(folder, isFederation: true),
+                null => silo.UseOneProcess().AddPbftLocalCluster(),
+                _ when isFederation => silo.UseOneProcess().AddFederationMember(folder),
                 _ => silo.UseMembershipFile(
                         folder.PathOf(settings.Silos.File),
                         folder.File.Id.ToString(),
@@ -201,13 +188,11 @@ internal static class SiloHost
                         folder.Address.Port + settings.Silos.GatewayPortOffset
                     )
                     .UseReplicaTls(folder, Path.ChangeExtension(folder.PathOf(settings.Silos.File), ".epochs.json"))
-                    .AddPbft(folder),
+                    .AddReplica(folder),
             };
             configure?.Invoke(silo);
         });
-        builder
-            .Services.AddSingleton<IClientGateway, ClientGateway>()
-            .AddSingleton(provider => new OrderingClients(provider, settings.Http.Sessions));
+        builder.Services.AddSingleton<IClientGateway, ClientGateway>().AddSingleton<OrderingClients>();
         builder.AddEndpoints(settings, isFederation ? folder : null);
 
         var app = builder.Build();
@@ -218,7 +203,7 @@ internal static class SiloHost
 
     /// <summary>Collects all problems of the configuration before anything starts.</summary>
     /// <exception cref="OptionsValidationException">There is a problem.</exception>
-    private static void RequireValid(IServiceProvider services, Settings settings)
+    private static void RequireValid(IServiceProvider services, HostSettings settings)
     {
         var problems = new List<string>();
         try
@@ -236,7 +221,7 @@ internal static class SiloHost
 
         problems.InsertRange(0, settings.Problems);
         if (problems.Count > 0)
-            throw new OptionsValidationException(PbftOptions.Section, typeof(PbftOptions), problems);
+            throw PbftOptions.Invalid(problems);
     }
 
     /// <returns>False if the silo was asked to stop meanwhile.</returns>
@@ -261,8 +246,6 @@ internal static class SiloHost
             );
         }
     }
-
-    private static string[] AddressesOf(WebApplication app) => [.. app.Urls];
 
     /// <summary>This program's version.</summary>
     internal static string Version =>

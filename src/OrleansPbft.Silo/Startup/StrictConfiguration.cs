@@ -14,13 +14,7 @@ internal static class StrictConfiguration
     /// <summary>
     /// Sets the properties of <paramref name="target"/> that the section names. The others keep their values.
     /// </summary>
-    /// <param name="section">The section. A missing one sets nothing.</param>
-    /// <param name="target">
-    /// Options with public properties. A property that is itself an object of options has its own section.
-    /// </param>
-    /// <param name="problems">
-    /// Receives a sentence for each problem, written for the author of the configuration.
-    /// </param>
+    /// <param name="target">Options with public properties. One that is itself an object has its own section.</param>
     /// <param name="foreignSections">Sections under this one that other classes read.</param>
     public static void Bind(
         IConfigurationSection section,
@@ -29,9 +23,6 @@ internal static class StrictConfiguration
         params ReadOnlySpan<string> foreignSections
     )
     {
-        ArgumentNullException.ThrowIfNull(section);
-        ArgumentNullException.ThrowIfNull(target);
-        ArgumentNullException.ThrowIfNull(problems);
         foreach (var child in section.GetChildren())
         {
             if (foreignSections.Contains(child.Key, StringComparer.OrdinalIgnoreCase))
@@ -42,7 +33,7 @@ internal static class StrictConfiguration
                 );
             if (property is null)
             {
-                problems.Add($"{child.Path} is not a setting.{Suggest(target, child.Key)}");
+                problems.Add($"{child.Path} is not a setting. {Suggest(target, child.Key)}");
             }
             else if (IsSection(property.PropertyType))
             {
@@ -56,6 +47,15 @@ internal static class StrictConfiguration
             }
         }
     }
+
+    /// <summary>Lists the keys that <see cref="Bind"/> accepts, such as <c>Telemetry:Console</c>.</summary>
+    public static IEnumerable<string> KeysOf(object target) =>
+        SettingsOf(target)
+            .SelectMany(static one =>
+                IsSection(one.Property.PropertyType)
+                    ? KeysOf(one.Property.GetValue(one.Owner)!).Select(key => $"{one.Property.Name}:{key}")
+                    : [one.Property.Name]
+            );
 
     /// <summary>Lists the properties that a section can name.</summary>
     /// <remarks>
@@ -109,18 +109,16 @@ internal static class StrictConfiguration
         type == typeof(int) ? "a whole number"
         : type == typeof(double) ? "a number"
         : type == typeof(bool) ? "true or false"
-        : type.IsEnum ? "one of " + string.Join(", ", Enum.GetNames(type))
         : type == typeof(TimeSpan) ? "a time as hours:minutes:seconds"
-        : "a text";
+        : "a string";
 
     private static string Suggest(object target, string key)
     {
-        var near = SettingsOf(target)
-            .Select(static setting => setting.Property.Name)
+        var near = KeysOf(target)
             .FirstOrDefault(name =>
                 name.StartsWith(key, StringComparison.OrdinalIgnoreCase)
                 || key.StartsWith(name, StringComparison.OrdinalIgnoreCase)
             );
-        return near is null ? "" : $" Did you mean {near}?";
+        return near is null ? "Remove it, or look up its name in docs/reference/options.md." : $"Did you mean {near}?";
     }
 }

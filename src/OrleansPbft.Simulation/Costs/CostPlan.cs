@@ -20,9 +20,6 @@ internal sealed record CostPlan
     /// <value>1 to <see cref="MaxBatchSize"/>.</value>
     public required int Batch { get; init; }
 
-    /// <summary>The mode of authentication.</summary>
-    public required AuthenticationMode Authentication { get; init; }
-
     /// <summary>How many requests are measured, rounded up to whole batches.</summary>
     /// <value>128 by default; 1 to <see cref="MaxRequests"/>.</value>
     public int Requests { get; init; } = 128;
@@ -43,8 +40,6 @@ internal sealed record CostPlan
             problems.Add($"A batch has 1 to {MaxBatchSize} requests here, not {Batch}.");
         if (Requests is < 1 or > MaxRequests)
             problems.Add($"1 to {MaxRequests} requests can be measured, not {Requests}.");
-        if (!Enum.IsDefined(Authentication))
-            problems.Add($"{Authentication} is not a mode of authentication.");
         return problems;
     }
 }

@@ -48,7 +48,6 @@ internal sealed class CostRun : IDisposable
         var options = new ProtocolOptions
         {
             Cluster = new(plan.Replicas),
-            Authentication = plan.Authentication,
             MaxBatchSize = plan.Batch,
             Pipeline = 1,
             CheckpointInterval = plan.Batches,
@@ -56,10 +55,7 @@ internal sealed class CostRun : IDisposable
         };
         _tally = new(new(options));
         var report = new SimulationReport();
-        SimulatedWire wire =
-            plan.Authentication == AuthenticationMode.Macs
-                ? new MacWire(options, _time, report, new SessionKeyOptions())
-                : new SignedWire(options);
+        var wire = new MacWire(options, _time, report, new SessionKeyOptions());
         _cluster = new(
             options,
             _time,

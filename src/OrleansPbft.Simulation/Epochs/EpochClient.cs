@@ -133,7 +133,7 @@ internal sealed class EpochClient
         Counter.TryRead(result.Data.Span, out var value) ? value : -1;
 
     private ReadOnlyMemory<byte> Address(string service, byte[] operation) =>
-        ServiceAddress.Add(operation, _route.Cluster.PlaceOf(service), _route.Cluster.Services.Count);
+        ServiceAddress.Add(operation, _route.Cluster.IndexOfService(service), _route.Cluster.Services.Count);
 
     private ImmutableArray<OperationResult> ResultsIn(ReadOnlyMemory<byte> bytes)
     {

@@ -18,7 +18,7 @@ internal sealed class ReceiptPoll
     {
         (_run, _cluster, _index, _answers) = (run, cluster, index, new(index));
         ReadOnlyMemory<byte>[] operations = [.. _answers.Commands.Select(static one => one.Encode())];
-        Message = signer.SignRead(number, cluster.Address(operations, cluster.PlaceOf(ILedger.ServiceName)));
+        Message = signer.SignRead(number, cluster.Address(operations, cluster.IndexOfService(ILedger.ServiceName)));
     }
 
     public Read Message { get; }

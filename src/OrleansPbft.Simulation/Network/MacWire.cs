@@ -4,7 +4,7 @@ using OrleansPbft.Simulation.Cluster;
 
 namespace OrleansPbft.Simulation.Network;
 
-/// <summary>Uses real signatures and MACs in mode Macs. After each start, a node has new session keys, and announces
+/// <summary>Uses real signatures and MACs. After each start, a node has new session keys, and announces
 /// them over the same bad network as everything else.</summary>
 /// <param name="options">The cluster's options.</param>
 /// <param name="time">The simulated time.</param>

@@ -23,8 +23,6 @@ internal sealed class Federation : IAsyncDisposable
         "--Pbft:RequestTimeout=00:00:01",
         "--Pbft:ViewChangeTimeout=00:00:01",
         "--Pbft:MaxViewChangeTimeout=00:00:05",
-        "--Pbft:Links:MaxReconnectAfter=00:00:01",
-        "--Pbft:Links:MaxSilence=00:00:02",
     ];
 
     /// <summary>
@@ -337,7 +335,7 @@ internal sealed class Federation : IAsyncDisposable
     /// <summary>The status of every replica, in the newest epoch that a running silo has entered.</summary>
     public Task<StatusDocument> StatusAsync() =>
         Silos is null
-            ? StatusDocument.FetchAsync(Newest().Current, TestContext.Current.CancellationToken)
+            ? FederationStatus.FetchAsync(Newest().Current, keys: null, TestContext.Current.CancellationToken)
             : StatusDocument.FetchAsync(Silos[_silos.Keys.Min()], TestContext.Current.CancellationToken);
 
     /// <summary>Waits until a replica works and has executed what the others have executed by now.</summary>

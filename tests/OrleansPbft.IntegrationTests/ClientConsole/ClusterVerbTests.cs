@@ -183,7 +183,7 @@ public sealed class ClusterVerbTests : IAsyncDisposable
         await RunAsync("stop");
         await File.AppendAllLinesAsync(
             Silo(0).LogFile,
-            [$"{SiloFolder.EndedWith}{OrleansPbft.Silo.Epochs.MemberHost.UpgradeExitCode}"],
+            [$"{SiloFolder.EndedWith}{OrleansPbft.Client.SiloExitCode.Upgrade}"],
             TestContext.Current.CancellationToken
         );
 

@@ -24,25 +24,10 @@ public sealed class CostVerbTests : IDisposable
         Assert.Equal(run.Output, (await ConsoleRun.OfAsync(arguments)).Output);
         Assert.True(run.Json.GetProperty("equal").GetBoolean());
         var points = run.Json.GetProperty("points").EnumerateArray().ToArray();
-        Assert.Equal(8, points.Length);
+        Assert.Equal(4, points.Length);
         Assert.Equal(
-            [
-                ("Signatures", 1, 4),
-                ("Signatures", 1, 7),
-                ("Signatures", 3, 4),
-                ("Signatures", 3, 7),
-                ("Macs", 1, 4),
-                ("Macs", 1, 7),
-                ("Macs", 3, 4),
-                ("Macs", 3, 7),
-            ],
-            points.Select(static point =>
-                (
-                    point.GetProperty("authentication").GetString()!,
-                    point.GetProperty("batch").GetInt32(),
-                    point.GetProperty("n").GetInt32()
-                )
-            )
+            [(1, 4), (1, 7), (3, 4), (3, 7)],
+            points.Select(static point => (point.GetProperty("batch").GetInt32(), point.GetProperty("n").GetInt32()))
         );
         Assert.All(points, static point =>
         {
@@ -73,20 +58,17 @@ public sealed class CostVerbTests : IDisposable
             "--batch",
             "1",
             "--requests",
-            "4",
-            "--authentication",
-            "Macs"
+            "4"
         );
 
         Assert.Equal(ExitCode.Done, run.ExitCode);
         Assert.Matches(@"\n *4 +1 +1 +29 +29 +[\d,]+ +[\d,]+ +2 +2 +29 +29 +5 +5 +0\.094\n", run.Output);
-        Assert.Matches(@"\n *Macs +1 +Prepare +9 +9 +", run.Output);
+        Assert.Matches(@"\n *1 +Prepare +9 +9 +", run.Output);
         Assert.Contains(
             "the measurements match the formula, by kind and to the byte, in all 1 clusters",
             run.Output,
             StringComparison.Ordinal
         );
-        Assert.DoesNotContain("mode Signatures", run.Output, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -141,13 +123,7 @@ public sealed class CostVerbTests : IDisposable
         );
         Assert.Equal(5, texts.Count(static text => text == "n, replicas"));
 
-        // Three sizes and two batches. Messages and delays are drawn for one mode, bytes and signatures for both. MACs
-        // are dashed, with squares.
-        Assert.Equal((3 * 2 * 4) + 1, svg.Descendants(Svg + "circle").Count()); // one more in the legend
-        Assert.Equal(
-            (3 * 2 * 3) + 1,
-            svg.Descendants(Svg + "rect").Count(static rect => (string?)rect.Attribute("class") != "paper")
-        );
+        Assert.Equal(3 * 2 * 5, svg.Descendants(Svg + "circle").Count()); // three sizes, two batches, five panels
         Assert.Contains("prefers-color-scheme: dark", first, StringComparison.Ordinal);
         Assert.Contains($"plot: {path}\n", run.Output, StringComparison.Ordinal);
     }

@@ -18,18 +18,18 @@ public sealed class FloodTests
     public void Rejected_envelopes_beyond_the_permitted_rate_cause_a_wait()
     {
         var time = new ManualTime();
-        var budget = new RejectBudget(perSecond: 100, time);
+        var budget = new TokenBucket(burst: 100, perSecond: 100, time.TimestampFrequency);
 
         for (var i = 0; i < 100; i++)
-            Assert.Equal(TimeSpan.Zero, budget.Charge());
-        Assert.Equal(Second / 100, budget.Charge());
-        Assert.Equal(2 * Second / 100, budget.Charge());
+            Assert.Equal(TimeSpan.Zero, budget.Take(time.GetTimestamp()));
+        Assert.Equal(Second / 100, budget.Take(time.GetTimestamp()));
+        Assert.Equal(2 * Second / 100, budget.Take(time.GetTimestamp()));
         time.Advance(Second / 2);
-        Assert.Equal(TimeSpan.Zero, budget.Charge());
+        Assert.Equal(TimeSpan.Zero, budget.Take(time.GetTimestamp()));
         time.Advance(TimeSpan.FromHours(1));
         for (var i = 0; i < 100; i++)
-            Assert.Equal(TimeSpan.Zero, budget.Charge());
-        Assert.NotEqual(TimeSpan.Zero, budget.Charge());
+            Assert.Equal(TimeSpan.Zero, budget.Take(time.GetTimestamp()));
+        Assert.NotEqual(TimeSpan.Zero, budget.Take(time.GetTimestamp()));
     }
 
     /// <summary>
@@ -40,20 +40,20 @@ public sealed class FloodTests
     public void A_client_that_is_refused_too_often_is_held_back()
     {
         var time = new ManualTime();
-        var pace = new ClientRateLimiter(refusalsPerSecond: 10, maxClients: 4, time);
+        var pace = new TokenBuckets<ClientId>(perSecond: 10, maxKeys: 4, time);
         ClientId greedy = new(1);
 
         for (var i = 0; i < 10; i++)
         {
-            pace.Charge(greedy);
-            Assert.False(pace.IsHeldBack(greedy));
+            pace.Take(greedy);
+            Assert.Equal(TimeSpan.Zero, pace.WaitOf(greedy));
         }
 
-        pace.Charge(greedy);
-        Assert.True(pace.IsHeldBack(greedy));
-        Assert.False(pace.IsHeldBack(new(2)));
+        pace.Take(greedy);
+        Assert.NotEqual(TimeSpan.Zero, pace.WaitOf(greedy));
+        Assert.Equal(TimeSpan.Zero, pace.WaitOf(new(2)));
         time.Advance(Second / 10);
-        Assert.False(pace.IsHeldBack(greedy));
+        Assert.Equal(TimeSpan.Zero, pace.WaitOf(greedy));
     }
 
     /// <summary>The memory for clients is bounded. Clients that no longer have to wait are forgotten first.</summary>
@@ -61,29 +61,29 @@ public sealed class FloodTests
     public void The_memory_for_clients_is_bounded()
     {
         var time = new ManualTime();
-        var pace = new ClientRateLimiter(refusalsPerSecond: 1, maxClients: 4, time);
+        var pace = new TokenBuckets<ClientId>(perSecond: 1, maxKeys: 4, time);
         for (var i = 0; i < 3; i++)
-            pace.Charge(new(1));
+            pace.Take(new(1));
         for (var client = 2; client <= 4; client++)
-            pace.Charge(new((UInt128)client));
+            pace.Take(new((UInt128)client));
 
-        pace.Charge(new(5));
-        Assert.True(pace.IsHeldBack(new(1)));
+        pace.Take(new(5));
+        Assert.NotEqual(TimeSpan.Zero, pace.WaitOf(new(1)));
 
         for (var client = 100; client < 1000; client++)
         {
             for (var i = 0; i < 3; i++)
-                pace.Charge(new((UInt128)client));
+                pace.Take(new((UInt128)client));
         }
 
-        Assert.False(pace.IsHeldBack(new(1))); // forgotten too: there is no room for a thousand that must wait
+        Assert.Equal(TimeSpan.Zero, pace.WaitOf(new(1))); // forgotten too: there is no room for a thousand that must wait
     }
 
     /// <summary>A repeated signature is recognised. One that was seen long ago may be forgotten.</summary>
     [Fact]
     public void A_repeated_signature_is_recognised()
     {
-        var pace = new ClientRateLimiter(1, 1, new ManualTime());
+        var pace = new RecentSignatures();
         byte[] one = [.. Enumerable.Range(1, 64).Select(static i => (byte)i)],
             other = [.. Enumerable.Range(9, 64).Select(static i => (byte)i)];
 
@@ -102,30 +102,31 @@ public sealed class FloodTests
     public void An_address_that_was_disconnected_too_often_has_to_wait()
     {
         var time = new ManualTime();
-        var pace = new AddressRateLimiter(perSecond: 10, time);
+        const int MaxAddresses = 4096;
+        var pace = new TokenBuckets<object>(perSecond: 10, MaxAddresses, time);
         IPAddress bad = new([10, 0, 0, 1]),
             good = new([10, 0, 0, 2]);
 
         for (var i = 0; i < 10; i++)
         {
             Assert.Equal(TimeSpan.Zero, pace.WaitOf(bad));
-            pace.Charge(bad);
+            pace.Take(bad);
         }
 
-        pace.Charge(bad);
+        pace.Take(bad);
         Assert.Equal(Second / 10, pace.WaitOf(bad));
         Assert.Equal(TimeSpan.Zero, pace.WaitOf(good));
         time.Advance(Second / 10);
         Assert.Equal(TimeSpan.Zero, pace.WaitOf(bad));
 
         for (var i = 0; i < 1000; i++)
-            pace.Charge(bad);
-        Assert.Equal(KeyedRateLimit<object>.MaxDebt, pace.WaitOf(bad));
-        for (var i = 0; i < AddressRateLimiter.MaxAddresses; i++)
-            pace.Charge(0x0B00_0000 + i);
-        Assert.Equal(KeyedRateLimit<object>.MaxDebt, pace.WaitOf(bad)); // those that need not wait are forgotten first
-        for (var i = 0; i < 20 * AddressRateLimiter.MaxAddresses; i++)
-            pace.Charge(0x0C00_0000 + (i / 20));
+            pace.Take(bad);
+        Assert.Equal(TokenBucket.MaxWait, pace.WaitOf(bad));
+        for (var i = 0; i < MaxAddresses; i++)
+            pace.Take(0x0B00_0000 + i);
+        Assert.Equal(TokenBucket.MaxWait, pace.WaitOf(bad)); // those that need not wait are forgotten first
+        for (var i = 0; i < 20 * MaxAddresses; i++)
+            pace.Take(0x0C00_0000 + (i / 20));
         Assert.Equal(TimeSpan.Zero, pace.WaitOf(bad)); // if too many have to wait, these are forgotten too
     }
 

@@ -152,21 +152,16 @@ public sealed class ReplicaLinkTests : IDisposable
     }
 
     [Fact]
-    public void A_queue_that_cannot_hold_the_largest_envelope_is_refused()
+    public async Task The_queue_of_a_link_always_holds_the_largest_envelope()
     {
-        var limits = new WireLimits(_cluster.Replicas.Options);
-        var options = new ReplicaLinkOptions
-        {
-            MaxQueueBytes = LinkFrame.BytesOf(limits.MaxEnvelopeBytes) - 1,
-            ReconnectAfter = TimeSpan.FromDays(1),
-            PackedBytes = 5,
-        };
+        var self = _cluster.IdentityOf(0);
+        await using var zero = await LinkedSilo.StartAsync(self, static options => options.MaxQueueBytes = 1024);
+        await using var one = await LinkedSilo.StartAsync(_cluster.IdentityOf(1));
+        await zero.Log.LineAsync("The link to replica 1 at");
 
-        var problems = options.Problems(limits);
+        zero.Links.Send(R1, new byte[self.Limits.MaxEnvelopeBytes]);
 
-        Assert.Equal(3, problems.Count);
-        Assert.Contains(problems, static problem => problem.Contains("MaxQueueBytes", StringComparison.Ordinal));
-        Assert.Empty(new ReplicaLinkOptions().Problems(limits));
+        Assert.Equal(self.Limits.MaxEnvelopeBytes, (await one.NextAsync()).Envelope.Length);
     }
 
     /// <summary>A replica without room makes its peers wait, and loses nothing that they send meanwhile.</summary>

@@ -99,25 +99,26 @@ public sealed class LedgerSilo : IAsyncLifetime
         var builder = Host.CreateEmptyApplicationBuilder(new() { ContentRootPath = _folder.FullName });
         builder.Configuration.AddInMemoryCollection([
             new("Pbft:LedgerMiB", $"{ledgerMiB}"),
+            new("Pbft:RoleAuthority", $"{authority.ClientId}"),
             new("Pbft:FaultInjection:Enabled", "true"),
             new("Pbft:ClientTimeout", $"{SafetyNet.Limit}"),
             new("Pbft:PrimaryTerm", "01:00:00"),
         ]);
+        builder.UseOrleans(static silo =>
+            silo.UseOneProcess().AddPbftLocalCluster().AddPbftEndpoints("http://127.0.0.1:0")
+        );
         builder.Services.AddSingleton(services =>
         {
             var options = services.GetRequiredService<IOptions<PbftOptions>>().Value;
             var cluster = PbftCluster.CreateLocal(
-                options.ToProtocolOptions(),
-                options.Service,
-                [authority.ClientId],
+                options,
                 [.. Enumerable.Range(0, options.Replicas).Select(i => TestMembers.NewKey($"{keys}/{i}"))]
             );
             return new CurrentEpoch(cluster, services);
         });
-        builder.UseOrleans(static silo => silo.UseOneProcess().AddPbft().AddPbftEndpoints("http://127.0.0.1:0"));
         _host = builder.Build();
         await _host.StartAsync(Cancelled);
-        Address = _host.Services.GetServices<IHostedService>().OfType<SideServer>().Single().Urls.First();
+        Address = _host.Services.GetServices<IHostedService>().OfType<EndpointServer>().Single().Urls.First();
         Client = await PbftClient.ConnectAsync(Address, new() { RequestTimeout = SafetyNet.Limit }, Cancelled);
         await File.WriteAllTextAsync(ClusterFile, Client.Cluster.ToJson(), Cancelled);
     }

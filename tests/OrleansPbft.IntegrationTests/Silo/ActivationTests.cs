@@ -81,23 +81,16 @@ public sealed class ActivationTests
     [Fact]
     public async Task A_repeatedly_reactivated_replica_never_votes_for_two_digests()
     {
-        await using var silo = await TestSilo.StartAsync(
-            // Votes that the test can read.
-            configure: static options =>
-            options.Protocol = options.Protocol with { Authentication = AuthenticationMode.Signatures }
-        );
+        await using var silo = await TestSilo.StartAsync();
         var votes = new ConcurrentDictionary<(VotePhase Phase, long Sequence), ConcurrentDictionary<Digest, bool>>();
-        silo.Peers.OnSent = (from, _, envelope) =>
+        silo.Peers.OnSent = (from, to, envelope) =>
         {
-            if (
-                from.Index != 2
-                || silo.Cluster.Verifier.TryVerify(envelope.Bytes, out var input) != RejectReason.None
-                || input.Kind != InputKind.Vote
-            )
+            if (from.Index != 2 || envelope.Bytes.Span is [_, (byte)MessageKind.SessionKey, ..])
                 return;
-            votes
-                .GetOrAdd((input.Vote.Phase, input.Vote.Sequence.Value), static _ => new())
-                .TryAdd(input.Vote.Digest, true);
+            List<Input> inputs = [];
+            silo.Cluster.VerifierOf(to).TryVerify(envelope.Bytes, inputs); // only the receiver can check the MAC
+            foreach (var vote in inputs.Where(static one => one.Kind == InputKind.Vote).Select(static one => one.Vote))
+                votes.GetOrAdd((vote.Phase, vote.Sequence.Value), static _ => new()).TryAdd(vote.Digest, true);
         };
         silo.Peers.Silent = ReplicaSet.Empty.With(new(3)); // now replica 2 is needed for a quorum
         var client = silo.Connect();

@@ -97,7 +97,7 @@ public sealed class BackupTests : IAsyncDisposable
     {
         var builder = Host.CreateEmptyApplicationBuilder(new() { ContentRootPath = _folders[member] });
         builder.Configuration.AddCommandLine([setting]);
-        builder.UseOrleans(silo => silo.UseOneProcess().AddPbftFederation(_folders[member], "http://127.0.0.1:0"));
+        builder.UseOrleans(silo => silo.UseOneProcess().AddPbftFederationMember(_folders[member]).AddPbftEndpoints("http://127.0.0.1:0"));
         _silos.Add(builder.Build());
         await _silos[^1].StartAsync(Cancelled);
         return _silos[^1];
@@ -112,7 +112,7 @@ public sealed class BackupTests : IAsyncDisposable
 
     private Task<ConsoleRun> RunAsync(params string[] arguments)
     {
-        var api = _silos[0].Services.GetServices<IHostedService>().OfType<SideServer>().Single().Urls.First();
+        var api = _silos[0].Services.GetServices<IHostedService>().OfType<EndpointServer>().Single().Urls.First();
         return ConsoleRun.OfAsync([
             .. arguments,
             .. arguments[0] == "backup" ? ["--endpoint", api] : new[] { "--config", _folders[0] },

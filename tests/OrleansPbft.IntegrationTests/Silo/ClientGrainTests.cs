@@ -10,14 +10,10 @@ public sealed class ClientGrainTests
 {
     private static readonly ReadOnlyMemory<byte> Operation = new byte[] { 1 };
 
-    [Theory]
-    [InlineData(AuthenticationMode.Macs)]
-    [InlineData(AuthenticationMode.Signatures)]
-    public async Task A_bundle_is_executed_and_accepted_at_f_plus_1_equal_replies(AuthenticationMode mode)
+    [Fact]
+    public async Task A_bundle_is_executed_and_accepted_at_f_plus_1_equal_replies()
     {
-        await using var silo = await TestSilo.StartAsync(configure: options =>
-            options.Protocol = options.Protocol with { Authentication = mode }
-        );
+        await using var silo = await TestSilo.StartAsync();
         var client = silo.Grains.GetPbftClient("one");
 
         var outcome = await client.SubmitAsync(
@@ -76,14 +72,10 @@ public sealed class ClientGrainTests
         Assert.Equal(3L, BinaryPrimitives.ReadInt64LittleEndian(after.Results[0].Data.Span));
     }
 
-    [Theory]
-    [InlineData(AuthenticationMode.Macs)]
-    [InlineData(AuthenticationMode.Signatures)]
-    public async Task A_read_is_answered_by_a_quorum_without_being_ordered(AuthenticationMode mode)
+    [Fact]
+    public async Task A_read_is_answered_by_a_quorum_without_being_ordered()
     {
-        await using var silo = await TestSilo.StartAsync(configure: options =>
-            options.Protocol = options.Protocol with { Authentication = mode }
-        );
+        await using var silo = await TestSilo.StartAsync();
         var client = silo.Grains.GetPbftClient("one");
         await client.SubmitAsync([Operation], TestContext.Current.CancellationToken);
         var before = (await silo.StatusOfAll()).Max(static status => status.LastExecuted);

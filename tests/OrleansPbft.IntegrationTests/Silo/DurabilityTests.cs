@@ -187,7 +187,6 @@ public sealed class DurabilityTests : IDisposable
         TestSilo.StartAsync(
             configure: options =>
             {
-                options.Durability = Durability.Sync;
                 options.JournalDirectory = _directory.FullName;
                 options.Protocol = options.Protocol with { CheckpointInterval = 8, LogWindow = 16 };
             },

@@ -99,6 +99,6 @@ public sealed class HealthTests
             .Submit(null, [new byte[] { FragileService.Breaking }], null)
             .Ignore();
 
-        Assert.Equal(SiloHost.Failure, await running.InTime());
+        Assert.Equal(OrleansPbft.Client.SiloExitCode.Failure, await running.InTime());
     }
 }

@@ -55,7 +55,7 @@ public sealed class MemberHostTests : IAsyncLifetime
         builder.Logging.AddProvider(_log);
         builder.UseOrleans(silo =>
             silo.UseOneProcess()
-                .AddPbftFederation(_folder.FullName, "http://127.0.0.1:0")
+                .AddPbftFederationMember(_folder.FullName).AddPbftEndpoints("http://127.0.0.1:0")
                 .AddService(nameof(KeyValueStore), _ =>
                     _isServiceBroken
                         ? throw new InvalidOperationException("Its licence has expired.")
@@ -110,7 +110,7 @@ public sealed class MemberHostTests : IAsyncLifetime
         var next = Next;
         Member.Learn(next);
         await _log.LineAsync("of epoch 1");
-        var server = _host.Services.GetServices<IHostedService>().OfType<SideServer>().Single().Services;
+        var server = _host.Services.GetServices<IHostedService>().OfType<EndpointServer>().Single().Services;
         var (limiter, unread) = (server.GetRequiredService<PublicRequestLimiter>(), new TaskCompletionSource());
         Task[] held =
         [

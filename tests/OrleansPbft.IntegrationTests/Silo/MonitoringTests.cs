@@ -34,8 +34,8 @@ public sealed class MonitoringTests : IAsyncDisposable
     [Fact]
     public async Task It_serves_health_and_metrics_to_anybody_and_nothing_else()
     {
-        await StartAsync(AnyPort, static silo => silo.AddPbft().AddPbftEndpoints(AnyPort));
-        var ours = _host!.Services.GetServices<IHostedService>().OfType<SideServer>().Single();
+        await StartAsync(AnyPort, static silo => silo.AddPbftLocalCluster().AddPbftEndpoints(AnyPort));
+        var ours = _host!.Services.GetServices<IHostedService>().OfType<EndpointServer>().Single();
         var store = new KeyValueClient(_host.Services.GetRequiredService<IGrainFactory>().GetPbftClient("caller"));
         await store.PutAsync("secret", "secret"u8.ToArray(), cancellationToken: Cancelled);
         _http.DefaultRequestHeaders.Host = "silo-0.pbft.svc.cluster.local";
@@ -64,7 +64,7 @@ public sealed class MonitoringTests : IAsyncDisposable
     {
         using (var key = KeyPair.Create()) // which no epoch has installed
             MemberDirectory.Create(new DirectoryStorage(Path.Combine(_folders[2], "journal")), key);
-        await StartAsync(AnyPort, silo => silo.AddPbftFederation(_folders[2], AnyPort));
+        await StartAsync(AnyPort, silo => silo.AddPbftFederationMember(_folders[2]).AddPbftEndpoints(AnyPort));
 
         var metrics = (await _http.GetStringAsync("/metrics", Cancelled)).Split('\n');
 
@@ -80,7 +80,7 @@ public sealed class MonitoringTests : IAsyncDisposable
     [Fact]
     public async Task A_silo_that_stops_is_not_ready()
     {
-        await StartAsync(AnyPort, static silo => silo.AddPbft());
+        await StartAsync(AnyPort, static silo => silo.AddPbftLocalCluster());
 
         _host!.Services.GetRequiredService<IHostApplicationLifetime>().StopApplication();
 
@@ -100,7 +100,7 @@ public sealed class MonitoringTests : IAsyncDisposable
     public async Task A_wrong_address_is_refused(string urls, string problem)
     {
         var refused = await Assert.ThrowsAsync<OptionsValidationException>(() =>
-            StartAsync(urls, static silo => silo.AddPbft())
+            StartAsync(urls, static silo => silo.AddPbftLocalCluster())
         );
 
         Assert.StartsWith(
@@ -117,7 +117,7 @@ public sealed class MonitoringTests : IAsyncDisposable
         other.Start();
 
         var refused = await Assert.ThrowsAsync<CannotJoinException>(() =>
-            StartAsync($"http://{other.LocalEndpoint}", static silo => silo.AddPbft())
+            StartAsync($"http://{other.LocalEndpoint}", static silo => silo.AddPbftLocalCluster())
         );
 
         Assert.Contains("give Pbft:Monitoring:Urls another port", refused.Message, StringComparison.Ordinal);

@@ -4,6 +4,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using OrleansPbft.Core;
 using OrleansPbft.Silo.Tests.Support;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Silo.Tests;
 
@@ -17,7 +18,7 @@ public sealed class OptionsTests
         var cluster = new ClusterSize(4);
 
         Assert.Equal(
-            new ProtocolOptions { Cluster = cluster, Authentication = AuthenticationMode.Macs },
+            new ProtocolOptions { Cluster = cluster },
             options.ToProtocolOptions() with
             {
                 Cluster = cluster,
@@ -55,7 +56,6 @@ public sealed class OptionsTests
             new()
             {
                 ["Pbft:Replicas"] = "7",
-                ["Pbft:Authentication"] = "signatures",
                 ["Pbft:SessionKeyLifetime"] = "00:10:00",
                 ["Pbft:checkpointinterval"] = "8",
                 ["Pbft:LogWindow"] = "32",
@@ -185,7 +185,7 @@ public sealed class OptionsTests
     }
 
     [Theory]
-    [InlineData("01:00:00", "false", "is a fault on purpose")]
+    [InlineData("01:00:00", "false", "needs FaultInjection:Enabled")]
     [InlineData("2.00:00:00", "true", "at most one day")]
     [InlineData("-2.00:00:00", "true", "at most one day")]
     [InlineData("-01:00:00", "true", null)]
@@ -231,13 +231,92 @@ public sealed class OptionsTests
         Assert.Equal(5, silo.Cluster.Options.CheckpointInterval);
     }
 
+    [Theory]
+    [InlineData("Authentication", "Pbft:Authentication")]
+    [InlineData("Durability", "Pbft:Durability")]
+    [InlineData("ClientPort:MaxRejects", "Pbft:ClientPort")]
+    [InlineData("Links:MaxSilence", "Pbft:Links:MaxSilence")]
+    [InlineData("Http:Sessions", "Pbft:Http:Sessions")]
+    [InlineData("Pipelnie", "Pbft:Pipelnie")]
+    public async Task A_silo_with_an_unknown_setting_does_not_start_and_says_what_to_do(string key, string named)
+    {
+        using StringWriter output = new(),
+            errors = new();
+
+        var exitCode = await SiloHost.RunAsync([$"--Pbft:{key}=1"], configure: null, output, errors);
+
+        Assert.Equal(Client.SiloExitCode.BadConfiguration, exitCode);
+        Assert.Contains($"* {named} is not a setting. Remove it, or", $"{errors}", StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void The_reference_lists_exactly_the_settings_of_the_code_and_there_are_at_most_55()
+    {
+        string[] inCode =
+        [
+            .. KeysOf("", new PbftOptions()),
+            .. KeysOf("Http:", new HttpOptions()),
+            .. KeysOf("Links:", new LinksOptions()),
+            .. KeysOf("Silos:", new SilosOptions()),
+            ClientConsole.ConsoleSession.EndpointKey,
+            ClientConsole.ConsoleSession.FolderKey,
+            ClientConsole.ConsoleSession.TokenKey,
+            "Urls",
+            HostSettings.ShutdownTimeoutKey,
+        ];
+
+        var (common, advanced) = (ListedIn("Common settings"), ListedIn("Advanced settings"));
+
+        Assert.Equal(inCode.Order(), common.Concat(advanced).Order());
+        Assert.Equal(12, common.Length);
+        Assert.InRange(inCode.Length, 12, 55);
+
+        static IEnumerable<string> KeysOf(string section, object options) =>
+            StrictConfiguration.KeysOf(options).Select(key => $"Pbft:{section}{key}");
+    }
+
+    [Fact]
+    public void The_reference_lists_exactly_the_options_of_a_client() =>
+        Assert.Equal(StrictConfiguration.KeysOf(new Client.PbftClientOptions()), ListedIn("Client options"));
+
+    [Fact]
+    public void A_silo_runs_one_kind_of_cluster_and_tls_needs_an_orleans_cluster()
+    {
+        Assert.StartsWith(
+            "AddPbftLocalCluster was called after AddPbftLocalCluster",
+            Refusal(static silo => silo.AddPbftLocalCluster().AddPbftLocalCluster()),
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            "Call AddPbftReplica(folder) before it",
+            Refusal(static silo => silo.AddPbftLocalCluster().UseReplicaTls()),
+            StringComparison.Ordinal
+        );
+
+        static string Refusal(Action<ISiloBuilder> configure) =>
+            Assert
+                .Throws<InvalidOperationException>(() => Host.CreateEmptyApplicationBuilder(new()).UseOrleans(configure))
+                .Message;
+    }
+
+    /// <summary>The names in the first column of the tables under a heading of the reference.</summary>
+    private static string[] ListedIn(string heading) =>
+        [
+            .. File.ReadLines(Path.Combine(Repository.Root, "docs", "reference", "options.md"))
+                .SkipWhile(line => line != $"## {heading}")
+                .Skip(1)
+                .TakeWhile(static line => !line.StartsWith("## ", StringComparison.Ordinal))
+                .Where(static line => line.StartsWith("| `", StringComparison.Ordinal))
+                .Select(static line => line.Split('|')[1].Trim(' ', '`')),
+        ];
+
     private static PbftOptions Bind(Dictionary<string, string?> settings, string environment = "Production")
     {
         var builder = Host.CreateEmptyApplicationBuilder(new() { EnvironmentName = environment });
         builder.Configuration.AddInMemoryCollection(settings);
         builder.UseOrleans(static silo =>
         {
-            silo.AddPbft();
+            silo.AddPbftLocalCluster();
         });
         using var host = builder.Build();
         return host.Services.GetRequiredService<IOptions<PbftOptions>>().Value;

@@ -85,13 +85,11 @@ public sealed class OrderingTests
         Assert.Single(statuses.Select(static status => status.StateDigest).Distinct());
     }
 
-    [Theory]
-    [InlineData(AuthenticationMode.Macs)]
-    [InlineData(AuthenticationMode.Signatures)]
-    public async Task Many_clients_at_once_leave_equal_digests_on_all_replicas(AuthenticationMode mode)
+    [Fact]
+    public async Task Many_clients_at_once_leave_equal_digests_on_all_replicas()
     {
-        await using var silo = await TestSilo.StartAsync(configure: options =>
-            options.Protocol = options.Protocol with { CheckpointInterval = 4, LogWindow = 8, Authentication = mode }
+        await using var silo = await TestSilo.StartAsync(configure: static options =>
+            options.Protocol = options.Protocol with { CheckpointInterval = 4, LogWindow = 8 }
         );
         var clients = Enumerable.Range(0, 16).Select(_ => silo.Connect()).ToArray();
 

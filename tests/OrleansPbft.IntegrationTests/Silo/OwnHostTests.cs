@@ -35,7 +35,7 @@ public sealed class OwnHostTests : IAsyncDisposable
     public async Task Our_endpoints_are_guarded_and_those_of_the_application_are_not()
     {
         var app = await StartAsync(static silo =>
-            silo.UseOneProcess().AddPbft().AddService<Ledger>().AddPbftEndpoints("http://127.0.0.1:0")
+            silo.UseOneProcess().AddPbftLocalCluster().AddService<Ledger>().AddPbftEndpoints("http://127.0.0.1:0")
         );
         var payment = new { command = new Entry("alice", 5) };
 
@@ -84,8 +84,8 @@ public sealed class OwnHostTests : IAsyncDisposable
         var app = await StartAsync(
             silo =>
                 _ = isFederation
-                    ? silo.UseOneProcess().AddPbftFederation(folders[0], "http://127.0.0.1:0")
-                    : silo.UseOneProcess().AddPbft().AddPbftEndpoints("http://127.0.0.1:0"),
+                    ? silo.UseOneProcess().AddPbftFederationMember(folders[0]).AddPbftEndpoints("http://127.0.0.1:0")
+                    : silo.UseOneProcess().AddPbftLocalCluster().AddPbftEndpoints("http://127.0.0.1:0"),
             token
         );
         if (token.Length == 0)
@@ -119,13 +119,13 @@ public sealed class OwnHostTests : IAsyncDisposable
         Assert.Equal(isFederation, refused.Contains("GET /v1/links"));
     }
 
-    /// <summary>Fails if an endpoint needs a service that <see cref="SideServer"/> does not share.</summary>
+    /// <summary>Fails if an endpoint needs a service that <see cref="EndpointServer"/> does not share.</summary>
     [Fact]
     public async Task No_path_of_the_api_lacks_a_service()
     {
         var app = await StartAsync(static silo =>
             silo.UseOneProcess()
-                .AddPbft(static options => options.FaultInjection.Enabled = true)
+                .AddPbftLocalCluster(static options => options.FaultInjection.Enabled = true)
                 .AddPbftEndpoints("http://127.0.0.1:0")
         );
         _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
@@ -155,7 +155,7 @@ public sealed class OwnHostTests : IAsyncDisposable
         var apps = await StartFourAsync(
             (silo, folder, port) =>
                 silo.UseMembershipFile(Path.Combine(_folder.FullName, "silos.json"), "dice", port, gatewayPort: 0)
-                    .AddPbft(folder)
+                    .AddPbftReplica(folder)
                     .AddPbftEndpoints()
         );
         await using var client = await PbftClient.ConnectAsync(
@@ -175,7 +175,7 @@ public sealed class OwnHostTests : IAsyncDisposable
     [Trait("Category", "Long")]
     public async Task In_a_federation_the_silo_that_asked_names_the_operation_that_is_not_deterministic()
     {
-        var apps = await StartFourAsync(static (silo, folder, _) => silo.UseOneProcess().AddPbftFederation(folder));
+        var apps = await StartFourAsync(static (silo, folder, _) => silo.UseOneProcess().AddPbftFederationMember(folder));
         _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
 
         using var same = await _http.PostAsJsonAsync(
@@ -202,8 +202,8 @@ public sealed class OwnHostTests : IAsyncDisposable
         _folder.Delete(recursive: true);
     }
 
-    private static SideServer ServerOf(WebApplication app) =>
-        app.Services.GetServices<IHostedService>().OfType<SideServer>().Single();
+    private static EndpointServer ServerOf(WebApplication app) =>
+        app.Services.GetServices<IHostedService>().OfType<EndpointServer>().Single();
 
     private static string Ours(WebApplication app) => ServerOf(app).Urls.First();
 
@@ -250,7 +250,7 @@ public sealed class OwnHostTests : IAsyncDisposable
         var addresses = LinkedCluster.FreeAddresses(8);
         var root = Path.Combine(_folder.FullName, "cluster");
         var made = await ConsoleRun.OfAsync([
-            .. $"keys init --service {nameof(Dice)} --access open --authentication signatures".Split(' '),
+            .. $"keys init --service {nameof(Dice)} --access open".Split(' '),
             .. addresses[..4].SelectMany(static one => new[] { "--address", $"{one}" }),
             "--out",
             root,

@@ -127,7 +127,7 @@ public sealed class OwnServiceTests : IAsyncLifetime
     public async ValueTask DisposeAsync()
     {
         _lifetime.StopApplication();
-        Assert.Equal(SiloHost.Done, await _run);
+        Assert.Equal(OrleansPbft.Client.SiloExitCode.Done, await _run);
         await _output.DisposeAsync();
     }
 

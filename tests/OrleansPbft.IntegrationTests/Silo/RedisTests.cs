@@ -69,7 +69,7 @@ public sealed class RedisTests : IDisposable
             silo.UseRedisClustering($"127.0.0.1:{_port}")
                 .Configure<ClusterOptions>(static cluster => cluster.ClusterId = cluster.ServiceId = "pbft")
                 .ConfigureEndpoints(IPAddress.Loopback, FreePort(), FreePort());
-            silo.AddPbft(_folders[replica]);
+            silo.AddPbftReplica(_folders[replica]);
         });
         return builder.Build();
     }

@@ -41,7 +41,7 @@ public sealed class RoleAuthorityTests : IDisposable
     public void An_invalid_value_is_refused(string value)
     {
         var refusal = Assert.Throws<OptionsValidationException>(() =>
-            ClusterOf(silo => silo.AddPbft(options => options.RoleAuthority = value))
+            ClusterOf(silo => silo.AddPbftLocalCluster(options => options.RoleAuthority = value))
         );
 
         Assert.Contains("RoleAuthority must be client ids", refusal.Message, StringComparison.Ordinal);
@@ -67,7 +67,6 @@ public sealed class RoleAuthorityTests : IDisposable
             TestSilo.StartAsync(configure: options =>
             {
                 options.Replicas = 1;
-                options.Durability = Durability.Sync;
                 options.JournalDirectory = _directory;
                 options.RoleAuthority = authority;
             });
@@ -88,7 +87,7 @@ public sealed class RoleAuthorityTests : IDisposable
         );
         var (folder, path) = (Path.Combine(_directory, "replica-0"), Path.Combine(_directory, "cluster.json"));
 
-        var cluster = ClusterOf(silo => silo.AddPbft(folder), $"--Pbft:RoleAuthority={Bob},{Alice}");
+        var cluster = ClusterOf(silo => silo.AddPbftReplica(folder), $"--Pbft:RoleAuthority={Bob},{Alice}");
         var shown = await ConsoleRun.OfAsync("keys", "show", path);
         var json = await File.ReadAllTextAsync(path, TestContext.Current.CancellationToken);
 
@@ -98,10 +97,10 @@ public sealed class RoleAuthorityTests : IDisposable
             ClusterFile.Parse(json.Replace($",{Bob}", "", StringComparison.Ordinal))
         );
         Assert.Throws<OptionsValidationException>(() =>
-            ClusterOf(silo => silo.AddPbft(folder), $"--Pbft:RoleAuthority={Bob}")
+            ClusterOf(silo => silo.AddPbftReplica(folder), $"--Pbft:RoleAuthority={Bob}")
         );
         Assert.Throws<OptionsValidationException>(() =>
-            ClusterOf(silo => silo.AddPbft(folder).AddPbft(static options => options.RoleAuthority = Bob))
+            ClusterOf(silo => silo.AddPbftReplica(folder, static options => options.RoleAuthority = Bob))
         );
     }
 

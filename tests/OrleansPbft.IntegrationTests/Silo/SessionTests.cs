@@ -5,7 +5,7 @@ using OrleansPbft.Silo.Tests.Support;
 namespace OrleansPbft.Silo.Tests;
 
 /// <summary>
-/// Mode Macs in a silo: which messages have a MAC, how keys are replaced under load, and that a client's MACs decide
+/// MACs in a silo: which messages have a MAC, how keys are replaced under load, and that a client's MACs decide
 /// nothing.
 /// </summary>
 public sealed class SessionTests

@@ -13,7 +13,7 @@ using OrleansPbft.Silo.Tests.Support;
 namespace OrleansPbft.Silo.Tests;
 
 /// <summary>
-/// Shape S2: four silos are one Orleans cluster, and each has one replica. All messages between replicas are
+/// Four silos are one Orleans cluster, and each has one replica. All messages between replicas are
 /// serialized.
 /// </summary>
 public sealed class SilosTests : IAsyncLifetime
@@ -32,13 +32,13 @@ public sealed class SilosTests : IAsyncLifetime
         builder.ConfigureSilo(
             (_, silo) =>
             {
-                silo.AddPbft(_folders[Interlocked.Increment(ref started) % Replicas]);
-                silo.AddPbft(static options =>
+                var folder = _folders[Interlocked.Increment(ref started) % Replicas];
+                silo.AddPbftReplica(folder, static options =>
                 {
                     options.FaultInjection.Enabled = true;
                     options.Protocol = options.Protocol with { PrimaryTerm = TimeSpan.FromDays(1) };
                 });
-                silo.Services.AddPlacementDirector<OnItsSilo>(services => new Misplacing(
+                silo.Services.AddPlacementDirector<MemberSiloPlacement>(services => new Misplacing(
                     ActivatorUtilities.CreateInstance<ReplicaPlacement>(services),
                     this
                 ));

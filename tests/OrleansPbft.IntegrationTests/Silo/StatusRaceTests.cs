@@ -11,9 +11,7 @@ public sealed class StatusRaceTests
     [Fact]
     public async Task A_replica_reports_its_status_while_it_accuses_a_Byzantine_replica()
     {
-        await using var silo = await TestSilo.StartAsync(configure: static options =>
-            options.Protocol = options.Protocol with { Authentication = AuthenticationMode.Signatures }
-        );
+        await using var silo = await TestSilo.StartAsync();
         // The primary of view 0, which must not send a PREPARE in that view.
         var byzantine = silo.Cluster.SignerOf(new(0));
         var bytes = byzantine.Sign(new Vote(VotePhase.Prepare, new(0), new(1), default, new(0)));

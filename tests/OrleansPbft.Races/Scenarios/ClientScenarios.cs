@@ -172,6 +172,8 @@ internal static class ClientScenarios
             if (State != TransportState.Connected)
                 return false;
             EnvelopeFrame.TryRead(envelope, _limits, out var frame);
+            if (frame.Kind == MessageKind.SessionKey)
+                return true; // these replicas sign their replies
             MessageEncoding.TryReadRequest(frame, _limits, Key.PublicKey.ClientId, out var request);
             Assert(frame.Cluster == epoch.Cluster.Membership.Id, "A request was signed for another epoch.");
             world.OnSent(request!, epoch, _client);

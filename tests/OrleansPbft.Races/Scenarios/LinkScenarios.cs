@@ -112,8 +112,9 @@ internal static class LinkScenarios
                 Caller.Of(context),
                 this,
                 Options,
-                new(1, Time),
+                new(1, 1, Time.TimestampFrequency),
                 new(1, 1, Time),
+                new(),
                 _turns,
                 Metrics,
                 Time

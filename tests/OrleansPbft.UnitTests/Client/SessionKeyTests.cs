@@ -4,7 +4,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Client.Tests;
 
-/// <summary>A client in mode Macs. Its session keys are made and replaced without its user noticing.</summary>
+/// <summary>A client with MACs. Its session keys are made and replaced without its user noticing.</summary>
 public sealed class SessionKeyTests : IDisposable
 {
     private readonly MacReplicas _replicas = new();

@@ -137,7 +137,7 @@ public sealed class SessionTests : IAsyncDisposable
             _test.Time
         );
         var mailboxes = follower.Current.Mailboxes;
-        var mailbox = mailboxes.Take(key);
+        var mailbox = mailboxes.Rent(key);
         await using var client = new PbftClient(follower, key, options: null, _test.Time);
 
         for (var session = 1; session <= 3; session++)

@@ -228,7 +228,7 @@ public sealed class SharingTests : IAsyncDisposable
         calls[1].SetCanceled(TestContext.Current.CancellationToken);
         request.Waiting--;
 
-        request.Close();
+        request.Seal();
 
         Assert.Equal([calls[0], calls[2]], request.Calls);
         Assert.Equal("ac"u8.ToArray(), request.Operations.Select(static one => one.Span[0]));

@@ -4,7 +4,7 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.Cryptography.Tests;
 
 /// <summary>
-/// Four replicas and a client in mode Macs. The network holds all messages until a test delivers them.
+/// Four replicas and a client. The network holds all messages until a test delivers them.
 /// </summary>
 internal sealed class MacCluster : IDisposable
 {
@@ -31,11 +31,7 @@ internal sealed class MacCluster : IDisposable
         Time.Advance(TimeSpan.FromSeconds(1)); // after this pause, the same messages may be sent again
     }
 
-    public static ProtocolOptions Options { get; } =
-        TestCluster.Options with
-        {
-            Authentication = AuthenticationMode.Macs,
-        };
+    public static ProtocolOptions Options => TestCluster.Options;
 
     public ManualTime Time { get; } = new();
 

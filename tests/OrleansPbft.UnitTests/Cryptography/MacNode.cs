@@ -4,7 +4,7 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.Cryptography.Tests;
 
 /// <summary>
-/// A node of a cluster in mode Macs: a replica or a client with session keys, and the messages that reach it.
+/// A node of a cluster: a replica or a client with session keys, and the messages that reach it.
 /// </summary>
 internal sealed class MacNode(MacCluster cluster, SessionParty party, KeyPair keyPair) : IEnvelopeSink, IDisposable
 {

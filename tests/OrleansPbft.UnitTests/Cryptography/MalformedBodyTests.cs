@@ -371,7 +371,7 @@ public sealed class MalformedBodyTests : IDisposable
     }
 
     [Fact]
-    public void A_batch_holds_nothing_but_authentic_requests()
+    public void A_batch_holds_nothing_but_well_formed_requests_of_this_cluster()
     {
         var good = _cluster.Request().Envelope.ToArray();
         var vote = _cluster.Signer(R0).Sign(new Vote(VotePhase.Prepare, new(0), new(5), default, R0));
@@ -379,19 +379,28 @@ public sealed class MalformedBodyTests : IDisposable
         var malformed = Forge.ByClient(_cluster, RequestBody(7, 0, "op"));
         // Signed as a CHECKPOINT, but readable as a request.
         var otherKind = Forge.ByClient(_cluster, RequestBody(7, 9, "op"), kind: MessageKind.Checkpoint);
-        byte[] altered = [.. good[..^1], (byte)(good[^1] ^ 1)];
 
         ExpectBatch(RejectReason.None, good, good);
         ExpectBatch(RejectReason.BadRequestInBatch, good, vote);
         ExpectBatch(RejectReason.BadRequestInBatch, good, []);
         ExpectBatch(RejectReason.BadRequestInBatch, good[..^1]);
         ExpectBatch(RejectReason.BadRequestInBatch, [.. good, 0]);
-        ExpectBatch(RejectReason.BadRequestInBatch, good, altered);
         ExpectBatch(RejectReason.BadRequestInBatch, foreign);
         ExpectBatch(RejectReason.BadRequestInBatch, malformed);
         ExpectBatch(RejectReason.BadRequestInBatch, otherKind);
         ExpectBatch(RejectReason.BadRequestInBatch, Forge.WithTag(good, 0));
         ExpectBatch(RejectReason.BadRequestInBatch, _cluster.Signer(R0).Sign(Proposal(_cluster.Request())));
+    }
+
+    [Fact]
+    public void A_proposal_with_a_forged_request_is_marked_so_that_it_gets_no_vote()
+    {
+        var good = _cluster.Request();
+        var forged = new Request(good.Id, [], (byte[])[.. good.Envelope.Span[..^1], (byte)(good.Envelope.Span[^1] ^ 1)]);
+        var proposal = Forge.Proposal(_cluster, BatchEncoding.Encode(new(0), [good, forged]).Encoding.ToArray());
+
+        Assert.Equal(RejectReason.None, _cluster.Verifier().TryVerify(proposal, out var input));
+        Assert.True(input.PrePrepare.IsUnauthenticated);
     }
 
     [Fact]

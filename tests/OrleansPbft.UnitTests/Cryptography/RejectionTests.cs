@@ -305,17 +305,13 @@ public sealed class RejectionTests : IDisposable
 
     /// <summary>The list of allowed clients may have changed since the batch was proposed.</summary>
     [Fact]
-    public void A_fetched_batch_needs_valid_signatures_but_no_listed_clients()
+    public void A_fetched_batch_needs_no_listed_clients()
     {
         var request = _cluster.Request();
         var notListed = _cluster.Verifier(ClientAccess.Listed([_other.Keys[0].PublicKey.ClientId]));
         var fetched = new FetchedBatch(new(5), BatchEncoding.Encode(new(1), [request]), R0);
-        var altered = request.Envelope.ToArray();
-        altered[^1] ^= 1;
-        var forged = new FetchedBatch(new(5), BatchEncoding.Encode(new(1), [new(request.Id, [], altered)]), R0);
 
         Assert.Equal(RejectReason.None, notListed.TryVerify(_cluster.Signer(R0).Sign(fetched), out _));
-        Assert.Equal(RejectReason.BadRequestInBatch, notListed.TryVerify(_cluster.Signer(R0).Sign(forged), out _));
         Assert.Equal(RejectReason.ClientNotAllowed, notListed.TryVerify(request.Envelope, out _));
     }
 

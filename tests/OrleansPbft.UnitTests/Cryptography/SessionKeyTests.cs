@@ -372,30 +372,17 @@ public sealed class SessionKeyTests
     }
 
     [Fact]
-    public void A_cluster_that_signs_everything_refuses_session_keys_and_macs()
+    public void A_verifier_without_session_keys_accepts_only_what_is_signed()
     {
         using var cluster = new MacCluster();
         var verifier = cluster.Keys.Verifier();
+        var announcement = Announce(cluster, sender: 0, key: 0, generation: 1);
+        var status = cluster.Sign(0, 1, MacCluster.StatusOf(0));
+        var request = cluster.Client.Client.SignRequest(TestCluster.OpenSession, 1, [new byte[1]]);
 
-        Assert.Equal(
-            RejectReason.WrongMode,
-            verifier.TryVerify(Announce(cluster, sender: 0, key: 0, generation: 1), new List<Input>())
-        );
-        Assert.Equal(
-            RejectReason.WrongMode,
-            verifier.TryVerify(cluster.Sign(0, 1, MacCluster.StatusOf(0)), new List<Input>())
-        );
-        Assert.Equal(
-            RejectReason.WrongMode,
-            verifier.TryVerify(
-                cluster.Client.Client.SignRequest(TestCluster.OpenSession, 1, [new byte[1]]).Envelope,
-                new List<Input>()
-            )
-        );
-        Assert.Equal(
-            RejectReason.WrongMode,
-            verifier.TryVerifyOfClient(Announce(cluster, sender: 0, key: 0, generation: 1), out _, out _)
-        );
+        Assert.Equal(RejectReason.UnknownSessionKey, verifier.TryVerify(announcement, new List<Input>()));
+        Assert.Equal(RejectReason.UnknownSessionKey, verifier.TryVerify(status, new List<Input>()));
+        Assert.Equal(RejectReason.None, verifier.TryVerify(request.Envelope, new List<Input>()));
     }
 
     private static EnvelopeFrame Frame(ReadOnlyMemory<byte> envelope) => Forge.Frame(envelope.ToArray());

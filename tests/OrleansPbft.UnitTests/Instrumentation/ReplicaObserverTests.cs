@@ -259,7 +259,7 @@ public sealed class ReplicaObserverTests : IDisposable
 
         foreach (var request in requests.AsSpan(0, 500))
             traces.OnArrived(request, parent, new(1_000_000 + request.Id.Number));
-        Assert.Equal(TraceBudget.MaxBatchesPerSecond, traces.Count);
+        Assert.Equal(TraceSampling.MaxPerSecond, traces.Count);
         foreach (var request in requests.AsSpan(500))
             traces.OnArrived(request, parent, new(1_000_000 * request.Id.Number));
 

@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Journal.Tests;
 
-/// <summary>The journal of <c>Durability = None</c>.</summary>
+/// <summary>The journal of a local cluster without a journal directory.</summary>
 public sealed class NullJournalTests
 {
     private readonly IReplicaJournal _journal = new NullJournal();

@@ -3,30 +3,30 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Simulation.Tests;
 
 /// <summary>
-/// The same properties with real signatures and MACs on every envelope, in both modes, and the possible attacks on
-/// MACs.
+/// The same properties with real signatures and MACs on every envelope, with and without session keys, and the
+/// possible attacks on MACs.
 /// </summary>
 public sealed class MacsTests(ITestOutputHelper output)
 {
     [Trait("Category", "Nightly")]
     [Theory]
-    [InlineData(AuthenticationMode.Macs, 60)]
-    [InlineData(AuthenticationMode.Signatures, 20)]
-    public void Many_seeds_keep_every_property_with_real_authenticates(AuthenticationMode mode, int seeds)
+    [InlineData(true, 60)]
+    [InlineData(false, 20)]
+    public void Many_seeds_keep_every_property_with_real_authenticates(bool hasMacs, int seeds)
     {
         var reports = new SimulationReport[seeds];
 
         Parallel.For(0, seeds, i =>
-            reports[i] = SimulationRun.Execute(SimulationPlan.Draw((ulong)i, new() { Authentication = mode }))
+            reports[i] = SimulationRun.Execute(SimulationPlan.Draw((ulong)i, new() { HasMacs = hasMacs }))
         );
 
         var total = new SimulationReport();
         foreach (var report in reports)
             total.Add(report);
         output.WriteLine(total.ToString());
-        Assert.Equal(mode == AuthenticationMode.Macs ? seeds : 0, total[Occurrence.RunsWithMacs]);
+        Assert.Equal(hasMacs ? seeds : 0, total[Occurrence.RunsWithMacs]);
         Assert.True(total[Occurrence.RunsWithViewChange] > seeds / 4);
-        if (mode != AuthenticationMode.Macs)
+        if (!hasMacs)
             return;
         Assert.DoesNotContain(Enum.GetValues<Occurrence>(), occurrence =>
             SimulationReport.IsOfMacs(occurrence) && total[occurrence] == 0
@@ -36,11 +36,11 @@ public sealed class MacsTests(ITestOutputHelper output)
     [Fact]
     public void The_same_seed_is_the_same_run_with_macs_too()
     {
-        var plan = SimulationPlan.Parse("seed=4,authentication=Macs");
+        var plan = SimulationPlan.Parse("seed=4,macs=1");
 
         Assert.Equal(SimulationRun.Execute(plan), SimulationRun.Execute(plan));
-        Assert.Equal("seed=4,authentication=Macs", plan.Argument);
-        Assert.Throws<ArgumentException>(static () => SimulationPlan.Parse("seed=4,authentication=None"));
+        Assert.Equal("seed=4,macs=1", plan.Argument);
+        Assert.Throws<ArgumentException>(static () => SimulationPlan.Parse("seed=4,macs=2"));
     }
 
     /// <summary>
@@ -62,7 +62,7 @@ public sealed class MacsTests(ITestOutputHelper output)
                         seed,
                         new()
                         {
-                            Authentication = AuthenticationMode.Macs,
+                            HasMacs = true,
                             Replicas = replicas,
                             Faults = "0:SpoilRequests",
                             FaultyClients = 1,
@@ -91,7 +91,7 @@ public sealed class MacsTests(ITestOutputHelper output)
                 seed,
                 new()
                 {
-                    Authentication = AuthenticationMode.Macs,
+                    HasMacs = true,
                     Replicas = 4,
                     Faults = "none",
                     Incidents = "none",

@@ -43,7 +43,7 @@ public sealed class TestCluster : IAsyncLifetime
         builder.UseOrleans(static silo =>
         {
             silo.UseOneProcess();
-            silo.AddPbft(static options =>
+            silo.AddPbftLocalCluster(static options =>
             {
                 options.FaultInjection.Enabled = true;
                 // So that the view does not depend on the machine's speed.

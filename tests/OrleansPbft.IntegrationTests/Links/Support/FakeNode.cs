@@ -113,6 +113,8 @@ internal sealed class FakeNode(SignedReplicas replicas, ClientAccess? access = n
 
         public void Deliver(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent, IClientMessage? opened)
         {
+            if (envelope.Span[1] == (byte)MessageKind.SessionKey)
+                return; // these replicas have no session keys, so they sign their replies
             if (opened is not null)
                 node.Opened.Enqueue((to, opened));
             node.Traces.Enqueue(traceParent);

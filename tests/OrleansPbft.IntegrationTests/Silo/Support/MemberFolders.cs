@@ -19,7 +19,7 @@ internal sealed class MemberFolders : IDisposable
                 FoundingOptions.Found(
                     members,
                     "KeyValueStore,Counter",
-                    new() { Cluster = new(4), Authentication = AuthenticationMode.Macs },
+                    new() { Cluster = new(4) },
                     clients: null,
                     ClusterConfiguration.BuiltInProgram
                 )

@@ -10,7 +10,7 @@ internal sealed class TestClient : IReplySink, IEnvelopeSink, IDisposable
 {
     private readonly TestSilo _silo;
     private readonly KeyPair _keys = KeyPair.Create();
-    private readonly SessionKeys? _sessions; // only in mode Macs
+    private readonly SessionKeys _sessions;
     private readonly EnvelopeVerifier _verifier;
     private readonly ClientSigner _signer;
     private readonly ClientSession _session;
@@ -25,9 +25,8 @@ internal sealed class TestClient : IReplySink, IEnvelopeSink, IDisposable
     public TestClient(TestSilo silo, TimeSpan retransmitAfter)
     {
         _silo = silo;
-        if (silo.Cluster.Options.Authentication == AuthenticationMode.Macs)
-            _sessions = SessionKeys.OfClient(silo.Cluster.Id, silo.Replicas, _keys);
-        _sessions?.Attach(this);
+        _sessions = SessionKeys.OfClient(silo.Cluster.Id, silo.Replicas, _keys);
+        _sessions.Attach(this);
         _verifier = new(silo.Cluster.Membership, silo.Cluster.Options, silo.Cluster.Signatures, sessions: _sessions);
         _signer = new(silo.Cluster.Id, _keys, _verifier.Limits, sessions: _sessions);
         _session = new(
@@ -112,7 +111,7 @@ internal sealed class TestClient : IReplySink, IEnvelopeSink, IDisposable
     {
         _silo.Replies.Unregister(Id, this);
         _timer.Dispose();
-        _sessions?.Dispose();
+        _sessions.Dispose();
         _keys.Dispose();
     }
 

@@ -64,7 +64,7 @@ internal sealed class TestSilo : IAsyncDisposable
             {
                 silo.Services.AddSingleton<IPeers, SilencedPeers>();
                 silo.AddService(RegisterService.ServiceName, static _ => new RegisterService());
-                silo.AddPbft(options =>
+                silo.AddPbftLocalCluster(options =>
                 {
                     options.Replicas = replicas;
                     options.Service = RegisterService.ServiceName;

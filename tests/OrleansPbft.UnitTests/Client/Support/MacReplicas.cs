@@ -5,7 +5,7 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.Client.Tests;
 
 /// <summary>
-/// Four replicas in mode Macs that answer every request at once, with the network between them and their clients.
+/// Four replicas that answer every request at once, with the network between them and their clients.
 /// </summary>
 internal sealed class MacReplicas : IClusterTransport, IDisposable
 {
@@ -16,7 +16,7 @@ internal sealed class MacReplicas : IClusterTransport, IDisposable
 
     public MacReplicas()
     {
-        var options = new ProtocolOptions { Cluster = new(4), Authentication = AuthenticationMode.Macs };
+        var options = new ProtocolOptions { Cluster = new(4) };
         Cluster = new(
             new Membership([.. _keys.Select(static key => key.PublicKey)], ClusterParameters.DigestOf("s", options)),
             options,

@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// In mode Macs, a faulty primary can propose a request that looks authentic to some replicas and not to others.
+/// A faulty primary can propose a request that looks authentic to some replicas and not to others.
 /// </summary>
 public sealed class PartlyAuthenticRequestTests
 {

@@ -107,7 +107,6 @@ public sealed class ClusterFileTests : IDisposable
             Found(service: "Counter"),
             Found(hasProgram: false),
             Found(options: new() { Cluster = new(4), LogWindow = 512 }),
-            Found(options: new() { Cluster = new(4), Authentication = AuthenticationMode.Macs }),
             Found(addresses: [.. Enumerable.Range(1, 4).Select(static port => new ReplicaAddress("host", port))]),
         ];
 

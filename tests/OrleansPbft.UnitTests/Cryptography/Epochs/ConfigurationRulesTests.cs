@@ -21,7 +21,7 @@ public sealed class ConfigurationRulesTests
     [InlineData("option:LogWindow", "0512", "must be a number")]
     [InlineData("option:LogWindow", null, "option:LogWindow is missing")]
     [InlineData("option:LogWidth", "5", "'option:LogWidth' is not a setting")]
-    [InlineData("authentication", "Handshakes", "Signatures, Macs")]
+    [InlineData("authentication", "Macs", "'authentication' is not a setting")]
     [InlineData("roleAuthority", "alice", "must be client ids")]
     [InlineData("program:protocol", null, "names its version")]
     [InlineData("members", "a,b,c", "but not 3")]

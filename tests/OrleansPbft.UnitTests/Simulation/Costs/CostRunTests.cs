@@ -6,23 +6,17 @@ namespace OrleansPbft.Simulation.Tests.Costs;
 /// <summary>Without faults, a request costs what the paper says, and nothing else is sent (PBFT 4.2, 4.3).</summary>
 public sealed class CostRunTests
 {
-    public static MatrixTheoryData<AuthenticationMode, int, int> Clusters =>
-        new([AuthenticationMode.Signatures, AuthenticationMode.Macs], [4, 7], [1, 2, 5, 8]);
+    public static MatrixTheoryData<int, int> Clusters => new([4, 7], [1, 2, 5, 8]);
 
     [Theory]
     [MemberData(nameof(Clusters))]
-    public void The_measured_messages_and_bytes_match_the_formula_exactly(
-        AuthenticationMode authentication,
-        int replicas,
-        int batch
-    )
+    public void The_measured_messages_and_bytes_match_the_formula_exactly(int replicas, int batch)
     {
         var point = CostRun.Measure(
             new()
             {
                 Replicas = replicas,
                 Batch = batch,
-                Authentication = authentication,
                 Requests = 20,
             }
         );
@@ -43,7 +37,6 @@ public sealed class CostRunTests
             {
                 Replicas = 4,
                 Batch = 1,
-                Authentication = AuthenticationMode.Signatures,
                 Requests = 10,
             }
         );
@@ -60,7 +53,7 @@ public sealed class CostRunTests
             )
         );
         Assert.Equal(
-            (29 * point.Requests, 13 * point.Requests, 0L),
+            (29 * point.Requests, 2 * point.Requests, (9 + 12 + 4 + 4) * point.Requests),
             (point.NormalCase.Messages, point.NormalCase.Signatures, point.NormalCase.Macs)
         );
         Assert.Equal((12L, 4L), (point.Checkpoint.Messages, point.Checkpoint.Signatures));
@@ -75,7 +68,6 @@ public sealed class CostRunTests
             {
                 Replicas = 7,
                 Batch = 1,
-                Authentication = AuthenticationMode.Macs,
                 Requests = 10,
             }
         );
@@ -97,7 +89,6 @@ public sealed class CostRunTests
             {
                 Replicas = 4,
                 Batch = 1,
-                Authentication = AuthenticationMode.Signatures,
                 Requests = 8,
             }
         );
@@ -106,7 +97,6 @@ public sealed class CostRunTests
             {
                 Replicas = 4,
                 Batch = 8,
-                Authentication = AuthenticationMode.Signatures,
                 Requests = 8,
             }
         );
@@ -114,19 +104,16 @@ public sealed class CostRunTests
         Assert.Equal((8L, 8L), (alone.Requests, shared.Requests));
         Assert.Equal(8 * (24 + 5), alone.NormalCase.Messages);
         Assert.Equal(24 + (8 * 5), shared.NormalCase.Messages);
-        Assert.Equal(12 + 8, shared.NormalCase.Signatures);
+        Assert.Equal(1 + 8, shared.NormalCase.Signatures);
     }
 
-    [Theory]
-    [InlineData(AuthenticationMode.Signatures)]
-    [InlineData(AuthenticationMode.Macs)]
-    public void The_measured_counts_do_not_depend_on_the_seed(AuthenticationMode authentication)
+    [Fact]
+    public void The_measured_counts_do_not_depend_on_the_seed()
     {
         var plan = new CostPlan
         {
             Replicas = 4,
             Batch = 3,
-            Authentication = authentication,
             Requests = 6,
         };
 
@@ -147,7 +134,6 @@ public sealed class CostRunTests
             {
                 Replicas = 4,
                 Batch = 1,
-                Authentication = AuthenticationMode.Macs,
             },
             Requests = 1,
             Measured = new Dictionary<MessageKind, KindCost>
@@ -188,7 +174,6 @@ public sealed class CostRunTests
                 {
                     Replicas = replicas,
                     Batch = batch,
-                    Authentication = AuthenticationMode.Macs,
                     Requests = requests,
                 }
             )

@@ -10,7 +10,6 @@ public sealed class EnvelopeTallyTests : IDisposable
     private static readonly ProtocolOptions Options = new()
     {
         Cluster = new(4),
-        Authentication = AuthenticationMode.Macs,
     };
 
     private readonly KeyPair[] _keys = [.. Enumerable.Range(0, 4).Select(static _ => KeyPair.Create())];

@@ -1,22 +1,33 @@
 using System.Globalization;
 using OrleansPbft.Cryptography;
-using OrleansPbft.Links;
 
 namespace OrleansPbft.Silo;
 
-/// <summary>
-/// The settings that the host itself uses, and every problem that it found in the configuration. The grains and the
-/// client port check their own settings.
-/// </summary>
-internal sealed class Settings
+/// <summary>The section <c>Pbft:Links</c>.</summary>
+internal sealed class LinksOptions
+{
+    /// <summary>Where a federation's silo listens for peers and clients; empty for its agreed address.</summary>
+    public string Listen { get; set; } = "";
+}
+
+/// <summary>The section <c>Pbft:Silos</c>: several silos on this machine that are one Orleans cluster.</summary>
+internal sealed class SilosOptions
+{
+    /// <summary>The file that lists the silos, relative to the member's folder; empty in a federation.</summary>
+    public string File { get; set; } = "";
+
+    /// <summary>How far the port for Orleans clients is above the one for other silos.</summary>
+    public int GatewayPortOffset { get; set; } = 1000;
+}
+
+/// <summary>The settings that the web server needs before there is a container, and their problems.</summary>
+internal sealed class HostSettings
 {
     /// <summary>The setting of .NET for the time that a host may take to stop.</summary>
     public const string ShutdownTimeoutKey = "ShutdownTimeoutSeconds";
 
     private const string UrlsKey = "Urls";
     private const string LogLevelKey = "LogLevel";
-    private const string ClientPortSection = "ClientPort";
-    private const string LinksSection = "Links";
 
     /// <summary>The names that arguments can begin with, after the dashes.</summary>
     private static readonly string[] KnownRoots =
@@ -28,16 +39,9 @@ internal sealed class Settings
         "Environment",
     ];
 
-    private readonly IConfiguration _configuration;
-
-    /// <summary>Reads the configuration.</summary>
-    /// <param name="configuration">The file, the environment and the command line together.</param>
     /// <param name="arguments">The command line, to find arguments that .NET ignores silently.</param>
-    /// <param name="problems">Problems that were already found.</param>
-    public Settings(IConfiguration configuration, IReadOnlyList<string> arguments, IEnumerable<string> problems)
+    public HostSettings(IConfiguration configuration, IReadOnlyList<string> arguments)
     {
-        _configuration = configuration;
-        Problems.AddRange(problems);
         CheckArguments(arguments);
         CheckLogLevels(configuration.GetSection("Logging"));
         var urls = configuration[UrlsKey] ?? "";
@@ -64,59 +68,38 @@ internal sealed class Settings
             );
         }
 
-        StrictConfiguration.Bind(Section(HttpOptions.Section), Http, Problems);
+        var pbft = configuration.GetSection(PbftOptions.Section);
+        StrictConfiguration.Bind(pbft.GetSection(HttpOptions.Section), Http, Problems);
         Problems.AddRange(Http.Problems());
-        var port = new ClientPortOptions();
-        StrictConfiguration.Bind(Section(ClientPortSection), port, Problems);
-        Problems.AddRange(port.Problems());
-        var links = new ReplicaLinkOptions();
-        StrictConfiguration.Bind(Section(LinksSection), links, Problems);
-        Problems.AddRange(links.Problems());
-        StrictConfiguration.Bind(Section(SilosOptions.Section), Silos, Problems);
-        Problems.AddRange(Silos.Problems());
-        var faults = new FaultInjectionOptions();
-        // The grains report its problems.
-        StrictConfiguration.Bind(Section(nameof(PbftOptions.FaultInjection)), faults, []);
-        ClockOffset = faults.ClockOffset;
-        if (links.Listen.Length == 0)
-            return;
+
+        StrictConfiguration.Bind(pbft.GetSection(nameof(Silos)), Silos, Problems);
+        if (Silos.GatewayPortOffset is < 1 or > 65_534)
+            Problems.Add($"Silos:GatewayPortOffset ({Silos.GatewayPortOffset}) must be 1 to 65534.");
+
+        var links = new LinksOptions();
+        StrictConfiguration.Bind(pbft.GetSection("Links"), links, Problems);
         if (ReplicaAddress.TryParse(links.Listen, out var listen))
             Listen = listen;
-        else
+        else if (links.Listen.Length > 0)
             Problems.Add($"Links:Listen ('{links.Listen}') must be an address and a port, such as 0.0.0.0:7000.");
+
+        // PbftOptionsValidator reports the problems of this section.
+        StrictConfiguration.Bind(pbft.GetSection(nameof(FaultInjection)), FaultInjection, problems: []);
     }
 
     /// <summary>All problems, as sentences for the author of the configuration.</summary>
     public List<string> Problems { get; } = [];
 
-    /// <summary>The addresses where the silo listens.</summary>
     public List<Uri> Urls { get; }
 
-    /// <summary>
-    /// The address where the silo of a federation listens for peers and clients; null for its address in the cluster
-    /// file.
-    /// </summary>
+    /// <summary><see cref="LinksOptions.Listen"/>; null if it is not set.</summary>
     public ReplicaAddress? Listen { get; }
 
-    /// <summary>How far the clock is off on purpose.</summary>
-    public TimeSpan ClockOffset { get; }
-
-    /// <summary>The section <c>Pbft:Http</c>.</summary>
     public HttpOptions Http { get; } = new();
 
-    /// <summary>The section <c>Pbft:Silos</c>.</summary>
     public SilosOptions Silos { get; } = new();
 
-    /// <summary>
-    /// Applies the section <c>Pbft:ClientPort</c>. Its problems are already in <see cref="Problems"/>.
-    /// </summary>
-    public void BindClientPort(ClientPortOptions port) =>
-        StrictConfiguration.Bind(Section(ClientPortSection), port, []);
-
-    /// <summary>Applies the section <c>Pbft:Links</c>. Its problems are already in <see cref="Problems"/>.</summary>
-    public void BindLinks(ReplicaLinkOptions links) => StrictConfiguration.Bind(Section(LinksSection), links, []);
-
-    private IConfigurationSection Section(string name) => _configuration.GetSection($"{PbftOptions.Section}:{name}");
+    public FaultInjectionOptions FaultInjection { get; } = new();
 
     private void CheckArguments(IReadOnlyList<string> arguments)
     {

@@ -7,16 +7,16 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.Silo.Tests;
 
 /// <summary>Messages to another silo wait in a bounded queue, and leave in order, many with each call.</summary>
-public sealed class CallQueueTests
+public sealed class BatchingSenderTests
 {
     private const int MiB = 1 << 20;
 
     private readonly ManualTime _time = new();
     private readonly Channel<Call> _calls = Channel.CreateUnbounded<Call>();
     private readonly Channel<Exception?> _told = Channel.CreateUnbounded<Exception?>();
-    private readonly CallQueue<(int Number, int Bytes)> _queue;
+    private readonly BatchingSender<(int Number, int Bytes)> _queue;
 
-    public CallQueueTests() =>
+    public BatchingSenderTests() =>
         _queue = new(Receive, static message => message.Bytes, failure => _told.Writer.TryWrite(failure), _time);
 
     [Theory]

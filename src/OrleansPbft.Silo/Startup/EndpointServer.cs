@@ -11,11 +11,14 @@ using OrleansPbft.Silo.Silos;
 
 namespace OrleansPbft.Silo;
 
+/// <summary>The addresses that <c>AddPbftEndpoints</c> was given.</summary>
+internal sealed record EndpointUrls(string Value);
+
 /// <summary>
 /// The web server for our endpoints, beside whatever an application serves itself (ADR 0035). It starts and stops with
 /// the application.
 /// </summary>
-internal sealed class SideServer : IHostedService, IAsyncDisposable
+internal sealed class EndpointServer : IHostedService, IAsyncDisposable
 {
     /// <summary>What the endpoints use of the application's services.</summary>
     private static readonly Type[] Shared =
@@ -35,15 +38,16 @@ internal sealed class SideServer : IHostedService, IAsyncDisposable
     private readonly WebApplication _server;
 
     /// <exception cref="OptionsValidationException">A setting is wrong.</exception>
-    public SideServer(IServiceProvider application, string? urls)
+    public EndpointServer(IServiceProvider application)
     {
         var folder = application.GetService<ReplicaFolder>();
         var links = application.GetService<ReplicaLinks>();
         var federation = links is null ? null : folder;
-        var builder = CreateBuilder(application, urls ?? folder?.Urls ?? PbftEndpoints.DefaultUrls);
-        var settings = new Settings(builder.Configuration, [], []);
+        var urls = application.GetService<EndpointUrls>()?.Value ?? folder?.Urls ?? PbftEndpoints.DefaultUrls;
+        var builder = CreateBuilder(application, urls);
+        var settings = new HostSettings(builder.Configuration, arguments: []);
         if (settings.Problems.Count > 0)
-            throw new OptionsValidationException(PbftOptions.Section, typeof(PbftOptions), settings.Problems);
+            throw PbftOptions.Invalid(settings.Problems);
 
         var services = builder.Services;
         if (application.GetService<MemberAgent>() is { } agent)
@@ -52,9 +56,9 @@ internal sealed class SideServer : IHostedService, IAsyncDisposable
                 .AddSingleton(application.GetRequiredService<MemberHost>())
                 .AddSingleton(application.GetRequiredService<BackupSource>());
         services.AddSingleton<IClientGateway>(ActivatorUtilities.CreateInstance<ClientGateway>(application));
-        // Not yet, because it needs a cluster with grains.
+        // Resolved on first use, because it needs a cluster with grains.
         services.AddSingleton(_ => application.GetRequiredService<GrainClient>());
-        services.AddSingleton(_ => new OrderingClients(application, settings.Http.Sessions));
+        services.AddSingleton(_ => new OrderingClients(application));
         if (links is not null)
             services.AddSingleton(links).AddSingleton<IStartupFilter, HandshakeLog.Filter>();
         builder.AddEndpoints(settings, federation);
@@ -70,16 +74,18 @@ internal sealed class SideServer : IHostedService, IAsyncDisposable
     /// <summary>All that it serves.</summary>
     public IEnumerable<Endpoint> Endpoints => Services.GetRequiredService<EndpointDataSource>().Endpoints;
 
-    /// <summary>Begins a web server that shares the replicas, the clock and the log with an application, and no settings but ours.</summary>
+    /// <summary>Begins a web server that shares the replicas, the clock and the log with an application.</summary>
     public static WebApplicationBuilder CreateBuilder(IServiceProvider application, string urls)
     {
         var builder = WebApplication.CreateEmptyBuilder(
             new() { ContentRootPath = AppContext.BaseDirectory, EnvironmentName = Environments.Production }
         );
-        // Not AddConfiguration, which would turn an empty value into a missing one.
-        builder.Configuration.AddInMemoryCollection(
-            Configuration(application.GetRequiredService<IConfiguration>(), urls).AsEnumerable()
-        );
+        // Only the section Pbft, because the application's addresses and Kestrel settings are for its own server.
+        // AddConfiguration would turn an empty value into a missing one.
+        builder.Configuration.AddInMemoryCollection([
+            .. application.GetRequiredService<IConfiguration>().GetSection(PbftOptions.Section).AsEnumerable(),
+            new(WebHostDefaults.ServerUrlsKey, urls),
+        ]);
         builder.WebHost.UseKestrel();
         var services = builder.Services.AddRouting().AddSingleton<IHostLifetime, NoSignals>();
         // As instances, so that only the application disposes them.
@@ -88,18 +94,6 @@ internal sealed class SideServer : IHostedService, IAsyncDisposable
         services.AddCurrentEpoch();
         return builder;
     }
-
-    /// <summary>
-    /// Takes only the section <c>Pbft</c> of the application's configuration. Its addresses and its settings for
-    /// Kestrel are for its own server.
-    /// </summary>
-    public static IConfiguration Configuration(IConfiguration application, string urls) =>
-        new ConfigurationBuilder()
-            .AddInMemoryCollection([
-                .. application.GetSection(PbftOptions.Section).AsEnumerable(),
-                new(WebHostDefaults.ServerUrlsKey, urls),
-            ])
-            .Build();
 
     public Task StartAsync(CancellationToken cancellationToken) => _server.StartAsync(cancellationToken);
 

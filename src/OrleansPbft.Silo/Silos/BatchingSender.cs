@@ -3,7 +3,7 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Silo.Silos;
 
 /// <summary>
-/// Hands messages to a grain on another silo: in order, many with each call, and the next call when the last one has
+/// Sends messages to a grain on another silo: in order, many with each call, and the next call when the last one has
 /// returned.
 /// </summary>
 /// <remarks>
@@ -11,12 +11,10 @@ namespace OrleansPbft.Silo.Silos;
 /// the oldest is dropped: the protocol sends it again, or needs it no more.
 /// </remarks>
 /// <param name="call">Calls the grain. Returns false if it has no room for more just now.</param>
-/// <param name="bytesOf">The size of a message.</param>
 /// <param name="onReached">
-/// Told with null when the grain is reached after a failure, else why it is not. Only changes are told.
+/// Gets the failure when the grain becomes unreachable, and null when it is reached again.
 /// </param>
-/// <param name="time">The clock.</param>
-internal sealed class CallQueue<T>(
+internal sealed class BatchingSender<T>(
     Func<ImmutableArray<T>, Task<bool>> call,
     Func<T, int> bytesOf,
     Action<Exception?> onReached,
@@ -24,15 +22,15 @@ internal sealed class CallQueue<T>(
 )
 {
     // What may wait, and how much of it leaves with one call.
-    private const int MaxWaitingCalls = 16_384;
+    private const int MaxWaitingMessages = 16_384;
     private const long MaxWaitingBytes = 16 << 20;
-    private const int MaxCall = 256;
-    private const long MaxCallBytes = 1 << 20;
+    private const int MaxMessagesPerCall = 256;
+    private const long MaxBytesPerCall = 1 << 20;
 
     // How long to wait for an answer, after a failure, and while the grain has no room.
     private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan RetryAfter = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan HoldUp = TimeSpan.FromMilliseconds(2);
+    private static readonly TimeSpan BackpressureDelay = TimeSpan.FromMilliseconds(2);
 
     private readonly Lock _gate = new(); // guards the fields up to the blank line
     private readonly Queue<T> _waiting = [];
@@ -48,7 +46,7 @@ internal sealed class CallQueue<T>(
         {
             _waiting.Enqueue(message);
             _bytes += bytesOf(message);
-            while (_waiting.Count > MaxWaitingCalls || (_bytes > MaxWaitingBytes && _waiting.Count > 1))
+            while (_waiting.Count > MaxWaitingMessages || (_bytes > MaxWaitingBytes && _waiting.Count > 1))
                 _bytes -= bytesOf(_waiting.Dequeue());
             if (_isCalling)
                 return;
@@ -65,7 +63,7 @@ internal sealed class CallQueue<T>(
             try
             {
                 if (!await call(messages).WaitAsync(CallTimeout, time))
-                    await Task.Delay(HoldUp, time);
+                    await Task.Delay(BackpressureDelay, time);
                 if (!_hasFailed)
                     continue;
                 _hasFailed = false;
@@ -91,19 +89,17 @@ internal sealed class CallQueue<T>(
                 return null;
             }
 
-            var taken = ImmutableArray.CreateBuilder<T>(Math.Min(MaxCall, _waiting.Count));
-            for (
-                long bytes = 0;
-                taken.Count < MaxCall
-                    && _waiting.TryPeek(out var next)
-                    && (taken.Count == 0 || bytes + bytesOf(next) <= MaxCallBytes);
-                bytes += bytesOf(next)
-            )
+            var taken = ImmutableArray.CreateBuilder<T>(Math.Min(MaxMessagesPerCall, _waiting.Count));
+            var bytes = 0L;
+            while (taken.Count < MaxMessagesPerCall && _waiting.TryPeek(out var next))
             {
+                if (taken.Count > 0 && bytes + bytesOf(next) > MaxBytesPerCall)
+                    break;
+                bytes += bytesOf(next);
                 taken.Add(_waiting.Dequeue());
-                _bytes -= bytesOf(next);
             }
 
+            _bytes -= bytes;
             return taken.ToImmutable();
         }
     }

@@ -3,19 +3,9 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.Exporters.Tests;
 
-/// <summary>Requests of others for traces are limited, and are only a hint.</summary>
-public sealed class TraceBudgetTests
+/// <summary>Requests of others for traces are only a hint.</summary>
+public sealed class TraceContextTests
 {
-    [Fact]
-    public void A_limited_number_of_traces_is_accepted_in_each_second()
-    {
-        var budget = new TraceBudget(3);
-
-        Assert.Equal(3, Enumerable.Range(0, 1000).Count(i => budget.TryTake(5_000_000 + i)));
-        Assert.True(budget.TryTake(6_000_000));
-        Assert.Equal(2, Enumerable.Range(0, 1000).Count(i => budget.TryTake(6_999_000 + i)));
-    }
-
     [Theory]
     [InlineData("00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01", true)]
     [InlineData("00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-00", false)]

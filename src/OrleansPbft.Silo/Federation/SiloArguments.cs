@@ -1,16 +1,13 @@
 namespace OrleansPbft.Silo.Federation;
 
-/// <summary>The part of the command line that is about a federation. The rest are settings.</summary>
-/// <param name="Folder">The folder of the organisation, from <c>--config</c>; null for a local cluster.</param>
-/// <param name="Settings">All other arguments.</param>
-internal sealed record FederationArguments(string? Folder, string[] Settings)
+/// <summary>A silo's command line.</summary>
+/// <param name="Folder">The member's folder, from <c>--config</c>; null for a local cluster.</param>
+internal sealed record SiloArguments(string? Folder, string[] Settings)
 {
     private const string FolderOption = "--config";
 
-    /// <summary>Takes the option out of the arguments. The value is the next argument, or follows an equals sign.</summary>
-    /// <param name="arguments">The command line.</param>
-    /// <param name="problems">Receives a sentence for each problem.</param>
-    public static FederationArguments Parse(IReadOnlyList<string> arguments, List<string> problems)
+    /// <summary>Reads <c>--config FOLDER</c> or <c>--config=FOLDER</c>.</summary>
+    public static SiloArguments Parse(IReadOnlyList<string> arguments, List<string> problems)
     {
         var settings = new List<string>();
         string? folder = null;

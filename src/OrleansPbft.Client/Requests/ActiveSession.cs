@@ -5,7 +5,7 @@ namespace OrleansPbft.Client;
 /// <summary>
 /// One session and its requests in flight. The lock of its <see cref="RequestDispatcher"/> guards it.
 /// </summary>
-internal sealed class SessionInUse(ClientSession machine)
+internal sealed class ActiveSession(ClientSession machine)
 {
     private readonly List<long> _shared = []; // the numbers of the requests in flight that calls could share, in order
 

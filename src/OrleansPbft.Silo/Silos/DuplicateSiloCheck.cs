@@ -6,19 +6,19 @@ namespace OrleansPbft.Silo.Silos;
 /// Before the silo joins an Orleans cluster of several, makes sure that its replica does not run elsewhere. Two
 /// processes with one key could contradict each other, and Orleans would take the first one for dead.
 /// </summary>
-internal sealed class MemberCheck(
+internal sealed class DuplicateSiloCheck(
     PbftCluster cluster,
     ReplicaFolder folder,
     TimeProvider time,
     IServiceProvider services
-) : IHostedLifecycleService
+) : LifecycleService
 {
-    // How long after its last sign of life a dead silo may still be one that was paused, and will continue.
+    // How long after its last heartbeat a dead silo may still be one that was paused, and will continue.
     private static readonly TimeSpan MaxPaused = TimeSpan.FromMinutes(1);
 
-    public async Task StartingAsync(CancellationToken cancellationToken)
+    public override async Task StartingAsync(CancellationToken cancellationToken)
     {
-        if (cluster.Elsewhere.IsEmpty || services.GetService(typeof(IMembershipTable)) is not IMembershipTable table)
+        if (cluster.Elsewhere.IsEmpty || services.GetService<IMembershipTable>() is not { } table)
             return;
         var name = ReplicaPlacement.NameOf(folder.Member, cluster.Id);
         var silos = await ReadAsync(table, cancellationToken);
@@ -30,35 +30,25 @@ internal sealed class MemberCheck(
         foreach (var silo in latest)
         {
             var isOfReplica = silo.SiloName.StartsWith(ReplicaPlacement.NameStart, StringComparison.Ordinal);
-            var isOther =
+            var isOfOtherCluster =
                 isOfReplica
                 && silo.Status == SiloStatus.Active
                 && !silo.SiloName.EndsWith(name[^9..], StringComparison.Ordinal);
             var isGone = silo.Status == SiloStatus.Dead && time.GetUtcNow().UtcDateTime - silo.IAmAliveTime > MaxPaused;
             if (
                 isGone
-                || (!isOther && silo.SiloName != name)
+                || (!isOfOtherCluster && silo.SiloName != name)
                 || await PrimaryMonitor.DialAsync(silo.SiloAddress.Endpoint, cancellationToken) != SocketError.Success
             )
                 continue;
             throw new CannotJoinException(
-                isOther
+                isOfOtherCluster
                     ? $"The silo at {silo.SiloAddress.Endpoint} has another cluster file than this one. Start all silos from folders that were made together."
                     : $"The silo of {folder.Member} seems to run already: something answers at {silo.SiloAddress.Endpoint}, where it ran last. Two processes with one key could "
                         + "contradict each other. Stop that one first, or give this one the folder of another member. If it is another program, stop it, or wait for a minute."
             );
         }
     }
-
-    public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public Task StoppingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     private static async Task<MembershipEntry[]> ReadAsync(IMembershipTable table, CancellationToken cancellationToken)
     {
