@@ -28,11 +28,6 @@ internal static class CostCommand
             HelpName = "number",
             DefaultValueFactory = static _ => 1,
         };
-        var authentication = new Option<AuthenticationMode?>("--authentication")
-        {
-            Description = "Only this mode. Both by default.",
-            HelpName = "mode",
-        };
         var svg = new Option<FileInfo?>("--svg") { Description = "Also write a plot to this file.", HelpName = "file" };
         var command = new Command("cost", "Count the messages and bytes for a request.")
         {
@@ -41,7 +36,6 @@ internal static class CostCommand
             batch,
             requests,
             seed,
-            authentication,
             svg,
             io.Json,
         };
@@ -54,7 +48,6 @@ internal static class CostCommand
                 Batches = CostOptions.ReadBatches(parse.GetValue(batch)!),
                 Requests = parse.GetValue(requests),
                 Seed = parse.GetValue(seed),
-                Authentication = parse.GetValue(authentication),
             };
             var plans = options.Plans();
             return Task.Run(

@@ -28,14 +28,9 @@ internal sealed class CostReport(CostOptions options, IReadOnlyList<CostPoint> p
             $"checkpoint: the request's share of n(n - 1) CHECKPOINTs every {DefaultInterval} batches,",
             "  not included in the messages.",
             "",
+            TableOf(io, points),
+            "",
         ];
-        foreach (var mode in points.GroupBy(static point => point.Plan.Authentication))
-        {
-            parts.Add($"mode {mode.Key}");
-            parts.Add(TableOf(io, mode));
-            parts.Add("");
-        }
-
         if (options.From == points.Max(static point => point.Plan.Replicas))
             AddKinds(io, parts);
         foreach (var point in points.Where(static point => point.Differences.Count > 0))
@@ -83,7 +78,6 @@ internal sealed class CostReport(CostOptions options, IReadOnlyList<CostPoint> p
         parts.Add("for each request, by kind");
         var table = new TextTable(
             [
-                "mode",
                 "batch",
                 "kind",
                 .. Beside(io, "messages", "formula"),
@@ -103,7 +97,6 @@ internal sealed class CostReport(CostOptions options, IReadOnlyList<CostPoint> p
                 var share =
                     kind == MessageKind.Checkpoint ? (double)DefaultInterval * point.Plan.Batch : point.Requests;
                 table.AddRow([
-                    point.Plan.Authentication,
                     point.Plan.Batch,
                     kind,
                     .. Beside(io, Cell(measured.Messages), Cell(formula.Messages)),
@@ -144,7 +137,6 @@ internal sealed class CostReport(CostOptions options, IReadOnlyList<CostPoint> p
             ["n"] = point.Plan.Replicas,
             ["f"] = new ClusterSize(point.Plan.Replicas).MaxFaulty,
             ["batch"] = point.Plan.Batch,
-            ["authentication"] = point.Plan.Authentication.ToString(),
             ["requests"] = point.Requests,
             ["operationBytes"] = point.OperationBytes,
             ["resultsBytes"] = point.ResultsBytes,
@@ -196,7 +188,7 @@ internal sealed class CostReport(CostOptions options, IReadOnlyList<CostPoint> p
         point.Checkpoint.Messages / ((double)DefaultInterval * point.Plan.Batch);
 
     private static string Difference(CostPoint point) =>
-        $"n = {point.Plan.Replicas}, batches of {point.Plan.Batch}, {point.Plan.Authentication}: {string.Join("; ", point.Differences)}";
+        $"n = {point.Plan.Replicas}, batches of {point.Plan.Batch}: {string.Join("; ", point.Differences)}";
 
     private static string Number(double value) =>
         value.ToString(value >= 100_000 ? "N0" : "#,0.###", CultureInfo.InvariantCulture);

@@ -46,11 +46,7 @@ internal static class SimulateCommand
         {
             Description = "Give replicas real journals, on disks that can crash during a write.",
         };
-        var authentication = new Option<AuthenticationMode?>("--authentication")
-        {
-            Description = "Use real signatures or MACs for all messages, in this mode.",
-            HelpName = "mode",
-        };
+        var macs = new Option<bool>("--macs") { Description = "Use real signatures and MACs in every run." };
         var jobs = Number("--jobs", "How many simulations run at the same time. By default one for each processor.");
         var trace = new Option<bool>("--trace")
         {
@@ -80,7 +76,7 @@ internal static class SimulateCommand
             operations,
             minutes,
             durable,
-            authentication,
+            macs,
             jobs,
             trace,
             filter,
@@ -94,7 +90,7 @@ internal static class SimulateCommand
                 Replicas = parse.GetValue(replicas),
                 Byzantine = parse.GetValue(byzantine),
                 Operations = parse.GetValue(operations),
-                Authentication = parse.GetValue(authentication),
+                HasMacs = parse.GetValue(macs) ? true : null,
                 Milliseconds = parse.GetValue(minutes) is { } length ? Milliseconds(length) : null,
                 IsDurable = parse.GetValue(durable) ? true : null,
             };

@@ -184,7 +184,7 @@ public sealed class RotationTests
     }
 
     private static SuspicionCause CauseOfGivingUp(ClusterUnderTest cluster, int replica) =>
-        (SuspicionCause)Assert.Single(cluster.Events(replica, ProtocolEventKind.ViewGivenUp)).Amount;
+        Assert.Single(cluster.Events(replica, ProtocolEventKind.ViewGivenUp)).SuspicionCause;
 
     private static IEnumerable<SuspicionCause> Causes(ClosedLoopClients clients) =>
         clients
