@@ -20,7 +20,7 @@ internal sealed class StartOptions
     private readonly Option<FileSystemInfo?> _project = new("--project")
     {
         Description =
-            "Build this project, and start it as the silo. By default the silo has the key-value store and the counter.",
+            "Build this project, and start it as the silo. By default the silo has the key-value store.",
         HelpName = "path",
     };
     private readonly Option<bool> _orleans = new("--orleans")

@@ -9,7 +9,7 @@ namespace OrleansPbft.ClientConsole.Keys;
 /// <param name="defaultServices">Says what the verb does without --service; null if it takes the built-in ones.</param>
 internal sealed class FoundingOptions(string? defaultServices = null)
 {
-    private const string BuiltInServices = "KeyValueStore,Counter";
+    private const string BuiltInServices = "KeyValueStore";
 
     private readonly Option<string?> _service = new("--service")
     {

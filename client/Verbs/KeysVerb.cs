@@ -369,7 +369,7 @@ internal static class KeysVerb
     }
 
     private static async Task<List<ListedEntry>> ReadAllAsync(
-        ServiceClient<ClientCommand, ListedEntry[]> list,
+        ClientListClient list,
         CancellationToken cancelled
     )
     {
@@ -377,7 +377,7 @@ internal static class KeysVerb
         ListedEntry[] more;
         do
         {
-            more = (await list.QueryAsync(new ListClients(all.LastOrDefault()?.Client ?? ""), cancelled)).Value;
+            more = await list.ListAsync(all.LastOrDefault()?.Client ?? "", cancelled);
             all.AddRange(more);
         } while (more.Length > 0);
         return all;
@@ -388,11 +388,11 @@ internal static class KeysVerb
         ParseResult parse,
         ClientCommand change,
         CancellationToken cancelled
-    ) => (await ListOf(await context.ConnectAsync(parse, cancelled)).SubmitAsync(change, cancelled)).Value;
+    ) => await ListOf(await context.ConnectAsync(parse, cancelled)).ChangeAsync(change, cancelled);
 
-    private static ServiceClient<ClientCommand, ListedEntry[]> ListOf(PbftClient client) =>
+    private static ClientListClient ListOf(PbftClient client) =>
         client.Cluster.Services.Contains(IClientList.ServiceName)
-            ? client.For<ClientCommand, ListedEntry[]>(IClientList.ServiceName)
+            ? new(client)
             : throw new UsageException("This cluster serves every client that has a key, so it has no list.");
 
     /// <summary>Reads a client's folder, its key file, or the line that 'keys client' printed.</summary>

@@ -161,7 +161,11 @@ internal static class RecoverVerb
         [
             .. configuration
                 .Service.Split(',')
-                .Select(static name => name == nameof(Counter) ? (IStateMachine)new Counter() : new KeyValueStore()),
+                .Select(static name =>
+                    name == nameof(KeyValueStore)
+                        ? new KeyValueStore()
+                        : throw new UsageException($"The console has no service {name}. Add -- and the silo's command.")
+                ),
         ];
         return
         [

@@ -134,7 +134,7 @@ public static class GrainDataExtensions
             new ClientGrainFactory(client).Reader
         );
 
-    private static Task<Answer<JsonElement>> ChangeAsync(
+    private static Task<GrainAnswer> ChangeAsync(
         IPbftClient client,
         GrainCall call,
         CancellationToken cancellationToken

@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.Collections.Concurrent;
 using System.Text;
-using System.Text.Json;
 using System.Text.Json.Serialization;
 using OrleansPbft.Core;
 
@@ -11,7 +10,10 @@ namespace OrleansPbft.Services;
 [JsonDerivedType(typeof(AllowClient), "allow")]
 [JsonDerivedType(typeof(RemoveClient), "remove")]
 [JsonDerivedType(typeof(ListClients), "list")]
-internal abstract record ClientCommand;
+internal abstract record ClientCommand
+{
+    public byte[] Encode() => ServiceJson.Encode(this);
+}
 
 /// <summary>Allows a client to use the cluster.</summary>
 /// <param name="Client">The client's id, in 32 hexadecimal digits.</param>
@@ -92,7 +94,7 @@ internal sealed class ClientRegister : IStateMachine, IClientList
         )
             _store.Delete(Encoding.UTF8.GetBytes(one.Client));
         foreach (var one in permanent.Where(one => Find(one.Client) != one))
-            _store.Put(Encoding.UTF8.GetBytes(one.Client), Write(one));
+            Put(one);
         ReadAllowed();
     }
 
@@ -105,7 +107,7 @@ internal sealed class ClientRegister : IStateMachine, IClientList
     /// <inheritdoc/>
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
-        var command = StateMachine<ClientCommand, ListedEntry[]>.Read(operation);
+        var command = ServiceJson.DecodeOperation<ClientCommand>(operation);
         if (command is ListClients)
         {
             Query(operation, result);
@@ -124,14 +126,14 @@ internal sealed class ClientRegister : IStateMachine, IClientList
     /// <inheritdoc/>
     public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result)
     {
-        if (StateMachine<ClientCommand, ListedEntry[]>.Read(operation) is not ListClients { After: var after })
+        if (ServiceJson.DecodeOperation<ClientCommand>(operation) is not ListClients { After: var after })
             throw new OperationRejectedException("Only listing is a query.");
         var entries = _store
             .From(Encoding.UTF8.GetBytes(after))
             .Select(Read)
             .Where(entry => entry.Client != after)
             .Take(MaxListed);
-        StateMachine<ClientCommand, ListedEntry[]>.Write([.. entries], result);
+        WriteResult([.. entries], result);
     }
 
     /// <inheritdoc/>
@@ -154,8 +156,8 @@ internal sealed class ClientRegister : IStateMachine, IClientList
         var places = MaxClients / _places.Count;
         if (isNew && _places[client.By] >= places)
             throw new OperationRejectedException($"You have allowed {places} clients, which is the most.");
-        StateMachine<ClientCommand, ListedEntry[]>.Write([client], result);
-        _store.Put(Encoding.UTF8.GetBytes(client.Client), Write(client));
+        WriteResult([client], result);
+        Put(client);
         if (!isNew)
             return;
         _places[client.By]++;
@@ -165,7 +167,7 @@ internal sealed class ClientRegister : IStateMachine, IClientList
     private void Remove(string client, string by, IBufferWriter<byte> result)
     {
         var known = FindOwn(client, by);
-        StateMachine<ClientCommand, ListedEntry[]>.Write(known is null ? [] : [known], result);
+        WriteResult(known is null ? [] : [known], result);
         if (known is null)
             return;
         _store.Delete(Encoding.UTF8.GetBytes(client));
@@ -192,11 +194,12 @@ internal sealed class ClientRegister : IStateMachine, IClientList
     private ListedEntry? Find(string client) =>
         _store.Find(Encoding.UTF8.GetBytes(client)) is { } entry ? Read(entry) : null;
 
-    private static ListedEntry Read(PageEntry entry) =>
-        JsonSerializer.Deserialize<ListedEntry>(entry.Value.Span, StateMachine<ClientCommand, ListedEntry[]>.Json)!;
+    private void Put(ListedEntry entry) => _store.Put(Encoding.UTF8.GetBytes(entry.Client), ServiceJson.Encode(entry));
 
-    private static byte[] Write(ListedEntry entry) =>
-        JsonSerializer.SerializeToUtf8Bytes(entry, StateMachine<ClientCommand, ListedEntry[]>.Json);
+    private static ListedEntry Read(PageEntry entry) => ServiceJson.Decode<ListedEntry>(entry.Value.Span);
+
+    private static void WriteResult(ListedEntry[] entries, IBufferWriter<byte> result) =>
+        result.Write(ServiceJson.Encode(entries));
 
     private static ClientId Parse(string client) =>
         TryParse(client, out var id) ? id : throw new FormatException($"{client} is not the id of a client.");

@@ -2,8 +2,6 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-#pragma warning disable PBFT003, PBFT005, PBFT009 // it guards replicated code, and is none
-
 /// <summary>
 /// Marks code that a replica runs for an operation, and the tasks that it starts. Such code must not call out: every
 /// replica would send its own call, and no rollback could take those back.

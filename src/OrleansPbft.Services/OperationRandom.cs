@@ -5,24 +5,11 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-/// <summary>Makes random numbers that are the same at every replica.</summary>
-public static class OperationContextExtensions
-{
-    /// <summary>
-    /// Makes a generator for one operation. Each operation of a cluster gets another sequence, from a seed of 256 bits,
-    /// so ids drawn from it do not repeat.
-    /// </summary>
-    /// <remarks>
-    /// Two generators for the same operation give the same numbers. They are predictable, and a faulty primary can
-    /// influence them: do not use them for secrets or to draw lots. The algorithm is xoshiro256** (Blackman and Vigna,
-    /// 2018).
-    /// </remarks>
-    public static Random CreateRandom(this OperationContext context) => new OperationRandom(context);
-}
-
 /// <summary>
-/// A generator of our own, because <c>new Random(seed)</c> has only 2^31 sequences, and another .NET may change them.
+/// The random numbers of one operation, equal at every replica: xoshiro256** (Blackman and Vigna, 2018), seeded with
+/// the SHA-256 of the operation's context.
 /// </summary>
+/// <remarks><c>new Random(seed)</c> has only 2^31 sequences, and another version of .NET may change them.</remarks>
 internal sealed class OperationRandom : Random
 {
     private ulong _s0,

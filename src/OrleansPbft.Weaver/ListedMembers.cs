@@ -1,6 +1,5 @@
 using System.Collections.Frozen;
 using Mono.Cecil;
-using OrleansPbft.Analyzers;
 
 namespace OrleansPbft.Weaver;
 

@@ -27,7 +27,7 @@ internal static class GrainReport
         {
             var store = await CountAsync(all, nameof(KeyValueStore), static key => KeyValueOperation.Increment(key, 1));
             var grain = await CountAsync(all, GrainCall.Service, static key =>
-                StateMachine<GrainCall, JsonElement>.Encode(new("Account", key, "Deposit", [JsonElement.Parse("1")]))
+                new GrainCall("Account", key, "Deposit", [JsonElement.Parse("1")]).Encode()
             );
             if (pair >= 0)
                 rounds.Add((store, grain));

@@ -129,13 +129,13 @@ internal static class LedgerReport
         return await writing;
     }
 
-    /// <summary>Counts in bundles of a thousand, which stores nothing but the ledger. Returns the µs of each operation.</summary>
+    /// <summary>Orders reads in bundles of 1,000, so only the ledger grows. Returns the µs of each.</summary>
     private static async Task<double> AppendAsync(PbftClient client, int bundles)
     {
-        var (counter, began) = (client.For(nameof(Counter)), Stopwatch.GetTimestamp());
-        ReadOnlyMemory<byte>[] bundle = [.. Enumerable.Repeat<ReadOnlyMemory<byte>>(Counter.Add(1), 1000)];
+        var began = Stopwatch.GetTimestamp();
+        ReadOnlyMemory<byte>[] bundle = [.. Enumerable.Repeat<ReadOnlyMemory<byte>>(KeyValueOperation.Get("k"), 1000)];
         await Parallel.ForAsync(0, bundles, new ParallelOptions { MaxDegreeOfParallelism = 4 }, async (_, cancelled) =>
-            await counter.SubmitAsync(bundle, cancelled)
+            await client.SubmitAsync(bundle, cancelled)
         );
         return Stopwatch.GetElapsedTime(began).TotalMicroseconds / bundles / bundle.Length;
     }

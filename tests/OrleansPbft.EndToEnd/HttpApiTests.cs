@@ -265,19 +265,12 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
             (await Silo.SendAsync(HttpMethod.Get, "/v1/kv/large")).Body.GetProperty("value").GetString()
         );
         var (aboveValue, _) = await Silo.SendAsync(HttpMethod.Put, "/v1/kv/large", $$"""{"value":"{{most}}v"}""");
-        var operation = Convert.ToBase64String(new byte[MaxRequestBytes]);
-        var (aboveRequest, problem) = await Silo.SendAsync(
-            HttpMethod.Post,
-            "/v1/operations",
-            $$"""{"operation":"{{operation}}"}"""
-        );
         var (aboveBody, body) = await Silo.SendAsync(
-            HttpMethod.Post,
-            "/v1/operations",
-            $$"""{"operation":"{{operation}}{{operation}}{{operation}}"}"""
+            HttpMethod.Put,
+            "/v1/kv/large",
+            $$"""{"value":"{{new string('v', 4 * MaxRequestBytes)}}"}"""
         );
-        Assert.Equal((413, 413, 413), (aboveValue, aboveRequest, aboveBody));
-        Assert.Equal("too-large", problem.GetProperty("code").GetString());
+        Assert.Equal((413, 413), (aboveValue, aboveBody));
         Assert.Equal("too-large", body.GetProperty("code").GetString());
     }
 
@@ -286,32 +279,12 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
     {
         // The body is larger than the socket buffers, so a client that is cut off can not have finished sending.
         // Repeated on one connection.
-        var body = $$"""{"operation":"{{new string('A', 12 << 20)}}"}""";
+        var body = $$"""{"value":"{{new string('A', 12 << 20)}}"}""";
         for (var i = 0; i < 10; i++)
         {
-            var (status, problem) = await Silo.SendAsync(HttpMethod.Post, "/v1/operations", body);
+            var (status, problem) = await Silo.SendAsync(HttpMethod.Put, "/v1/kv/large", body);
             Assert.Equal((413, "too-large"), (status, problem.GetProperty("code").GetString()));
         }
-    }
-
-    [Fact]
-    public async Task An_operation_can_be_submitted_as_bytes()
-    {
-        await Silo.SendAsync(HttpMethod.Put, "/v1/kv/raw", """{"value":"cooked"}""");
-        var operation = Convert.ToBase64String(KeyValueOperation.Get("raw"));
-
-        var (status, answer) = await Silo.SendAsync(
-            HttpMethod.Post,
-            "/v1/operations",
-            $$"""{"operation":"{{operation}}"}"""
-        );
-        var (rejected, problem) = await Silo.SendAsync(HttpMethod.Post, "/v1/operations", """{"operation":"zw=="}""");
-
-        Assert.Equal(200, status);
-        Assert.True(KeyValueResult.TryRead(answer.GetProperty("result").GetBytesFromBase64(), out var result));
-        Assert.Equal("cooked", Encoding.UTF8.GetString(result.Value.Span));
-        Assert.Equal(2, answer.GetProperty("replicas").GetArrayLength());
-        Assert.Equal((400, "rejected"), (rejected, problem.GetProperty("code").GetString()));
     }
 
     [Fact]
@@ -363,7 +336,7 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
         var cluster = await ClusterInfo.FetchAsync(Silo.Address, Cancelled);
 
         Assert.Equal(4, cluster.Cluster.Replicas);
-        Assert.Equal(["KeyValueStore", "Counter"], cluster.Services);
+        Assert.Equal(["KeyValueStore"], cluster.Services);
         Assert.Equal(
             (await Silo.SendAsync(HttpMethod.Get, "/v1/status")).Body.GetProperty("clusterId").GetString(),
             cluster.Id.ToString()
@@ -396,7 +369,6 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
                 "/v1/live",
                 "/v1/members",
                 "/v1/members/voting-key",
-                "/v1/operations",
                 "/v1/receipts/{index}",
                 "/v1/replicas/{id}",
                 "/v1/replicas/{id}/fault",

@@ -180,23 +180,6 @@ public sealed class ProcessTests
     }
 
     [Fact]
-    public async Task A_silo_with_another_service_takes_operations_but_has_no_key_value_api()
-    {
-        await using var silo = await SiloProcess.StartAsync("--Pbft:Service=Counter");
-
-        var (store, problem) = await silo.SendAsync(HttpMethod.Get, "/v1/kv/a");
-        var (malformed, rejected) = await silo.SendAsync(HttpMethod.Post, "/v1/operations", """{"operation":"zw=="}""");
-
-        Assert.Equal((404, "other-service"), (store, problem.GetProperty("code").GetString()));
-        Assert.Equal((400, "rejected"), (malformed, rejected.GetProperty("code").GetString()));
-        Assert.Contains(
-            "Counter",
-            (await silo.SendAsync(HttpMethod.Get, "/v1/cluster")).Body.GetProperty("service").GetString(),
-            StringComparison.Ordinal
-        );
-    }
-
-    [Fact]
     public async Task A_request_without_a_quorum_in_time_gets_503()
     {
         // No answer can come within 100 ns. The request may still be executed, and the answer says so.

@@ -151,7 +151,7 @@ public sealed class CollectionTests
         );
         service.BeginRequest();
         service.Apply(
-            ReplicatedGrainService.Encode(call),
+            call.Encode(),
             new(new(1), new(1), new(1), 0, 0),
             new ArrayBufferWriter<byte>()
         );

@@ -35,7 +35,7 @@ public sealed class DefaultTests
         var service = new ReplicatedGrainService(classes);
         service.Values.PutJson("Ticket/a", Encoding.UTF8.GetBytes("""{"state":{"seats":2}}"""));
         var state = new ReplicatedState(new() { Cluster = new(4) }, default, service);
-        var peek = ReplicatedGrainService.Encode(new GrainCall("Ticket", "a", nameof(ITicket.Peek), []));
+        var peek = new GrainCall("Ticket", "a", nameof(ITicket.Peek), []).Encode();
 
         Assert.Equal(Order(1), Order(2));
 

@@ -117,14 +117,14 @@ public sealed class FuzzTests
     }
 
     private static string Again<TCall>(byte[] call)
-        where TCall : notnull
+        where TCall : class
     {
         try
         {
-            var read = StateMachine<TCall, JsonElement>.Read(call);
+            var read = ServiceJson.DecodeOperation<TCall>(call);
             try
             {
-                return Encoding.UTF8.GetString(StateMachine<TCall, JsonElement>.Encode(read));
+                return Encoding.UTF8.GetString(ServiceJson.Encode(read));
             }
             // An argument has a text that is not Unicode.
             catch (Exception problem) when (problem is JsonException or InvalidOperationException)

@@ -1,6 +1,4 @@
 using System.Text.Json;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
@@ -13,20 +11,8 @@ public sealed class OffsetTests
     [InlineData("""{"2030-12-31T00:00:00Z":"2030-12-31T00:00:00"}""")]
     [InlineData("""{"2030-12-31T00:00:00Z":"2030-12-31"}""")]
     [InlineData("""{"2030-12-31T00:00:00":null}""")]
-    public void Grains_and_services_refuse_it(string times)
-    {
+    public void A_grain_refuses_it(string times) =>
         Assert.Equal(Refusal, Assert.Throws<Client.PbftOperationException>(() => Echo(times)).Message);
-        Assert.Equal(
-            Refusal,
-            Assert
-                .Throws<OperationRejectedException>(() =>
-                    StateMachine<Dictionary<DateTimeOffset, DateTimeOffset?>, int>.Read(
-                        System.Text.Encoding.UTF8.GetBytes(times)
-                    )
-                )
-                .Message
-        );
-    }
 
     [Fact]
     public void An_offset_is_kept() =>

@@ -87,7 +87,7 @@ public sealed class SharedRequestTests
     {
         Assert.True(
             OperationResults.TryRead(
-                state.Query(new(new(1), 1, [.. calls.Select(ReplicatedGrainService.Encode)], default), out cost),
+                state.Query(new(new(1), 1, [.. calls.Select(static call => call.Encode())], default), out cost),
                 out var results
             )
         );
@@ -114,7 +114,7 @@ public sealed class SharedRequestTests
         var results = new OperationResultsBuilder();
         results.Start(1, room);
         results.StartResult();
-        _service.Apply(ReplicatedGrainService.Encode(call), new(new(1), new(at), new(1), 0, 0), results);
+        _service.Apply(call.Encode(), new(new(1), new(at), new(1), 0, 0), results);
         return System.Text.Encoding.UTF8.GetString(results.ToArray().AsSpan(OperationResults.MinBytes(1)));
     }
 }

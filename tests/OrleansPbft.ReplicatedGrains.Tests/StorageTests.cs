@@ -146,7 +146,7 @@ public sealed class StorageTests : IDisposable
         new(nameof(Pantry), key, method, [.. args.Select(static one => JsonSerializer.SerializeToElement(one))]);
 
     private static ImmutableArray<ReadOnlyMemory<byte>> Encode(GrainCall[] calls) =>
-        [.. calls.Select(ReplicatedGrainService.Encode)];
+        [.. calls.Select(static call => call.Encode())];
 
     private static string[] Decode(ReadOnlyMemory<byte> bytes)
     {

@@ -1,7 +1,6 @@
 using System.Text;
 using Mono.Cecil;
 using Mono.Cecil.Rocks;
-using OrleansPbft.Analyzers;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Weaver.Tests;

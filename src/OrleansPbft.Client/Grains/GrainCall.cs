@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 
@@ -91,6 +92,12 @@ internal sealed record GrainCall(string Grain, string Key, string Call, JsonElem
 
     /// <summary>Takes the name and all roles from a client.</summary>
     public static GrainCall RemoveRoles(string client) => With(nameof(RemoveRoles), client);
+
+    /// <inheritdoc cref="ServiceJson.DecodeOperation"/>
+    public static GrainCall Decode(ReadOnlySpan<byte> operation) => ServiceJson.DecodeOperation<GrainCall>(operation);
+
+    /// <exception cref="JsonException">An argument has a string that is not valid Unicode.</exception>
+    public byte[] Encode() => ServiceJson.Encode(this);
 
     private static GrainCall With(string call, params object?[] args) =>
         new(

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using System.Text.Json;
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
@@ -14,6 +15,15 @@ internal interface IGrainCaller
 /// <param name="Next">When the next reminder is due, in microseconds of agreed time; null if there is none.</param>
 internal sealed record ReminderAnswer(long? Next);
 
+/// <summary>The result of a call, with the fields of its <see cref="BundleOutcome"/>.</summary>
+internal readonly record struct GrainAnswer(
+    JsonElement Value,
+    View View,
+    SequenceNumber Sequence,
+    ReplicaSet Replicas,
+    AnswerPath Path
+);
+
 /// <summary>Has the cluster carry them out.</summary>
 internal sealed class GrainClient(IPbftClient client) : IGrainCaller
 {
@@ -26,14 +36,12 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
-    private readonly ServiceClient<GrainCall, JsonElement> _service = client.For<GrainCall, JsonElement>(
-        GrainCall.Service
-    );
+    private readonly IPbftClient _service = client.For(GrainCall.Service);
 
     public IPbftClient Client => client;
 
     /// <summary>How calls, arguments and results are written: strictly, as for every service.</summary>
-    public static JsonSerializerOptions Json => StateMachine<GrainCall, JsonElement>.Json;
+    public static JsonSerializerOptions Json => ServiceJson.Options;
 
     /// <summary>
     /// Asks what grains there are. A read that takes too long is ordered, which the replicas refuse for this one. So it
@@ -45,9 +53,7 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
         {
             try
             {
-                return (
-                    await _service.QueryAsync(GrainCall.Describe, cancellationToken)
-                ).Value.Deserialize<GrainContract[]>(Json)!;
+                return await ReadAsync<GrainContract[]>(GrainCall.Describe, cancellationToken);
             }
             catch (PbftOperationException) when (attempt < DescribeAttempts) // the last failure goes to the caller
             { }
@@ -55,27 +61,30 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
     }
 
     /// <summary>Has the cluster run the reminders and one-way calls that are due.</summary>
-    public async Task<ReminderAnswer> RemindAsync(CancellationToken cancellationToken) =>
-        (await _service.SubmitAsync(GrainCall.Remind, cancellationToken)).Value.Deserialize<ReminderAnswer>(Json)!;
+    public async Task<ReminderAnswer> RemindAsync(CancellationToken cancellationToken)
+    {
+        var answer = await AskAsync(GrainCall.Remind, isReadOnly: false, cancellationToken);
+        return answer.Value.Deserialize<ReminderAnswer>(Json)!;
+    }
 
     /// <summary>Splits the reason of a refusal.</summary>
     public static (string Message, string? Details) SplitDetails(string reason) =>
         reason.Split(DetailsSeparator, 2) is [var message, var details] ? (message, details) : (reason, null);
 
     /// <summary>Makes a call.</summary>
-    public async Task<Answer<JsonElement>> AskAsync(
-        GrainCall call,
-        bool isReadOnly,
-        CancellationToken cancellationToken
-    )
+    public async Task<GrainAnswer> AskAsync(GrainCall call, bool isReadOnly, CancellationToken cancellationToken)
     {
+        var outcome = await (
+            isReadOnly
+                ? _service.QueryAsync([call.Encode()], cancellationToken)
+                : _service.SubmitAsync([call.Encode()], cancellationToken)
+        );
         try
         {
-            return await (
-                isReadOnly
-                    ? _service.QueryAsync(call, cancellationToken)
-                    : _service.SubmitAsync(call, cancellationToken)
+            var result = ServiceJson.Decode<JsonElement>(
+                PbftOperationException.ThrowUnlessDone(outcome.Results[0]).Span
             );
+            return new(result, outcome.View, outcome.Sequence, outcome.Replicas, outcome.Path);
         }
         catch (PbftOperationException refusal) when (SplitDetails(refusal.Message) is (var message, { } details))
         {

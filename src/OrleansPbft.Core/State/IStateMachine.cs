@@ -1,10 +1,16 @@
 using System.Buffers;
+using System.Diagnostics.CodeAnalysis;
 
 namespace OrleansPbft.Core;
 
 /// <summary>
 /// The service to replicate. One thread at a time calls it, in the order that all correct replicas share.
 /// </summary>
+/// <remarks>
+/// Prefer replicated grains. Nothing checks that an implementation of this interface is deterministic, and nothing
+/// limits its work.
+/// </remarks>
+[Experimental("PBFT901")]
 public interface IStateMachine
 {
     /// <summary>

@@ -5,10 +5,7 @@ namespace OrleansPbft.Core;
 /// <param name="Timestamp">The agreed time: later than that of every batch before it.</param>
 /// <param name="Sequence">n of the batch.</param>
 /// <param name="Position">The operation's index in its batch, counted through all requests, from 0.</param>
-/// <param name="Seed">
-/// 64 bits that differ for every operation, and that a faulty primary can influence. For random numbers, use
-/// <c>CreateRandom()</c>.
-/// </param>
+/// <param name="Seed">64 bits that differ for every operation. A faulty primary can influence them.</param>
 public readonly record struct OperationContext(
     ClientId Client,
     Instant Timestamp,

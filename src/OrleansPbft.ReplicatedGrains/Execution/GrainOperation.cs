@@ -17,10 +17,13 @@ internal sealed class GrainOperation(OperationContext context)
     public OperationContext Context => context;
 
     /// <summary>Shared by all grains of the operation.</summary>
-    public Random Random => field ??= context.CreateRandom();
+    public Random Random => field ??= new OperationRandom(context);
 
     /// <summary>True if something may be due sooner than before.</summary>
     public bool HasScheduled { get; set; }
+
+    /// <summary>How many reminders and one-way calls it ran; null if it is an ordinary call.</summary>
+    public int? ScheduledRuns { get; set; }
 
     /// <summary>The first calls, in the order in which they began. Only operators see them.</summary>
     public List<GrainCallTrace> Calls { get; } = [];

@@ -25,31 +25,31 @@ internal sealed class ReminderClock
     /// A replica has executed a call, after which this reminder is the first. Another replica may be further, so it
     /// only counts if it is sooner.
     /// </summary>
-    public void Follow(ScheduledWork? first)
+    public void OnScheduled(ScheduledWork? first)
     {
         if (first is null)
             return;
         lock (_gate)
         {
             if (first.Due < _due.Microseconds)
-                Become(new(first.Due));
+                SetDue(new(first.Due));
         }
     }
 
     /// <summary>The cluster was asked for reminders, and this one comes next.</summary>
     /// <param name="next">The next one; null if there is none.</param>
     /// <param name="hasRun">False if none was due yet by the agreed time. Then there is no hurry to ask again.</param>
-    public void Fired(ScheduledWork? next, bool hasRun)
+    public void OnPolled(ScheduledWork? next, bool hasRun)
     {
         var due = next is null ? Instant.Never : new Instant(next.Due);
         lock (_gate)
         {
             if (hasRun || due != _due)
-                Become(due);
+                SetDue(due);
         }
     }
 
-    private void Become(Instant due)
+    private void SetDue(Instant due)
     {
         _due = due; // perhaps the same as before, if several are due at once
         _changed.SetResult();

@@ -1,4 +1,6 @@
+using System.Buffers;
 using System.Collections.Immutable;
+using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.Json;
 using OrleansPbft.Client;
@@ -24,17 +26,19 @@ internal interface IGrainServiceObserver
 /// <param name="classes">The grains that exist.</param>
 /// <param name="clock">Is told when reminders are due; null if nobody waits for them.</param>
 internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock? clock = null)
-    : StateMachine<GrainCall, JsonElement>,
-        IStateMachine,
+    : IStateMachine,
         ICountedService,
         IHistorySource
 {
     private const int MaxScheduledInOperation = 100;
 
-    private GrainOperation? _operation; // the current one
-    private bool? _hasRunScheduled; // null unless it asks for reminders
+    private readonly OrderedStore _store = new();
 
-    public override string Name => "ReplicatedGrains/2";
+    public string Name => "ReplicatedGrains/2";
+
+    public StateTree State => _store.State;
+
+    public ServiceState Values => field ??= new(_store);
 
     /// <summary>The clients that may give names and roles. They are part of the cluster's configuration.</summary>
     public ImmutableArray<ClientId> RoleAuthority { get; set; } = [];
@@ -58,15 +62,65 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
             .Distinct(StringComparer.Ordinal)
             .Select(static path => new ReadOnlyMemory<byte>(Encoding.UTF8.GetBytes(path)));
 
-    public override bool Restore(StateTree state)
+    public bool Restore(StateTree state)
     {
-        if (!base.Restore(state))
+        if (!_store.Restore(state))
             return false;
-        clock?.Follow(new Reminders(Values).First);
+        clock?.OnScheduled(new Reminders(Values).First);
         return true;
     }
 
     public void BeginRequest() => Steps = 0;
+
+    public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
+    {
+        var call = GrainCall.Decode(operation);
+        var ordered = new GrainOperation(context);
+        _store.Begin();
+        try
+        {
+            using var scope = ExecutionScope.Enter();
+            Write(Apply(call, ordered), result);
+            scope.ThrowIfEscaped();
+        }
+        catch (Exception failure)
+        {
+            _store.Rollback();
+            Report(ordered, failure);
+            throw;
+        }
+
+        _store.Commit();
+        if (ordered.ScheduledRuns is { } runs)
+            clock?.OnPolled(new Reminders(Values).First, hasRun: runs > 0);
+        else if (ordered.HasScheduled)
+            clock?.OnScheduled(new Reminders(Values).First);
+        Report(ordered, failure: null);
+    }
+
+    public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
+        Query(operation, client: default, result);
+
+    public void Query(ReadOnlySpan<byte> operation, ClientId client, IBufferWriter<byte> result)
+    {
+        var call = GrainCall.Decode(operation);
+        if (!IsReadOnly(call))
+            throw new OperationRejectedException("The call is not read-only.");
+        _store.Begin();
+        try
+        {
+            using var scope = ExecutionScope.Enter();
+            var answer = call is { Grain: "", Call: nameof(GrainCall.Describe) }
+                ? JsonSerializer.SerializeToElement(classes.Contracts, ServiceJson.Options)
+                : Execute(call, operation: null, client);
+            Write(answer, result);
+            scope.ThrowIfEscaped();
+        }
+        finally
+        {
+            _store.Rollback(); // an activation may have written
+        }
+    }
 
     /// <summary>Reads keys, a state or events for this replica's operator, whom no access rule holds. Call it between requests.</summary>
     /// <exception cref="OperationRejectedException">The call is malformed.</exception>
@@ -94,7 +148,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     {
         try
         {
-            var call = Read(operation);
+            var call = GrainCall.Decode(operation);
             return call is { Grain: "", Call: nameof(GrainCall.Remind) }
                 || (classes.Find(call.Grain) is { } grain && AllowsHistory(grain, reader));
         }
@@ -105,19 +159,22 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     }
 
     bool IHistorySource.NeedsNoRight(ReadOnlySpan<byte> operation) =>
-        Read(operation) is { Grain: "", Call: nameof(GrainCall.Remind) or nameof(GrainCall.WhoAmI) };
+        GrainCall.Decode(operation) is { Grain: "", Call: nameof(GrainCall.Remind) or nameof(GrainCall.WhoAmI) };
 
-    internal override void OnEnded(Exception? failure)
+    private static void Write(JsonElement answer, IBufferWriter<byte> result)
     {
-        var operation = _operation!;
-        if (failure is null && _hasRunScheduled is { } hasRun)
-            clock?.Fired(new Reminders(Values).First, hasRun);
-        else if (failure is null && operation.HasScheduled)
-            clock?.Follow(new Reminders(Values).First);
+        (result as OperationResultsBuilder)?.RequireRoom(JsonMarshal.GetRawUtf8Value(answer).Length);
+        using var writer = new Utf8JsonWriter(result);
+        JsonSerializer.Serialize(writer, answer, ServiceJson.Options);
+    }
+
+    /// <summary>Tells the observer of an operation that was committed or rolled back.</summary>
+    private void Report(GrainOperation operation, Exception? failure)
+    {
         if (operation.Calls is not [var first, ..])
             return;
         var context = operation.Context;
-        if (failure is null && _hasRunScheduled is null && operation.NestedFailure is var (call, caught))
+        if (failure is null && operation.ScheduledRuns is null && operation.NestedFailure is var (call, caught))
             Observer?.OnFailed($"The nested call {call}", caught);
         if (
             failure is not null
@@ -144,35 +201,23 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         );
     }
 
-    protected override JsonElement Apply(GrainCall command, ServiceState state, in OperationContext context)
+    private JsonElement Apply(GrainCall call, GrainOperation operation)
     {
-        var operation = _operation = new(context);
-        _hasRunScheduled = null;
-        if (command is { Grain: "", Call: nameof(GrainCall.Remind) })
-            return JsonSerializer.SerializeToElement(RunScheduled(operation), Json);
-        // An ordered result becomes part of the state, and this one differs while the silos are replaced.
-        if (command is { Grain: "", Call: nameof(GrainCall.Describe) })
+        if (call is { Grain: "", Call: nameof(GrainCall.Remind) })
+            return JsonSerializer.SerializeToElement(RunScheduled(operation), ServiceJson.Options);
+        // An ordered result becomes part of the state, and this one differs between silos during an upgrade.
+        if (call is { Grain: "", Call: nameof(GrainCall.Describe) })
             throw new OperationRejectedException(
                 "The replicas did not agree in time on which grains there are. Try again."
             );
-        var size = state.Size;
+        var context = operation.Context;
+        var size = Values.Size;
         var result =
-            command.Id is null || IsReadOnly(command)
-                ? Execute(command, operation, context.Client)
-                : new IdempotencyStore(state, context).Once(command, () =>
-                    Execute(command, operation, operation.Context.Client)
-                );
-        StateQuota.Require(context, size, state.Size);
+            call.Id is null || IsReadOnly(call)
+                ? Execute(call, operation, context.Client)
+                : new IdempotencyStore(Values, context).Once(call, () => Execute(call, operation, context.Client));
+        StateQuota.Require(context, size, Values.Size);
         return result;
-    }
-
-    protected override JsonElement Query(GrainCall command, ServiceState state, ClientId client)
-    {
-        if (command is { Grain: "", Call: nameof(GrainCall.Describe) })
-            return JsonSerializer.SerializeToElement(classes.Contracts, Json);
-        return IsReadOnly(command)
-            ? Execute(command, operation: null, client)
-            : throw new OperationRejectedException("The call is not read-only.");
     }
 
     private bool AllowsHistory(GrainClass grain, ClientId reader) =>
@@ -238,7 +283,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
             }
         }
 
-        _hasRunScheduled = done > 0;
+        operation.ScheduledRuns = done;
         return new(scheduled.First?.Due);
     }
 

@@ -10,7 +10,7 @@ namespace OrleansPbft.ReplicatedGrains;
 internal sealed class ValueWriter
 {
     /// <summary>How deep a value may be. The JSON around it has up to four more levels.</summary>
-    public const int MaxDepth = LimitedJson.MaxDepth - 4;
+    public const int MaxDepth = ServiceJson.MaxDepth - 4;
 
     /// <summary>How much memory reading a state may take. The rest is left for the call.</summary>
     private const long MaxStateMemory = GrainMeter.MaxBytes / 2;

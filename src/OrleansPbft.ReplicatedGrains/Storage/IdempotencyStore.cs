@@ -72,7 +72,7 @@ internal sealed class IdempotencyStore(ServiceState state, OperationContext cont
     {
         try
         {
-            return Digest.Of(StateMachine<GrainCall, JsonElement>.Encode(call)).ToString();
+            return Digest.Of(call.Encode()).ToString();
         }
         catch (JsonException)
         {
@@ -88,7 +88,7 @@ internal sealed class IdempotencyStore(ServiceState state, OperationContext cont
         var before = context.Timestamp.Plus(-KeptFor).Microseconds;
         foreach (var (at, old) in state.Range<OldCall>(ByTime).Take(2).ToArray())
         {
-            if (old!.At > before)
+            if (old.At > before)
                 return;
             state.Delete(at);
             state.Delete(old.Key);

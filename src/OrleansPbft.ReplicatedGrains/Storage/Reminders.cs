@@ -118,7 +118,7 @@ internal sealed class Reminders(ServiceState state)
     public ScheduledWork? First => All.FirstOrDefault();
 
     /// <summary>Everything, in the order in which it is due.</summary>
-    public IEnumerable<ScheduledWork> All => state.Range<ScheduledWork>(ByTime).Select(static one => one.Value!);
+    public IEnumerable<ScheduledWork> All => state.Range<ScheduledWork>(ByTime).Select(static one => one.Value);
 
     /// <summary>Sets a reminder, in place of one with the same name.</summary>
     public void Set(Reminder reminder)

@@ -53,7 +53,7 @@ public sealed class ReplicatedGrainTester : IPbftClient
     {
         var client = ClientId.Of(Encoding.UTF8.GetBytes(name));
         var result = Run(
-            ReplicatedGrainService.Encode(GrainCall.SetRoles($"{client}", name, roles)),
+            GrainCall.SetRoles($"{client}", name, roles).Encode(),
             TestReplica.Authority,
             isOrdered: true
         );

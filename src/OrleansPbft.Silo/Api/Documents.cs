@@ -130,32 +130,11 @@ internal sealed record EntryList : Agreed
     public string? Next { get; init; }
 }
 
-/// <summary>The body of <c>POST /v1/operations</c>.</summary>
-internal sealed record OperationRequest
-{
-    /// <summary>The name of the service; by default the cluster's first.</summary>
-    public string? Service { get; init; }
-
-    /// <summary>
-    /// The command as JSON, for services that derive from StateMachine. Give this, or <see cref="Operation"/>.
-    /// </summary>
-    public JsonElement? Command { get; init; }
-
-    /// <summary>The operation in the service's own encoding, in base64.</summary>
-    public byte[]? Operation { get; init; }
-
-    /// <summary>Answer from the replicas' present state, without ordering, if the service can.</summary>
-    public bool ReadOnly { get; init; }
-}
-
-/// <summary>An operation was executed.</summary>
+/// <summary>A grain was called.</summary>
 internal sealed record OperationAnswer : Agreed
 {
-    /// <summary>The answer to a command, as JSON.</summary>
+    /// <summary>The result of the call, as JSON.</summary>
     public JsonElement? Answer { get; init; }
-
-    /// <summary>The result of an operation in the service's own encoding, in base64.</summary>
-    public ReadOnlyMemory<byte>? Result { get; init; }
 }
 
 /// <summary>The health of the silo.</summary>
@@ -194,7 +173,6 @@ internal static class AgreedExtensions
 )]
 [JsonSerializable(typeof(PutRequest))]
 [JsonSerializable(typeof(IncrementRequest))]
-[JsonSerializable(typeof(OperationRequest))]
 [JsonSerializable(typeof(EntryWritten))]
 [JsonSerializable(typeof(EntryRead))]
 [JsonSerializable(typeof(EntryDeleted))]

@@ -155,7 +155,7 @@ internal static class GrainsApi
             ?? throw new BadHttpRequestException(
                 $"The grain {call.Grain} has no method '{call.Call}'. GET /v1/grains lists all."
             );
-        if (OperationsApi.FindTooLarge(ReplicatedGrainService.Encode(call).Length, cluster) is { } tooLarge)
+        if (OrderingProblems.FindTooLarge(call.Encode().Length, cluster) is { } tooLarge)
             return tooLarge;
         // Only now, because it needs a cluster with grains.
         var signer = http.RequestServices.GetRequiredService<GrainClient>().Client;

@@ -88,7 +88,6 @@ internal static class HttpApi
         api.MapTracesApi();
         api.MapEventsApi();
         api.MapLiveApi();
-        api.MapOperationsApi();
         api.MapKeyValueApi();
         api.MapGrainsApi();
         api.MapLedgerApi();

@@ -35,7 +35,7 @@ internal static class KeyInPath
             );
         if (HasDotSegments(target))
             throw new BadHttpRequestException(
-                "The path has a segment '.' or '..'. For a key of that name use POST /v1/operations."
+                "The path has a segment '.' or '..'. For a key of that name use the console or KeyValueClient."
             );
         var encoded = target.AsSpan(start + Prefix.Length);
         var end = encoded.IndexOfAny("/?#");

@@ -84,7 +84,7 @@ internal static class KeyValueApi
 
         RequireVersion(request.IfVersion);
         var operation = KeyValueOperation.Put(key, value, request.IfVersion);
-        if (OperationsApi.FindTooLarge(operation.Length, cluster) is { } tooLarge)
+        if (OrderingProblems.FindTooLarge(operation.Length, cluster) is { } tooLarge)
             return tooLarge;
         var answer = await AskAsync(context, clients, operation, cancelled);
         return answer.Result.Outcome == KeyValueOutcome.Written
@@ -254,7 +254,7 @@ internal static class KeyValueApi
             : ProblemMapper.Answer(
                 StatusCodes.Status404NotFound,
                 "other-service",
-                $"This cluster replicates {cluster.Service}, not a key-value store. Use POST /v1/operations."
+                $"This cluster replicates {cluster.Service}, not a key-value store."
             );
     }
 }

@@ -15,7 +15,7 @@ internal sealed record ServiceRegistration(string Name, Func<IServiceProvider, I
 
 /// <summary>
 /// What this silo's replicas can run: the application's replicated grains, and all services that it added. If it added
-/// none, also the key-value store and the counter.
+/// none, also the key-value store.
 /// </summary>
 internal sealed class AddedServices(IServiceProvider services, IEnumerable<ServiceRegistration> added)
     : IPostConfigureOptions<PbftOptions>
@@ -31,16 +31,12 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
         }
     );
 
-    private static readonly ServiceRegistration[] BuiltIn =
-    [
-        new(nameof(KeyValueStore), static _ => new KeyValueStore()),
-        new(nameof(Counter), static _ => new Counter()),
-    ];
+    private static readonly ServiceRegistration Store = new(nameof(KeyValueStore), static _ => new KeyValueStore());
 
     private readonly ServiceRegistration[] _all =
     [
         .. GrainsService.TypesIn(services).Any() ? [Grains] : Array.Empty<ServiceRegistration>(),
-        .. added.Any() ? added : BuiltIn,
+        .. added.DefaultIfEmpty(Store),
     ];
 
     /// <summary>The names, in the order in which the services were added.</summary>

@@ -1,24 +1,16 @@
-using OrleansPbft.Core;
 using OrleansPbft.Exporters;
 
 namespace OrleansPbft.Silo;
 
 /// <summary>
-/// Runs a silo with replicas of your service, the dashboard, the HTTP API, and the port for clients. With
+/// Runs a silo with replicas of your grains, the dashboard, the HTTP API, and the port for clients. With
 /// <c>--config</c> it takes part in a federation.
 /// </summary>
 public static class PbftHost
 {
-    /// <summary>Runs one service until the process is asked to stop.</summary>
-    /// <typeparam name="TService">The service, such as a class derived from <c>StateMachine</c>.</typeparam>
-    /// <param name="args">The command line. <c>--help</c> explains it.</param>
-    /// <returns>The exit code.</returns>
-    public static int Run<TService>(string[] args)
-        where TService : IStateMachine => Run(args, static silo => silo.AddService<TService>());
-
     /// <summary>Runs a silo until the process is asked to stop.</summary>
     /// <param name="args">The command line. <c>--help</c> explains it.</param>
-    /// <param name="configure">Adds services with <c>AddService</c>, and anything else that the silo needs.</param>
+    /// <param name="configure">Adds what the grains inject, and anything else that the silo needs.</param>
     /// <returns>The exit code.</returns>
     public static int Run(string[] args, Action<ISiloBuilder>? configure = null)
     {

@@ -24,7 +24,7 @@ public sealed class PbftOptions
     public int Replicas { get; set; } = 4;
 
     /// <summary>The name of the service to replicate.</summary>
-    /// <value>By default all that were added with <c>AddService</c>, or else <c>KeyValueStore,Counter</c>.</value>
+    /// <value>By default all that were added with <c>AddService</c>, or else <c>KeyValueStore</c>.</value>
     public string Service { get; set; } = "";
 
     /// <summary>

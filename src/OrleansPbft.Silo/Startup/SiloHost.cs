@@ -135,7 +135,7 @@ internal static class SiloHost
             that file, the environment (Pbft__Replicas=7) overrides both, and the command line overrides everything:
 
               --Pbft:Replicas=7                     n: 4 to {ClusterSize.MaxReplicas}, or 1 for development
-              --Pbft:Service=Counter                run only this service, or several with commas
+              --Pbft:Service=Grains,KeyValueStore   the services to run, with commas
               --Urls=http://127.0.0.1:5081          the address to listen on
               --Pbft:Durability=Sync                keep the state on disk, in --Pbft:JournalDirectory=FOLDER (always with --config)
               --Pbft:Monitoring:Urls=URL            serve health and Prometheus metrics there, such as {MonitoringServer.ExampleUrl}

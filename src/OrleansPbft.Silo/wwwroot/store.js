@@ -1,37 +1,26 @@
-// Puts and gets keys, and submits commands to the application's own services, through the HTTP API.
+// Puts and gets keys through the HTTP API.
 
 import { complain, say } from './answer.js';
 import { ApiError, change, read } from './api.js';
-import { byId, el, replace, setAttribute, show } from './dom.js';
+import { byId, setAttribute, show } from './dom.js';
 import { list } from './format.js';
 
-const builtIn = ['KeyValueStore', 'Counter', 'Clients', 'Grains', 'Configuration', 'TransparencyLog']; // they do not take JSON, or have a panel of their own
 const waiting = 'Waiting until f + 1 replicas give the same answer.';
 
 export class StoreForm {
   #isBusy = false;
-  #services = null;
 
   /** on.begin is called before each write, and on.written(sequence) after it. on.used(key) is called after each Put and Get. */
   constructor(on) {
     this.on = on;
     this.key = byId('kv-key');
     this.value = byId('kv-value');
-    this.service = byId('command-service');
-    this.command = byId('command');
     byId('kv-form').addEventListener('submit', (event) => this.#ask(event, (began) => this.#useStore(event.submitter?.value ?? 'put', began)));
-    byId('command-form').addEventListener('submit', (event) => this.#ask(event, (began) => this.#submit(began)));
   }
 
-  /** Shows the forms for which the cluster has a service. */
+  /** Shows the form if the cluster has a key-value store. */
   update(services) {
-    if (services === this.#services) return;
-    this.#services = services;
-    const names = services.split(',');
-    const own = names.filter((name) => !builtIn.includes(name));
-    show(byId('kv-form'), names.includes('KeyValueStore'));
-    show(byId('command-form'), own.length > 0);
-    replace(this.service, ...own.map((name) => el('option', {}, name)));
+    show(byId('kv-form'), services.split(',').includes('KeyValueStore'));
   }
 
   async #ask(event, ask) {
@@ -66,16 +55,6 @@ export class StoreForm {
       const found = await read(path).finally(() => this.on.used(key)); // a deleted key has a history too
       say(`${key} = ${found.value ?? `${found.valueBase64} (base64)`}`, `version ${found.version}, ${agreement(found, began)}`);
     }
-  }
-
-  async #submit(began) {
-    say(`Submitting ${this.command.value}`, waiting);
-    this.on.begin();
-
-    // The command is sent as it was typed, because JSON.parse would round large numbers.
-    const done = await change('POST', '/v1/operations', `{"service":${JSON.stringify(this.service.value)},"command":${this.command.value}}`);
-    say(`Answer: ${JSON.stringify(done.answer ?? null)}`, agreement(done, began));
-    this.on.written(done.sequence);
   }
 }
 

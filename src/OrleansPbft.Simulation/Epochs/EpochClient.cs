@@ -3,7 +3,6 @@ using System.Diagnostics.CodeAnalysis;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Simulation.Epochs;
 

@@ -2,7 +2,6 @@ using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 using OrleansPbft.EventLoop;
 using OrleansPbft.Journal;
-using OrleansPbft.Services;
 using OrleansPbft.Simulation.Cluster;
 using OrleansPbft.Simulation.Storage;
 

@@ -1,7 +1,6 @@
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Journal;
-using OrleansPbft.Services;
 using OrleansPbft.Simulation.Cluster;
 using OrleansPbft.Simulation.Network;
 

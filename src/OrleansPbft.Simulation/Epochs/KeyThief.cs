@@ -1,7 +1,6 @@
 using System.Numerics;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Simulation.Epochs;
 

@@ -1,6 +1,5 @@
 using Mono.Cecil;
 using Mono.Cecil.Cil;
-using OrleansPbft.Analyzers;
 
 namespace OrleansPbft.Weaver;
 

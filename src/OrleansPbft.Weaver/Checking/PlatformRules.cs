@@ -1,6 +1,5 @@
 using Mono.Cecil;
 using Mono.Cecil.Cil;
-using OrleansPbft.Analyzers;
 
 namespace OrleansPbft.Weaver;
 
@@ -26,7 +25,7 @@ internal sealed class PlatformRules(RuntimeLibrary runtime)
         {
             // Our base class may offer its own version of something that Orleans has.
             var isOurs = name.Module.Assembly.Name.Name == RuntimeLibrary.Name && entry.Types is ["*"];
-            return isOurs ? null : Rules.Refuse(entry.Rule ?? Rules.Uncounted, name, entry.Advice);
+            return isOurs ? null : Rules.Refuse(entry.Rule ?? Rules.Unknown, name, entry.Advice);
         }
 
         if (entry.Has("generated") && !user.DeclaringType.IsUnspeakable())

@@ -1,5 +1,4 @@
 using Mono.Cecil;
-using OrleansPbft.Analyzers;
 
 namespace OrleansPbft.Weaver;
 

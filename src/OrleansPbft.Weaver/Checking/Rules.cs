@@ -1,9 +1,8 @@
 using Mono.Cecil;
-using OrleansPbft.Analyzers;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>The errors of docs/guides/determinism.md, worded for grains.</summary>
+/// <summary>The errors of docs/guides/determinism.md.</summary>
 internal static class Rules
 {
     public const string Random = "PBFT002";

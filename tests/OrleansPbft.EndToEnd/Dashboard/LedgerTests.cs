@@ -40,7 +40,6 @@ public sealed class LedgerTests(BrowserFixture browser)
         await Expect(calls.First).ToContainTextAsync(Key);
         await Expect(older).ToBeHiddenAsync();
         await Expect(page.Locator("#ledger-size")).ToContainTextAsync(" of 16.0 MiB.");
-        await Expect(page.Locator("#command-form")).ToBeHiddenAsync(); // the ledger is no service of the application
         await SaveWideAndNarrowAsync(page, "ledger");
 
         await Button(page, "Receipt of entry 3").ClickAsync();

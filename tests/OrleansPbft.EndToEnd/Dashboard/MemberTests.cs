@@ -23,7 +23,6 @@ public sealed class MemberTests(BrowserFixture browser)
         await Expect(page.Locator("#member-facts")).ToContainTextAsync("Epoch 1. 3 of 4");
         await Expect(page.Locator("#proposal-list")).ToContainTextAsync("~ option:MaxBatchSize = 512 -> 600");
         await Expect(page.Locator("#epoch-list pre")).ToContainTextAsync("replica-1");
-        await Expect(page.Locator("#command-form")).ToBeHiddenAsync();
         await dashboard.PutAsync("greeting", "hello");
         await dashboard.ShowsTraceAsync(await dashboard.AnsweredSequenceAsync());
         await DashboardPage.SaveAsync(page, "members.png");

@@ -21,7 +21,7 @@ public sealed class PageTests(SiloFixture fixture, BrowserFixture browser) : ICl
         await page.PutAsync("first", "sight");
 
         await Expect(page.Page).ToHaveTitleAsync("OrleansPbft");
-        await Expect(page.Page.Locator("#service")).ToHaveTextAsync("KeyValueStore and Counter");
+        await Expect(page.Page.Locator("#service")).ToHaveTextAsync("KeyValueStore");
         await Expect(page.Page.Locator("#replica-rows tr:visible")).ToHaveCountAsync(4);
         await Expect(page.Page.Locator("#quorum-left")).ToHaveTextAsync("1");
         await Expect(page.Page.Locator("#pips li[data-works=true]")).ToHaveCountAsync(4);

@@ -8,6 +8,7 @@ using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Services;
 using OrleansPbft.Silo;
+using OrleansPbft.Silo.Tests.Support;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Receipts.Tests;
@@ -115,6 +116,7 @@ public sealed class LedgerSilo : IAsyncLifetime
             return new CurrentEpoch(cluster, services);
         });
         builder.UseOrleans(static silo => silo.UseOneProcess().AddPbft().AddPbftEndpoints("http://127.0.0.1:0"));
+        builder.UseOrleans(static silo => silo.AddService<KeyValueStore>().AddService<RegisterService>());
         _host = builder.Build();
         await _host.StartAsync(Cancelled);
         Address = _host.Services.GetServices<IHostedService>().OfType<SideServer>().Single().Urls.First();

@@ -3,7 +3,7 @@ using System.Net.Http.Json;
 using System.Text;
 using System.Text.Json;
 using OrleansPbft.Client;
-using OrleansPbft.Services;
+using OrleansPbft.Silo.Tests.Support;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Receipts.Tests;
@@ -21,10 +21,9 @@ public sealed class ReceiptApiTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
     [InlineData("PUT /v1/kv/a?", """{"value":"b"}""", 200, """put "a" = "b" -> Written""")]
     [InlineData("POST /v1/kv/n/increment?", """{"by":3}""", 200, """increment "n" by 3 -> Written "3",""")]
     [InlineData("GET /v1/kv?prefix=none&", null, 200, """list up to 100 keys with the prefix "none" -> []""")]
-    [InlineData("POST /v1/operations?", """{"operation":"AQEAeg==","readOnly":true}""", 200, """get "z" -> """)]
+    [InlineData("GET /v1/kv/a%01?", null, 400, "-> rejected: ")]
     [InlineData("GET /v1/kv/none?", null, 404, """get "none" -> NotFound""")]
     [InlineData("DELETE /v1/kv/none?", null, 404, """delete "none" -> NotFound""")]
-    [InlineData("POST /v1/operations?", """{"operation":"e30=","service":"TransparencyLog"}""", 400, "-> rejected: ")]
     public async Task An_answer_or_a_refusal_comes_with_its_receipt(string line, string? json, int status, string call)
     {
         var (actual, answer) = await SendAsync(silo, $"{line}receipt=true", json);
@@ -52,12 +51,12 @@ public sealed class ReceiptApiTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
     public async Task The_operator_gets_a_call_that_is_withheld_from_clients()
     {
         await using var other = await PbftClient.ConnectAsync(silo.Address, cancellationToken: Cancelled);
-        var outcome = await other.For(nameof(Counter)).SubmitAsync(["private"u8.ToArray()], Cancelled);
+        var outcome = await other.For(nameof(RegisterService)).SubmitAsync(["private"u8.ToArray()], Cancelled);
         var index = outcome.Results[0].LedgerIndex!.Value;
 
         var text = await _http.GetStringAsync($"{silo.Address}/v1/receipts/{index}", Cancelled);
 
-        Assert.Equal("Counter \"private\"", (await silo.VerifyAsync(text)).Entry.Call!.OperationText);
+        Assert.Equal("RegisterService \"private\"", (await silo.VerifyAsync(text)).Entry.Call!.OperationText);
         Assert.Null((await silo.ProveAsync(index)).Entry.Call);
     }
 

@@ -24,7 +24,7 @@ public sealed class OptionsTests
             }
         );
         Assert.Equal(4, options.Replicas);
-        Assert.Equal("KeyValueStore,Counter", options.Service);
+        Assert.Equal("KeyValueStore", options.Service);
         Assert.False(options.Telemetry.Console);
         Assert.False(options.FaultInjection.Enabled);
     }
@@ -163,7 +163,7 @@ public sealed class OptionsTests
         string[] expected =
         [
             "Replicas (3) must be",
-            "Service ('KeyValue') must be one of KeyValueStore, Counter, or several with commas.",
+            "Service ('KeyValue') must be one of KeyValueStore, or several with commas.",
             "Pbft:CheckpointIntervall is not a setting. Did you mean CheckpointInterval?",
             "LogWindow (200) must be at least twice",
             "Pbft:MaxBatchSize ('many') must be a whole number.",

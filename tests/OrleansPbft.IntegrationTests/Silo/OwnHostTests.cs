@@ -12,9 +12,9 @@ using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Links.Tests;
+using OrleansPbft.Services;
 using OrleansPbft.Silo.Tests.Support;
 using OrleansPbft.Tests;
-using static OrleansPbft.Silo.Tests.OwnServiceTests;
 
 namespace OrleansPbft.Silo.Tests;
 
@@ -35,9 +35,9 @@ public sealed class OwnHostTests : IAsyncDisposable
     public async Task Our_endpoints_are_guarded_and_those_of_the_application_are_not()
     {
         var app = await StartAsync(static silo =>
-            silo.UseOneProcess().AddPbft().AddService<Ledger>().AddPbftEndpoints("http://127.0.0.1:0")
+            silo.UseOneProcess().AddPbft().AddPbftEndpoints("http://127.0.0.1:0")
         );
-        var payment = new { command = new Entry("alice", 5) };
+        var payment = new { value = "5" };
 
         // Ours would refuse this JSON.
         using var own = await _http.PostAsJsonAsync(
@@ -50,23 +50,38 @@ public sealed class OwnHostTests : IAsyncDisposable
             },
             Cancelled
         );
-        using var stranger = await _http.PostAsJsonAsync($"{Ours(app)}/v1/operations", payment, Cancelled);
+        using var stranger = await _http.PutAsJsonAsync($"{Ours(app)}/v1/kv/alice", payment, Cancelled);
         _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
-        using var paid = await _http.PostAsJsonAsync($"{Ours(app)}/v1/operations", payment, Cancelled);
+        using var paid = await _http.PutAsJsonAsync($"{Ours(app)}/v1/kv/alice", payment, Cancelled);
         await using var client = await PbftClient.ConnectAsync(Ours(app), cancellationToken: Cancelled);
 
         Assert.Equal(new("bob", 7), await own.Content.ReadFromJsonAsync<Entry>(Cancelled));
         Assert.False(own.Headers.Contains("Content-Security-Policy"));
         Assert.Equal((HttpStatusCode.Unauthorized, HttpStatusCode.OK), (stranger.StatusCode, paid.StatusCode));
-        Assert.Equal(
-            new(5),
-            (await client.For<Entry, Balance>(nameof(Ledger)).QueryAsync(new("alice", 0), Cancelled)).Value
-        );
+        Assert.Equal("5", $"{await new KeyValueClient(client).GetAsync("alice", cancellationToken: Cancelled)}");
         Assert.Contains(
             "<title>OrleansPbft",
             await _http.GetStringAsync(Ours(app), Cancelled),
             StringComparison.Ordinal
         );
+    }
+
+    [Fact]
+    public async Task A_silo_with_another_service_takes_operations_but_has_no_key_value_api()
+    {
+        var app = await StartAsync(static silo =>
+            silo.UseOneProcess().AddPbft().AddService<Dice>().AddPbftEndpoints("http://127.0.0.1:0")
+        );
+        _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
+        await using var client = await PbftClient.ConnectAsync(Ours(app), cancellationToken: Cancelled);
+
+        using var store = await _http.GetAsync($"{Ours(app)}/v1/kv/a", Cancelled);
+        var malformed = await client.SubmitAsync([new byte[] { 0xCF }], Cancelled);
+
+        var problem = await store.Content.ReadFromJsonAsync<JsonElement>(Cancelled);
+        Assert.Equal((404, "other-service"), ((int)store.StatusCode, problem.GetProperty("code").GetString()));
+        Assert.Equal(Core.OperationStatus.Rejected, malformed.Results[0].Status);
+        Assert.Equal([nameof(Dice)], client.Cluster.Services);
     }
 
     /// <summary>Asks every endpoint with each of its methods, so a new one is tested as soon as it exists.</summary>
@@ -164,9 +179,7 @@ public sealed class OwnHostTests : IAsyncDisposable
             Cancelled
         );
 
-        await Assert.ThrowsAsync<PbftFaultyClusterException>(() =>
-            client.For(nameof(Dice)).SubmitAsync([Dice.Encode("one"), Dice.Encode("roll")], Cancelled)
-        );
+        await Assert.ThrowsAsync<PbftFaultyClusterException>(() => client.SubmitAsync(Dice.OneThenRoll, Cancelled));
 
         await AssertNamedAsync(apps[2], "answered operation 2 of a request at n ");
     }
@@ -178,16 +191,8 @@ public sealed class OwnHostTests : IAsyncDisposable
         var apps = await StartFourAsync(static (silo, folder, _) => silo.UseOneProcess().AddPbftFederation(folder));
         _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
 
-        using var same = await _http.PostAsJsonAsync(
-            $"{Ours(apps[2])}/v1/operations",
-            new { command = "one" },
-            Cancelled
-        );
-        using var rolled = await _http.PostAsJsonAsync(
-            $"{Ours(apps[2])}/v1/operations",
-            new { command = "roll" },
-            Cancelled
-        );
+        using var same = await _http.PutAsJsonAsync($"{Ours(apps[2])}/v1/kv/a", new { value = "one" }, Cancelled);
+        using var rolled = await _http.PutAsJsonAsync($"{Ours(apps[2])}/v1/kv/a", new { value = "roll" }, Cancelled);
 
         Assert.Equal((HttpStatusCode.OK, HttpStatusCode.ServiceUnavailable), (same.StatusCode, rolled.StatusCode));
         await AssertNamedAsync(apps[2], "answered operation 1 of a request at n ");
@@ -250,7 +255,7 @@ public sealed class OwnHostTests : IAsyncDisposable
         var addresses = LinkedCluster.FreeAddresses(8);
         var root = Path.Combine(_folder.FullName, "cluster");
         var made = await ConsoleRun.OfAsync([
-            .. $"keys init --service {nameof(Dice)} --access open --authentication signatures".Split(' '),
+            .. "keys init --access open --authentication signatures".Split(' '),
             .. addresses[..4].SelectMany(static one => new[] { "--address", $"{one}" }),
             "--out",
             root,
@@ -267,9 +272,13 @@ public sealed class OwnHostTests : IAsyncDisposable
                             Path.Combine(folder, ConfigFolder.Settings),
                             $$"""{ "Urls": "http://{{addresses[4 + i]}}" }"""
                         );
-                        return StartAsync(silo => configure(silo, folder, address.Port).AddService<Dice>());
+                        return StartAsync(silo =>
+                            configure(silo, folder, address.Port).AddService<Dice>(nameof(KeyValueStore))
+                        );
                     }
                 )
         );
     }
+
+    private sealed record Entry(string Account, long Cents);
 }

@@ -3,13 +3,13 @@ using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using OrleansPbft.Client;
-using OrleansPbft.Core;
 using OrleansPbft.Services;
+using OrleansPbft.Silo.Tests.Support;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Silo.Tests;
 
-/// <summary>A service of one's own has everything that the key-value store has.</summary>
+/// <summary>A silo runs an application's own state machines beside the key-value store.</summary>
 public sealed class OwnServiceTests : IAsyncLifetime
 {
     private readonly Announced _output = new();
@@ -20,7 +20,7 @@ public sealed class OwnServiceTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _run = SiloHost.RunAsync(
-            ["--Urls=http://127.0.0.1:0", "--Logging:LogLevel:Default=Warning"],
+            ["--Urls=http://127.0.0.1:0", "--Logging:LogLevel:Default=Warning", "--Pbft:MaxRequestBytes=32768"],
             Configure,
             _output,
             _output
@@ -30,31 +30,27 @@ public sealed class OwnServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Programs_call_it_in_its_own_types_beside_other_services()
+    public async Task Programs_call_it_beside_other_services()
     {
         await using var client = await PbftClient.ConnectAsync(
             _address,
             cancellationToken: TestContext.Current.CancellationToken
         );
-        var ledger = client.For<Entry, Balance>(nameof(Ledger));
+        var register = client.For(nameof(RegisterService));
 
-        await ledger.SubmitAsync(new("alice", 100), TestContext.Current.CancellationToken);
-        var answer = await ledger.SubmitAsync(new("alice", -30), TestContext.Current.CancellationToken);
-        var read = await ledger.QueryAsync(new("alice", 0), TestContext.Current.CancellationToken);
-        var refused = await Assert.ThrowsAsync<PbftOperationException>(() =>
-            ledger.SubmitAsync(new("alice", -71), TestContext.Current.CancellationToken)
-        );
+        await register.SubmitAsync(["a"u8.ToArray()], TestContext.Current.CancellationToken);
+        var answer = await register.SubmitAsync(["b"u8.ToArray()], TestContext.Current.CancellationToken);
+        var read = await register.QueryAsync(["c"u8.ToArray()], TestContext.Current.CancellationToken);
         var written = await new KeyValueClient(client).PutAsync(
             "alice",
             "a key"u8.ToArray(),
             cancellationToken: TestContext.Current.CancellationToken
         );
 
-        Assert.Equal(new Balance(70), answer.Value);
-        Assert.Equal("Balance { Cents = 70 }", $"{read}");
-        Assert.Contains("alice has only 70.", refused.Message, StringComparison.Ordinal);
+        Assert.Equal(2, BitConverter.ToInt64(answer.Results[0].Data.Span));
+        Assert.Equal(2, BitConverter.ToInt64(read.Results[0].Data.Span));
         Assert.Equal("Written", $"{written}");
-        Assert.Throws<ArgumentException>(() => client.For("Ledgerr"));
+        Assert.Throws<ArgumentException>(() => client.For("Unknown"));
     }
 
     [Fact]
@@ -71,29 +67,26 @@ public sealed class OwnServiceTests : IAsyncLifetime
         using var http = new HttpClient { BaseAddress = new(_address) };
 
         var page = await http.GetStringAsync("/", TestContext.Current.CancellationToken);
-        var answered = await PostAsync("""{"service":"Ledger","command":{"account":"bob","cents":5}}""");
-        var read = await PostAsync("""{"service":"Ledger","command":{"account":"bob","cents":0},"readOnly":true}""");
-        var unknown = await PostAsync("""{"service":"Ledgerr","command":{}}""");
         var cluster = await http.GetFromJsonAsync<JsonElement>("/v1/cluster", TestContext.Current.CancellationToken);
 
         Assert.Contains("<title>OrleansPbft", page, StringComparison.Ordinal);
-        Assert.Equal(5, answered.GetProperty("answer").GetProperty("cents").GetInt64());
-        Assert.Equal(5, read.GetProperty("answer").GetProperty("cents").GetInt64());
-        Assert.Equal(
-            "There is no service 'Ledgerr' here, but Ledger and KeyValueStore and Dice.",
-            unknown.GetProperty("detail").GetString()
-        );
-        Assert.Equal("Ledger,KeyValueStore,Dice", cluster.GetProperty("service").GetString());
+        Assert.Equal("RegisterService,KeyValueStore,Dice", cluster.GetProperty("service").GetString());
+    }
 
-        async Task<JsonElement> PostAsync(string body)
-        {
-            using var content = new StringContent(
-                body,
-                new System.Net.Http.Headers.MediaTypeHeaderValue("application/json")
-            );
-            using var response = await http.PostAsync("/v1/operations", content, TestContext.Current.CancellationToken);
-            return await response.Content.ReadFromJsonAsync<JsonElement>(TestContext.Current.CancellationToken);
-        }
+    [Fact]
+    public async Task An_operation_that_does_not_fit_into_a_request_gets_413()
+    {
+        using var http = new HttpClient { BaseAddress = new(_address) };
+
+        using var response = await http.PutAsJsonAsync(
+            "/v1/kv/large",
+            new { value = new string('v', 32768) },
+            TestContext.Current.CancellationToken
+        );
+
+        var problem = await response.Content.ReadFromJsonAsync<JsonElement>(TestContext.Current.CancellationToken);
+        Assert.Equal((413, "too-large"), ((int)response.StatusCode, problem.GetProperty("code").GetString()));
+        Assert.Contains("this cluster allows 32768", problem.GetProperty("detail").GetString());
     }
 
     [Fact]
@@ -103,10 +96,9 @@ public sealed class OwnServiceTests : IAsyncLifetime
             _address,
             cancellationToken: TestContext.Current.CancellationToken
         );
-        ReadOnlyMemory<byte>[] operations = [Dice.Encode("one"), Dice.Encode("roll")];
 
         var failure = await Assert.ThrowsAsync<PbftFaultyClusterException>(() =>
-            client.For(nameof(Dice)).SubmitAsync(operations, TestContext.Current.CancellationToken)
+            client.For(nameof(Dice)).SubmitAsync(Dice.OneThenRoll, TestContext.Current.CancellationToken)
         );
         var events = await EventListDocument.FetchAsync(
             new(_address),
@@ -133,7 +125,7 @@ public sealed class OwnServiceTests : IAsyncLifetime
 
     private void Configure(ISiloBuilder silo)
     {
-        silo.AddService<Ledger>().AddService<KeyValueStore>().AddService<Dice>();
+        silo.AddService<RegisterService>().AddService<KeyValueStore>().AddService<Dice>();
         silo.AddStartupTask(
             (services, _) =>
             {
@@ -141,30 +133,6 @@ public sealed class OwnServiceTests : IAsyncLifetime
                 return Task.CompletedTask;
             }
         );
-    }
-
-    internal sealed record Entry(string Account, long Cents);
-
-    internal sealed record Balance(long Cents);
-
-    internal sealed class Ledger : StateMachine<Entry, Balance>
-    {
-        protected override Balance Apply(Entry command, ServiceState state, in OperationContext context)
-        {
-            var balance = state.Get<long>(command.Account);
-            if (balance + command.Cents < 0)
-                throw new OperationRejectedException($"{command.Account} has only {balance}.");
-            state.Put(command.Account, balance + command.Cents);
-            return new(balance + command.Cents);
-        }
-
-        protected override Balance Query(Entry command, ServiceState state) => new(state.Get<long>(command.Account));
-    }
-
-    internal sealed class Dice : StateMachine<string, string>
-    {
-        protected override string Apply(string command, ServiceState state, in OperationContext context) =>
-            command == "roll" ? $"{Guid.NewGuid()}" : "1";
     }
 
     /// <summary>Completes when the silo says that it serves, or why it does not.</summary>

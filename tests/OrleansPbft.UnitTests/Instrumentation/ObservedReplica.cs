@@ -5,7 +5,7 @@ using OrleansPbft.Core;
 using OrleansPbft.EventLoop;
 using OrleansPbft.Instrumentation.Metrics;
 using OrleansPbft.Instrumentation.Timelines;
-using OrleansPbft.Services;
+using OrleansPbft.Simulation;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Instrumentation.Tests;

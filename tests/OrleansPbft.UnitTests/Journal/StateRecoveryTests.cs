@@ -5,6 +5,7 @@ using OrleansPbft.Journal.Format;
 using OrleansPbft.Journal.Recovery;
 using OrleansPbft.Journal.Storage;
 using OrleansPbft.Services;
+using OrleansPbft.Simulation;
 using static OrleansPbft.Tests.TestMembers;
 
 namespace OrleansPbft.Journal.Tests;

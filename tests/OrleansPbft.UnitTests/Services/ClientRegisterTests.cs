@@ -99,17 +99,17 @@ public sealed class ClientRegisterTests
     {
         var result = new System.Buffers.ArrayBufferWriter<byte>();
         (register ?? _register).Apply(
-            StateMachine<ClientCommand, ListedEntry[]>.Encode(command),
+            command.Encode(),
             new(by ?? Operator, new(1), new(1), 0, 0),
             result
         );
-        return StateMachine<ClientCommand, ListedEntry[]>.Decode(result.WrittenSpan)!;
+        return ServiceJson.Decode<ListedEntry[]>(result.WrittenSpan);
     }
 
     private ListedEntry[] Ask(string after)
     {
         var result = new System.Buffers.ArrayBufferWriter<byte>();
-        _register.Query(StateMachine<ClientCommand, ListedEntry[]>.Encode(new ListClients(after)), result);
-        return StateMachine<ClientCommand, ListedEntry[]>.Decode(result.WrittenSpan)!;
+        _register.Query(new ListClients(after).Encode(), result);
+        return ServiceJson.Decode<ListedEntry[]>(result.WrittenSpan);
     }
 }

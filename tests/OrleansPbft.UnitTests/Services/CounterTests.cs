@@ -1,4 +1,5 @@
 using OrleansPbft.Core;
+using OrleansPbft.Simulation;
 
 namespace OrleansPbft.Services.Tests;
 

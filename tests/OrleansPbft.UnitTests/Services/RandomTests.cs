@@ -22,7 +22,7 @@ public sealed class RandomTests
     {
         var bytes = new byte[20];
 
-        Context(seed: 7, sequence: 8, position: 9).CreateRandom().NextBytes(bytes);
+        RandomOf(seed: 7, sequence: 8, position: 9).NextBytes(bytes);
 
         Assert.Equal("c00e0413a7b423974326eec6a707a7156eda5f30", Convert.ToHexStringLower(bytes));
     }
@@ -30,7 +30,7 @@ public sealed class RandomTests
     [Fact]
     public void Numbers_cover_their_range_and_stay_in_it()
     {
-        var random = Context(seed: 1, sequence: 1, position: 0).CreateRandom();
+        var random = RandomOf(seed: 1, sequence: 1, position: 0);
 
         Assert.Equal([-2, -1, 0, 1, 2], Enumerable.Range(0, 200).Select(_ => random.Next(-2, 3)).Distinct().Order());
         Assert.Equal((0, 5), (random.Next(0), random.Next(5, 5)));
@@ -56,13 +56,13 @@ public sealed class RandomTests
         Span<byte> bytes = stackalloc byte[16];
         for (var i = 0; i < ids.Length; i++)
         {
-            Context(seed: 1, sequence: i / 100, position: i % 100).CreateRandom().NextBytes(bytes);
+            RandomOf(seed: 1, sequence: i / 100, position: i % 100).NextBytes(bytes);
             ids[i] = new(bytes);
         }
 
         Assert.Equal(operations, ids.ToHashSet().Count);
     }
 
-    private static OperationContext Context(ulong seed, long sequence, int position) =>
-        new(default, default, new(sequence), position, seed);
+    private static OperationRandom RandomOf(ulong seed, long sequence, int position) =>
+        new(new(default, default, new(sequence), position, seed));
 }

@@ -1,6 +1,6 @@
-using System.Runtime.InteropServices;
 using System.Text;
 using OrleansPbft.Core;
+using OrleansPbft.Simulation;
 
 namespace OrleansPbft.Services.Tests;
 
@@ -84,51 +84,6 @@ public sealed class RestoreTests
         Assert.NotEqual(counter.Service.Root, copy.Service.Root);
     }
 
-    /// <summary>A service that derives from StateMachine needs no code for this.</summary>
-    [Fact]
-    public void A_service_of_records_is_restored_without_code_of_its_own()
-    {
-        var (notes, copy) = (new ServiceUnderTest(new Notes()), new ServiceUnderTest(new Notes()));
-        notes.Apply(Notes.Encode(new("a", "one")));
-        notes.Apply(Notes.Encode(new("b", "two")));
-        copy.Apply(Notes.Encode(new("c", "gone")));
-
-        Assert.True(copy.Service.Restore(notes.Service.State.Fork()));
-
-        Assert.Equal(notes.Service.Root, copy.Service.Root);
-        Assert.Equal("one", Notes.Decode(copy.Apply(Notes.Encode(new("a", "three")))));
-        Assert.Equal("", Notes.Decode(copy.Apply(Notes.Encode(new("c", "")))));
-    }
-
-    /// <summary>An entry must fit into a chunk, so a larger value is split.</summary>
-    [Fact]
-    public void A_value_can_have_eight_megabytes()
-    {
-        const int Most = 8 << 20;
-        var notes = new ServiceUnderTest(new Notes());
-        var root = notes.Service.Root;
-
-        Assert.Contains(
-            $"takes more than {Most} bytes",
-            notes.ApplyOrReject(Notes.Encode(new("a", new('x', Most)))),
-            StringComparison.Ordinal
-        );
-        Assert.Equal(root, notes.Service.Root);
-
-        // JSON has two quotes.
-        foreach (var length in (int[])[Most - 2, 10, 300_000, (128 << 10) - 2, (256 << 10) - 2, 1])
-        {
-            notes.Apply(Notes.Encode(new("a", new('x', length))));
-            Assert.Equal(length, ((Notes)notes.Service).Values.Get<string>("a")!.Length);
-            Assert.Equal(["a"], ((Notes)notes.Service).Values.Range<string>("").Select(static one => one.Key));
-            Assert.Equal((length + 2 + (128 << 10) - 1) / (128 << 10), notes.Service.State.Count);
-        }
-
-        Assert.Throws<ArgumentException>(static () =>
-            new StateEntry([1], 1, ImmutableCollectionsMarshal.AsImmutableArray(new byte[StateEntry.MaxBytes]))
-        );
-    }
-
     private static StateTree Tree(long revision, long version)
     {
         var tree = new StateTree();
@@ -169,18 +124,4 @@ public sealed class RestoreTests
                 $"{Convert.ToHexString(e.Key.AsSpan())}={e.Version}:{Convert.ToHexString(e.Value.AsSpan())}"
             ),
         ];
-
-    private sealed record Note(string Title, string Text);
-
-    private sealed class Notes : StateMachine<Note, string>
-    {
-        public override string Name => "Notes/1";
-
-        protected override string Apply(Note command, ServiceState state, in OperationContext context)
-        {
-            var before = state.Get<string>(command.Title) ?? "";
-            state.Put(command.Title, command.Text);
-            return before;
-        }
-    }
 }

@@ -18,7 +18,7 @@ internal sealed class MemberFolders : IDisposable
             static (members, _) =>
                 FoundingOptions.Found(
                     members,
-                    "KeyValueStore,Counter",
+                    "KeyValueStore",
                     new() { Cluster = new(4), Authentication = AuthenticationMode.Macs },
                     clients: null,
                     ClusterConfiguration.BuiltInProgram

@@ -1,4 +1,5 @@
 using OrleansPbft.Services;
+using OrleansPbft.Simulation;
 
 namespace OrleansPbft.Core.Tests;
 
@@ -161,7 +162,7 @@ public sealed class RemovedClientTests
     private static Request Remove(long number) => Change(number, new RemoveClient($"{Make.Client(Alice)}"));
 
     private static Request Change(long number, ClientCommand command) =>
-        Ask(number, Operator, session: 1, To(1, StateMachine<ClientCommand, ListedEntry[]>.Encode(command)));
+        Ask(number, Operator, session: 1, To(1, command.Encode()));
 
     private static ReadOnlyMemory<byte> To(int service, byte[] operation) =>
         ServiceAddress.Add(operation, service, services: 2);

@@ -56,7 +56,7 @@ public sealed partial class ProtocolPageTests
     [Theory]
     [InlineData("Agreement.OnPrePrepare", true)]
     [InlineData("Checkpointer.cs", true)]
-    [InlineData("StateMachine<TCommand, TResult>", true)]
+    [InlineData("ReplicatedGrain<TState>", true)]
     [InlineData("NormalCaseTests.*", true)]
     [InlineData("ProtocolPageTests.Everything_a_rule_*", true)]
     [InlineData("ProtocolPageTests.Everything_a_rule", false)]

@@ -68,7 +68,7 @@ public sealed class SessionShareTests
 
     private void Change(ClientCommand command, int by) =>
         _list.Apply(
-            StateMachine<ClientCommand, ListedEntry[]>.Encode(command),
+            command.Encode(),
             new(Make.Client(by), Make.Noon, new(1), 0, 0),
             new ArrayBufferWriter<byte>()
         );

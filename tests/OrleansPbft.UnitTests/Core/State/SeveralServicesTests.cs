@@ -1,4 +1,5 @@
 using OrleansPbft.Services;
+using OrleansPbft.Simulation;
 
 namespace OrleansPbft.Core.Tests;
 
@@ -108,7 +109,7 @@ public sealed class SeveralServicesTests
         Assert.Equal((ReplyStatus.NotListed, 0), Order(asked));
         Execute(
             state,
-            To(1, StateMachine<ClientCommand, ListedEntry[]>.Encode(new AllowClient($"{stranger}", "stranger")))
+            To(1, new AllowClient($"{stranger}", "stranger").Encode())
         );
         Assert.Equal((ReplyStatus.Executed, 2), Order(asked));
 

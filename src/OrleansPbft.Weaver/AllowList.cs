@@ -1,8 +1,9 @@
 using System.Collections.Concurrent;
+using System.IO.Enumeration;
 
-namespace OrleansPbft.Analyzers;
+namespace OrleansPbft.Weaver;
 
-/// <summary>Reads and searches AllowList.txt, which explains its own syntax. The weaver compiles this file too.</summary>
+/// <summary>Reads and searches AllowList.txt, which explains its own syntax.</summary>
 internal static class AllowList
 {
     private static readonly ConcurrentDictionary<string, AllowListEntry[]> ByType = new();
@@ -27,30 +28,15 @@ internal static class AllowList
     /// <summary>The name that the list has for a method or a field.</summary>
     public static string NameOf(string metadataName) =>
         metadataName == ".ctor" ? "new"
-        : Matches("get_*", metadataName) || Matches("set_*", metadataName) ? metadataName.Remove(0, "get_".Length)
+        : Matches("get_*", metadataName) || Matches("set_*", metadataName) ? metadataName["get_".Length..]
         : metadataName;
 
     public static bool MatchesMember(string pattern, string member) =>
         Matches(pattern.Contains('(') ? pattern : pattern + "(*)", member);
 
     /// <summary>True if the text fits a pattern in which * stands for any characters.</summary>
-    public static bool Matches(string pattern, string text) => Matches(pattern.AsSpan(), text.AsSpan());
-
-    private static bool Matches(ReadOnlySpan<char> pattern, ReadOnlySpan<char> text)
-    {
-        var star = pattern.IndexOf('*');
-        if (star < 0)
-            return pattern.SequenceEqual(text);
-        if (!text.StartsWith(pattern.Slice(0, star)))
-            return false;
-        for (var next = star; next <= text.Length; next++)
-        {
-            if (Matches(pattern.Slice(star + 1), text.Slice(next)))
-                return true;
-        }
-
-        return false;
-    }
+    private static bool Matches(string pattern, string text) =>
+        FileSystemName.MatchesSimpleExpression(pattern, text, ignoreCase: false);
 
     private static AllowListEntry[] EntriesOf(string type) =>
         ByType.GetOrAdd(type, static type =>
@@ -81,7 +67,7 @@ internal static class AllowList
                     entries.Add(new(types, words));
                     break;
                 case ">":
-                    last!.Advice = string.Join(" ", words.Skip(1));
+                    last!.Advice = string.Join(' ', words.Skip(1));
                     break;
                 case var _ when line.Split(':') is { Length: 2 } sides:
                     entries.Add(new(types, WordsOf(sides[0])) { Members = [.. WordsOf(sides[1])] });
@@ -97,5 +83,5 @@ internal static class AllowList
         return entries;
     }
 
-    private static string[] WordsOf(string text) => text.Split([' '], StringSplitOptions.RemoveEmptyEntries);
+    private static string[] WordsOf(string text) => text.Split(' ', StringSplitOptions.RemoveEmptyEntries);
 }

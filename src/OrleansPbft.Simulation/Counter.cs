@@ -2,22 +2,20 @@ using System.Buffers;
 using System.Buffers.Binary;
 using OrleansPbft.Core;
 
-namespace OrleansPbft.Services;
+namespace OrleansPbft.Simulation;
 
 /// <summary>The smallest useful service: one number. Each operation adds to it and returns the sum.</summary>
 /// <remarks>
 /// An operation is the amount to add, 8 bytes, little-endian; 0 only reads. The result is the number in the same
 /// format.
 /// </remarks>
-public sealed class Counter : IStateMachine
+internal sealed class Counter : IStateMachine
 {
     private readonly StateTree _state = new(); // without entries: the header is enough for one number
     private long _value;
 
-    /// <inheritdoc/>
     public string Name => "Counter/1";
 
-    /// <inheritdoc/>
     public StateTree State
     {
         get
@@ -44,10 +42,8 @@ public sealed class Counter : IStateMachine
         return result.Length == sizeof(long);
     }
 
-    /// <inheritdoc/>
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
-        ArgumentNullException.ThrowIfNull(result);
         var sum = (Int128)_value + Amount(operation);
         if (sum > long.MaxValue || sum < long.MinValue)
             throw new OperationRejectedException("The sum does not fit into 64 bits.");
@@ -55,19 +51,15 @@ public sealed class Counter : IStateMachine
         _value = (long)sum; // last, because writing the result may throw
     }
 
-    /// <inheritdoc/>
     public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result)
     {
-        ArgumentNullException.ThrowIfNull(result);
         if (Amount(operation) != 0)
             throw new OperationRejectedException("Only adding 0 is read-only.");
         Write(result, _value);
     }
 
-    /// <inheritdoc/>
     public bool Restore(StateTree state)
     {
-        ArgumentNullException.ThrowIfNull(state);
         if (state.Count > 0 || !TryRead(state.Header, out var value))
             return false;
         _value = value;

@@ -1,4 +1,4 @@
-namespace OrleansPbft.Analyzers;
+namespace OrleansPbft.Weaver;
 
 /// <summary>One verdict of AllowList.txt.</summary>
 /// <param name="types">Patterns for the full names of types.</param>
@@ -19,9 +19,7 @@ internal sealed class AllowListEntry(IReadOnlyList<string> types, string[] words
     /// <summary>What a grain should do instead; null if the rule's own advice fits.</summary>
     public string? Advice { get; set; }
 
-    public bool AllowsGrains => Members.Count > 0 && Terms.Count > 0 && !Has("services");
-
-    public bool AllowsServices => Rule is null || Has("services");
+    public bool AllowsGrains => Members.Count > 0 && Terms.Count > 0;
 
     public bool Has(string term) => Terms.Any(candidate => candidate.Name == term);
 
