@@ -2,12 +2,12 @@ using System.CommandLine;
 using System.CommandLine.Invocation;
 using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Prompt;
-using OrleansPbft.ClientConsole.Verbs;
+using OrleansPbft.ClientConsole.Commands;
 
 namespace OrleansPbft.ClientConsole;
 
 /// <summary>
-/// The console. A verb on the command line runs once. Without one there is a prompt for the same verbs.
+/// The console. A command on the command line runs once. Without one there is a prompt for the same commands.
 /// </summary>
 internal sealed class ConsoleProgram
 {
@@ -26,17 +26,17 @@ internal sealed class ConsoleProgram
     {
         _io = io;
         SiloHttp.Token = ConsoleSession.ConfiguredToken();
-        var context = new VerbContext(session, io);
+        var context = new CommandContext(session, io);
         _options = context.Options;
         _root = CreateRoot(context);
         context.SetAction(_root, OpenPromptAsync);
     }
 
-    /// <summary>Makes the console's command with all verbs. Without a verb it does nothing yet.</summary>
-    internal static RootCommand CreateRoot(VerbContext context)
+    /// <summary>Makes the console's command with all commands. Without a command it does nothing yet.</summary>
+    internal static RootCommand CreateRoot(CommandContext context)
     {
         var root = new RootCommand(
-            "A client of an OrleansPbft cluster. Without a verb it opens a prompt.\n\n"
+            "A client of an OrleansPbft cluster. Without a command it opens a prompt.\n\n"
                 + "exit codes: 0 done, 1 failure, 2 usage, 3 not found, 4 conflict, 5 no quorum in time, 6 busy, 7 degraded"
         )
         {
@@ -46,34 +46,34 @@ internal sealed class ConsoleProgram
             context.Options.Key,
             context.Options.Timeout,
         };
-        foreach (var verb in StoreVerbs.Create(context))
-            root.Add(verb);
-        root.Add(CallVerb.Create(context));
-        root.Add(GrainsVerb.Create(context));
-        root.Add(RolesVerb.Create(context));
-        root.Add(SubmitVerb.Create(context));
-        foreach (var verb in LedgerVerbs.Create(context))
-            root.Add(verb);
-        root.Add(StatusVerb.Create(context));
-        root.Add(DoctorVerb.Create(context));
-        root.Add(TraceVerb.Create(context));
-        root.Add(EventsVerb.Create(context));
-        root.Add(PhasesVerb.Create(context));
-        root.Add(FaultVerb.Create(context));
-        root.Add(BenchVerb.Create(context));
-        root.Add(SimulateVerb.Create(context));
-        root.Add(CostVerb.Create(context));
-        root.Add(DemoVerb.Create(context));
-        root.Add(ClusterVerb.Create(context));
-        root.Add(KeysVerb.Create(context));
-        root.Add(MembersVerb.Create(context));
-        root.Add(ProposalsVerb.Create(context));
-        root.Add(UpgradeVerb.Create(context));
-        root.Add(BackupVerbs.CreateBackup(context));
-        root.Add(BackupVerbs.CreateExport(context));
-        root.Add(RecoverVerb.Create(context));
-        root.Add(JournalVerb.Create(context));
-        root.Add(CompletionVerb.Create(context, root));
+        foreach (var command in StoreCommands.Create(context))
+            root.Add(command);
+        root.Add(CallCommand.Create(context));
+        root.Add(GrainsCommand.Create(context));
+        root.Add(RolesCommand.Create(context));
+        root.Add(SubmitCommand.Create(context));
+        foreach (var command in LedgerCommand.Create(context))
+            root.Add(command);
+        root.Add(StatusCommand.Create(context));
+        root.Add(DoctorCommand.Create(context));
+        root.Add(TraceCommand.Create(context));
+        root.Add(EventsCommand.Create(context));
+        root.Add(PhasesCommand.Create(context));
+        root.Add(FaultCommand.Create(context));
+        root.Add(BenchCommand.Create(context));
+        root.Add(SimulateCommand.Create(context));
+        root.Add(CostCommand.Create(context));
+        root.Add(DemoCommand.Create(context));
+        root.Add(ClusterCommand.Create(context));
+        root.Add(KeysCommand.Create(context));
+        root.Add(MembersCommand.Create(context));
+        root.Add(ProposalCommands.Create(context));
+        root.Add(UpgradeCommand.Create(context));
+        root.Add(BackupCommand.CreateBackup(context));
+        root.Add(BackupCommand.CreateExport(context));
+        root.Add(RecoverCommand.Create(context));
+        root.Add(JournalCommand.Create(context));
+        root.Add(CompletionCommand.Create(context, root));
         return root;
     }
 
@@ -90,10 +90,10 @@ internal sealed class ConsoleProgram
         return await new ConsoleProgram(session, io).InvokeAsync(arguments, isLine: false, stop);
     }
 
-    private async Task<VerbResult> OpenPromptAsync(ParseResult parse, CancellationToken cancellationToken)
+    private async Task<CommandOutput> OpenPromptAsync(ParseResult parse, CancellationToken cancellationToken)
     {
         if (_isPrompting)
-            return VerbResult.Written(ExitCode.Done); // a line with only options, at the prompt
+            return CommandOutput.Written(ExitCode.Done); // a line with only options, at the prompt
         _isPrompting = true;
         _options.Inherit(parse);
         var prompt = new CommandPrompt(
@@ -102,7 +102,7 @@ internal sealed class ConsoleProgram
             (words, stop) => InvokeAsync(words, isLine: true, stop),
             new LineCompleter(_root, CommandPrompt.Words).Complete
         );
-        return VerbResult.Written(await prompt.RunAsync(cancellationToken));
+        return CommandOutput.Written(await prompt.RunAsync(cancellationToken));
     }
 
     private async Task<int> InvokeAsync(
@@ -115,10 +115,10 @@ internal sealed class ConsoleProgram
         var command = parse.CommandResult.Command;
         if (parse.Action is ParseErrorAction)
         {
-            var advice = command == _root ? "--help lists the verbs." : $"'{command.Name} --help' explains the verb.";
+            var advice = command == _root ? "--help lists the commands." : $"'{command.Name} --help' explains the command.";
             if (arguments.Any(static word => word.Split('=')[0] == "--gateway"))
                 advice = NoGateway;
-            var wrong = VerbResult.Usage([
+            var wrong = CommandOutput.Usage([
                 .. parse.Errors.Select(error => error.Message + Suggest(error.Message, command)),
                 advice,
             ]);
@@ -132,7 +132,7 @@ internal sealed class ConsoleProgram
                 Output = _io.Output,
                 Error = _io.Errors,
                 EnableDefaultExceptionHandler = false,
-                // A signal lets a verb end properly. At the prompt it only stops the line, which the prompt handles
+                // A signal lets a command end properly. At the prompt it only stops the line, which the prompt handles
                 // itself.
                 ProcessTerminationTimeout = !isLine && command != _root ? TimeSpan.FromSeconds(5) : null,
             },
@@ -140,16 +140,16 @@ internal sealed class ConsoleProgram
         );
     }
 
-    /// <summary>Suggests a verb or option for the word that an error quotes; empty if none is similar.</summary>
-    private string Suggest(string error, Command verb)
+    /// <summary>Suggests a command or option for the word that an error quotes; empty if none is similar.</summary>
+    private string Suggest(string error, Command command)
     {
         if (error.Split('\'') is not [_, var word, ..])
             return "";
         return Spelling.Question(
             word,
             word.StartsWith('-')
-                ? LineCompleter.OptionsOf(_root, verb).Select(static option => option.Name)
-                : verb.Subcommands.Select(static sub => sub.Name)
+                ? LineCompleter.OptionsOf(_root, command).Select(static option => option.Name)
+                : command.Subcommands.Select(static sub => sub.Name)
         );
     }
 }

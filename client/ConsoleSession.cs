@@ -86,7 +86,7 @@ internal sealed class ConsoleSession(TextWriter notices) : IAsyncDisposable
         return _client;
     }
 
-    /// <summary>Closes the connection. The next verb makes a new one.</summary>
+    /// <summary>Closes the connection. The next command makes a new one.</summary>
     public async Task DisconnectAsync()
     {
         if (_client is not null)

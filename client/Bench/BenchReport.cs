@@ -84,10 +84,10 @@ internal sealed record BenchReport
     /// </summary>
     public bool Succeeded => Operations > 0 && Errors.Count == 0 && EndedEarly is null && DigestsAgree;
 
-    public VerbResult ToResult()
+    public CommandOutput ToResult()
     {
         var json = JsonSerializer.SerializeToNode(this, BenchJson.Default.BenchReport)!.AsObject();
-        return VerbResult.Done(Lines(), json) with { ExitCode = Succeeded ? ExitCode.Done : ExitCode.Failure };
+        return CommandOutput.Done(Lines(), json) with { ExitCode = Succeeded ? ExitCode.Done : ExitCode.Failure };
     }
 
     private IEnumerable<string> Lines()

@@ -22,8 +22,8 @@ internal sealed class ClusterFolder(DirectoryInfo directory)
     public static string Quote(string path) => path.Contains(' ', StringComparison.Ordinal) ? $"\"{path}\"" : path;
 
     /// <summary>Writes the command that does something with this cluster.</summary>
-    public string CommandTo(string verb) =>
-        $"{Commands.Console} cluster {verb}{(directory.ToString() == DefaultName ? "" : $" {Quote(directory.ToString())}")}";
+    public string CommandTo(string command) =>
+        $"{LaunchCommands.Console} cluster {command}{(directory.ToString() == DefaultName ? "" : $" {Quote(directory.ToString())}")}";
 
     /// <summary>Keeps a second console from starting the same silos.</summary>
     /// <exception cref="IOException">Another console is starting them.</exception>

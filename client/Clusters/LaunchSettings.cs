@@ -14,7 +14,7 @@ internal sealed record LaunchSettings(
     string[] Settings
 )
 {
-    private static readonly JsonSerializerOptions Format = new(VerbResult.Indented)
+    private static readonly JsonSerializerOptions Format = new(CommandOutput.Indented)
     {
         PropertyNamingPolicy = JsonNamingPolicy.CamelCase,
         RespectNullableAnnotations = true,

@@ -27,7 +27,7 @@ internal static class SiloBuild
         var carried = Path.Combine(AppContext.BaseDirectory, "silo", StandardAssembly);
         if (File.Exists(carried))
             return carried;
-        return Commands.Repository is { } root
+        return LaunchCommands.Repository is { } root
             ? await BuildAsync(Path.Combine(root, "silo"), io, cancelled)
             : throw new FileNotFoundException($"{carried} is missing. Install the console again, or give --project.");
     }

@@ -1,5 +1,5 @@
 using System.Text.Json.Nodes;
-using OrleansPbft.ClientConsole.Verbs;
+using OrleansPbft.ClientConsole.Commands;
 using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.ClientConsole.Clusters;

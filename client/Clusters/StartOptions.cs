@@ -3,7 +3,7 @@ using System.CommandLine.Parsing;
 using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Backups;
 using OrleansPbft.ClientConsole.Keys;
-using OrleansPbft.ClientConsole.Verbs;
+using OrleansPbft.ClientConsole.Commands;
 
 namespace OrleansPbft.ClientConsole.Clusters;
 
@@ -12,7 +12,7 @@ internal sealed class StartOptions
 {
     private const string FirstClient = "client";
 
-    private readonly Argument<DirectoryInfo> _folder = ClusterVerb.FolderArgument();
+    private readonly Argument<DirectoryInfo> _folder = ClusterCommand.FolderArgument();
     private readonly Argument<string[]> _command = SiloProgram.CommandArgument(
         "your own silo",
         ArgumentArity.ZeroOrMore
@@ -33,9 +33,9 @@ internal sealed class StartOptions
             "A setting for every silo, such as Pbft:FaultInjection:Enabled=true. Give it once for each setting.",
         HelpName = "name=value",
     };
-    private readonly Option<int> _replicas = KeysVerb.ReplicasOption();
-    private readonly Option<int> _port = KeysVerb.PortOption();
-    private readonly Option<int> _httpPort = KeysVerb.HttpPortOption();
+    private readonly Option<int> _replicas = KeysCommand.ReplicasOption();
+    private readonly Option<int> _port = KeysCommand.PortOption();
+    private readonly Option<int> _httpPort = KeysCommand.HttpPortOption();
     private readonly FoundingOptions _founding = new(
         $"By default those of the standard silo, or {GrainCall.Service} for your own."
     );
@@ -43,12 +43,12 @@ internal sealed class StartOptions
     /// <summary>The options that only matter when keys are made.</summary>
     private Option[] KeyOptions => [_replicas, _port, _httpPort, .. _founding.Options];
 
-    public void AddTo(Command verb)
+    public void AddTo(Command command)
     {
-        verb.Add(_folder);
-        verb.Add(_command);
+        command.Add(_folder);
+        command.Add(_command);
         foreach (var option in (Option[])[_project, _orleans, _settings, .. KeyOptions])
-            verb.Add(option);
+            command.Add(option);
     }
 
     /// <exception cref="UsageException">There is more than a folder before --.</exception>
@@ -105,7 +105,7 @@ internal sealed class StartOptions
             || launch.Command.Any(static word => Path.GetFileName(word) == SiloBuild.StandardAssembly);
         FederationGenerator.MakeAll(
             cluster.Root,
-            KeysVerb.AddressesOf(parse.GetValue(_replicas), [], "127.0.0.1", parse.GetValue(_port)),
+            KeysCommand.AddressesOf(parse.GetValue(_replicas), [], "127.0.0.1", parse.GetValue(_port)),
             parse.GetValue(_httpPort),
             FirstClient,
             (members, clients) =>

@@ -13,7 +13,7 @@ internal static class BashScript
             $$"""
             # Completion of '{{command}}' for bash. Made by: {{command}} completion bash
             {{function}}() {
-                local cur="${COMP_WORDS[COMP_CWORD]}" verb="" awaiting="" word words="" kind="word" i
+                local cur="${COMP_WORDS[COMP_CWORD]}" command="" awaiting="" word words="" kind="word" i
                 local -i arguments=0
                 [[ $cur == "=" ]] && cur="" # bash takes --option=value apart
                 for ((i = 1; i < COMP_CWORD; i++)); do

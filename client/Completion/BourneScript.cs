@@ -12,10 +12,10 @@ internal static class BourneScript
     /// Appends the rest of the loop over the words, after <c>word</c> is set, and then the selection.
     /// </summary>
     /// <param name="script">
-    /// The script. Its function must have the variables <c>verb</c>, <c>awaiting</c>, <c>word</c>, <c>kind</c> and
+    /// The script. Its function must have the variables <c>command</c>, <c>awaiting</c>, <c>word</c>, <c>kind</c> and
     /// <c>arguments</c>.
     /// </param>
-    /// <param name="tables">The verbs and what can follow them.</param>
+    /// <param name="tables">The commands and what can follow them.</param>
     /// <param name="current">The variable with the word at the cursor.</param>
     /// <param name="found">Writes the assignment of the words that can follow.</param>
     public static void AppendWalk(
@@ -32,17 +32,17 @@ internal static class BourneScript
                         continue
                     fi
                     if [[ $word == -?* ]]; then
-                        case "$verb/$word" in
+                        case "$command/$word" in
                             {{string.Join('|', tables.Values.Select(static place => place.Key))}}) awaiting="$word" ;;
                         esac
                         continue
                     fi
-                    case "$verb/$word" in
+                    case "$command/$word" in
 
             """
         );
         foreach (var (from, word, to) in tables.Steps)
-            script.Append($"            {from}/{word}) verb=\"{to}\"; arguments=0 ;;\n");
+            script.Append($"            {from}/{word}) command=\"{to}\"; arguments=0 ;;\n");
         script.Append(
             $$"""
                         *) arguments+=1 ;;
@@ -50,17 +50,17 @@ internal static class BourneScript
                 done
 
                 if [[ -z $awaiting && {{current}} == -* ]]; then
-                    case "$verb" in
+                    case "$command" in
 
             """
         );
-        foreach (var (verb, options) in tables.Options)
-            script.Append($"            \"{verb}\") {found(options)} ;;\n");
+        foreach (var (command, options) in tables.Options)
+            script.Append($"            \"{command}\") {found(options)} ;;\n");
         script.Append(
             """
                     esac
                 else
-                    case "$verb/${awaiting:-$arguments}" in
+                    case "$command/${awaiting:-$arguments}" in
 
             """
         );

@@ -1,14 +1,14 @@
 namespace OrleansPbft.ClientConsole.Completion;
 
 /// <summary>A place in a command line where a word can be typed.</summary>
-/// <param name="Verb">The verb before it, with dots between its words; empty for the console itself.</param>
+/// <param name="Command">The command before it, with dots between its words; empty for the console itself.</param>
 /// <param name="Name">The name of the option, or the number of the argument, from 0.</param>
 /// <param name="Kind">What can be typed there.</param>
 /// <param name="Words">The words to suggest.</param>
-internal sealed record CompletedPlace(string Verb, string Name, CompletedKind Kind, IReadOnlyList<CompletedWord> Words)
+internal sealed record CompletedPlace(string Command, string Name, CompletedKind Kind, IReadOnlyList<CompletedWord> Words)
 {
     /// <summary>The name of the place in the scripts.</summary>
-    public string Key => $"{Verb}/{Name}";
+    public string Key => $"{Command}/{Name}";
 }
 
 /// <summary>What can be typed at a place in the command line.</summary>

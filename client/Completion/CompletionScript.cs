@@ -2,7 +2,7 @@ using System.CommandLine;
 
 namespace OrleansPbft.ClientConsole.Completion;
 
-/// <summary>Writes the scripts with which shells complete the console's verbs.</summary>
+/// <summary>Writes the scripts with which shells complete the console's commands.</summary>
 internal static class CompletionScript
 {
     private static readonly Dictionary<string, Func<CompletionTables, string, string>> Writers = new(

@@ -5,18 +5,18 @@ using OrleansPbft.ClientConsole.Prompt;
 namespace OrleansPbft.ClientConsole.Completion;
 
 /// <summary>
-/// Tables of the verbs and of what can follow them. With these a shell can complete a line without starting the
+/// Tables of the commands and of what can follow them. With these a shell can complete a line without starting the
 /// console.
 /// </summary>
 /// <remarks>
-/// All scripts work in the same way. They go through the words before the cursor from verb to verb, skip options and
+/// All scripts work in the same way. They go through the words before the cursor from command to command, skip options and
 /// their values, and count arguments. Then they look up the place where they end.
 /// </remarks>
 internal sealed class CompletionTables
 {
     private readonly List<(string From, string Word, string To)> _steps = [];
     private readonly List<CompletedPlace> _places = [];
-    private readonly List<(string Verb, IReadOnlyList<CompletedWord> Options)> _options = [];
+    private readonly List<(string Command, IReadOnlyList<CompletedWord> Options)> _options = [];
     private readonly Command _root;
 
     /// <summary>Makes the tables from the console's command.</summary>
@@ -26,7 +26,7 @@ internal sealed class CompletionTables
         Add(root, "");
     }
 
-    /// <summary>The words that lead from one verb to another.</summary>
+    /// <summary>The words that lead from one command to another.</summary>
     public IReadOnlyList<(string From, string Word, string To)> Steps => _steps;
 
     /// <summary>The places of arguments and of values of options.</summary>
@@ -35,41 +35,41 @@ internal sealed class CompletionTables
     /// <summary>The places of options' values. The scripts skip the word after these options.</summary>
     public IEnumerable<CompletedPlace> Values => _places.Where(static place => place.Name.StartsWith('-'));
 
-    /// <summary>The options of each verb.</summary>
-    public IReadOnlyList<(string Verb, IReadOnlyList<CompletedWord> Options)> Options => _options;
+    /// <summary>The options of each command.</summary>
+    public IReadOnlyList<(string Command, IReadOnlyList<CompletedWord> Options)> Options => _options;
 
-    private void Add(Command verb, string path)
+    private void Add(Command command, string path)
     {
-        var options = LineCompleter.OptionsOf(_root, verb).ToArray();
+        var options = LineCompleter.OptionsOf(_root, command).ToArray();
         _options.Add(
             (path, [.. options.Select(static option => new CompletedWord(option.Name, Sentence(option.Description)))])
         );
         foreach (var option in options.Where(LineCompleter.TakesValue))
             _places.Add(PlaceOf(path, option.Name, option, option.ValueType, []));
 
-        CompletedWord[] verbs =
+        CompletedWord[] commands =
         [
-            .. verb
+            .. command
                 .Subcommands.Where(static sub => !sub.Hidden)
                 .Select(static sub => new CompletedWord(sub.Name, Sentence(sub.Description))),
         ];
-        for (var i = 0; i < verb.Arguments.Count; i++)
+        for (var i = 0; i < command.Arguments.Count; i++)
         {
-            var argument = verb.Arguments[i];
+            var argument = command.Arguments[i];
             _places.Add(
                 PlaceOf(
                     path,
                     i.ToString(CultureInfo.InvariantCulture),
                     argument,
                     argument.ValueType,
-                    i == 0 ? verbs : []
+                    i == 0 ? commands : []
                 )
             );
         }
 
-        if (verb.Arguments.Count == 0 && verbs.Length > 0)
-            _places.Add(new(path, "0", CompletedKind.Word, verbs));
-        foreach (var sub in verb.Subcommands.Where(static sub => !sub.Hidden))
+        if (command.Arguments.Count == 0 && commands.Length > 0)
+            _places.Add(new(path, "0", CompletedKind.Word, commands));
+        foreach (var sub in command.Subcommands.Where(static sub => !sub.Hidden))
         {
             var to = path.Length == 0 ? sub.Name : $"{path}.{sub.Name}";
             _steps.Add((path, sub.Name, to));
@@ -78,7 +78,7 @@ internal sealed class CompletionTables
     }
 
     private static CompletedPlace PlaceOf(
-        string verb,
+        string command,
         string name,
         Symbol symbol,
         Type type,
@@ -95,7 +95,7 @@ internal sealed class CompletionTables
             : type == typeof(FileInfo) ? CompletedKind.File
             : type == typeof(DirectoryInfo) ? CompletedKind.Folder
             : CompletedKind.Anything;
-        return new(verb, name, kind, words);
+        return new(command, name, kind, words);
     }
 
     /// <summary>The first sentence of a description, in one line and without its full stop.</summary>

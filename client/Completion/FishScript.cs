@@ -15,7 +15,7 @@ internal static class FishScript
             function {{function}}
                 set -l before (commandline -opc)
                 set -l cur (commandline -ct)
-                set -l verb ""
+                set -l command ""
                 set -l awaiting ""
                 set -l arguments 0
                 for word in $before[2..-1]
@@ -24,20 +24,20 @@ internal static class FishScript
                         continue
                     end
                     if string match -q -- '-?*' $word
-                        switch "$verb/$word"
+                        switch "$command/$word"
                             case {{string.Join(' ', tables.Values.Select(static place => Quoted(place.Key)))}}
                                 set awaiting $word
                         end
                         continue
                     end
-                    switch "$verb/$word"
+                    switch "$command/$word"
 
             """
         );
         foreach (var (from, word, to) in tables.Steps)
         {
             script.Append(
-                $"            case {Quoted($"{from}/{word}")}\n                set verb {Quoted(to)}\n                set arguments 0\n"
+                $"            case {Quoted($"{from}/{word}")}\n                set command {Quoted(to)}\n                set arguments 0\n"
             );
         }
 
@@ -49,13 +49,13 @@ internal static class FishScript
                 end
 
                 if test -z "$awaiting"; and string match -q -- '-*' "$cur"
-                    switch "$verb"
+                    switch "$command"
 
             """
         );
-        foreach (var (verb, options) in tables.Options)
+        foreach (var (command, options) in tables.Options)
             script.Append(
-                $"            case {Quoted(verb)}\n                printf '%s\\t%s\\n' {Described(options)}\n"
+                $"            case {Quoted(command)}\n                printf '%s\\t%s\\n' {Described(options)}\n"
             );
         script.Append(
             """
@@ -65,7 +65,7 @@ internal static class FishScript
 
                 set -l place $arguments
                 test -n "$awaiting"; and set place $awaiting
-                switch "$verb/$place"
+                switch "$command/$place"
 
             """
         );

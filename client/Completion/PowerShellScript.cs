@@ -13,7 +13,7 @@ internal static class PowerShellScript
             # Completion of '{{command}}' for PowerShell. Made by: {{command}} completion powershell
             Register-ArgumentCompleter -Native -CommandName '{{command}}' -ScriptBlock {
                 param($wordToComplete, $commandAst, $cursorPosition)
-                $verb = ''
+                $command = ''
                 $awaiting = ''
                 $arguments = 0
                 $before = @($commandAst.CommandElements | Select-Object -Skip 1 | Where-Object { $_.Extent.EndOffset -lt $cursorPosition } | ForEach-Object { $_.Extent.Text })
@@ -25,8 +25,8 @@ internal static class PowerShellScript
         foreach (var (from, word, to) in tables.Steps)
             script.Append($"        {Quoted($"{from}/{word}")} = {Quoted(to)}\n");
         script.Append("    }\n    $options = @{\n");
-        foreach (var (verb, options) in tables.Options)
-            script.Append($"        {Quoted(verb)} = @({Described(options)})\n");
+        foreach (var (command, options) in tables.Options)
+            script.Append($"        {Quoted(command)} = @({Described(options)})\n");
         script.Append("    }\n    $places = @{\n");
         foreach (var place in tables.Places.Where(static place => place.Kind == CompletedKind.Word))
             script.Append($"        {Quoted(place.Key)} = @({Described(place.Words)})\n");
@@ -36,15 +36,15 @@ internal static class PowerShellScript
                 foreach ($word in $before) {
                     if ($awaiting) { $awaiting = ''; continue }
                     if ($word -like '-?*') {
-                        if ($values -contains "$verb/$word") { $awaiting = $word }
+                        if ($values -contains "$command/$word") { $awaiting = $word }
                         continue
                     }
-                    if ($steps.ContainsKey("$verb/$word")) { $verb = $steps["$verb/$word"]; $arguments = 0 } else { $arguments++ }
+                    if ($steps.ContainsKey("$command/$word")) { $command = $steps["$command/$word"]; $arguments = 0 } else { $arguments++ }
                 }
                 if (-not $awaiting -and $wordToComplete -like '-*') {
-                    $found = $options[$verb]
+                    $found = $options[$command]
                 } else {
-                    $found = $places["$verb/$(if ($awaiting) { $awaiting } else { $arguments })"]
+                    $found = $places["$command/$(if ($awaiting) { $awaiting } else { $arguments })"]
                 }
                 $found | Where-Object { $_ -and $_[0].StartsWith($wordToComplete) } | ForEach-Object {
                     [System.Management.Automation.CompletionResult]::new($_[0], $_[0], 'ParameterValue', $_[1])

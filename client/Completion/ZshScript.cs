@@ -14,7 +14,7 @@ internal static class ZshScript
             #compdef {{command}}
             # Completion of '{{command}}' for zsh. Made by: {{command}} completion zsh
             {{function}}() {
-                local verb="" awaiting="" word kind="word"
+                local command="" awaiting="" word kind="word"
                 local -a found
                 local -i arguments=0 i
                 for ((i = 2; i < CURRENT; i++)); do

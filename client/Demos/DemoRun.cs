@@ -19,7 +19,7 @@ internal static class DemoRun
     /// <exception cref="PbftException">
     /// No cluster answers there, or its silo does not allow faults on purpose.
     /// </exception>
-    public static async Task<VerbResult> PlayAsync(
+    public static async Task<CommandOutput> PlayAsync(
         LiveDemo demo,
         Uri endpoint,
         TimeSpan timeout,
@@ -39,13 +39,13 @@ internal static class DemoRun
             TimeProvider.System
         );
         if (await stage.FindObstacleAsync(cancellationToken) is { } obstacle)
-            return VerbResult.Error(ExitCode.Failure, "not-ready", obstacle);
+            return CommandOutput.Error(ExitCode.Failure, "not-ready", obstacle);
         // Fails here if the silo does not allow faults, before anything is shown.
         if (demo.BreaksReplicas)
             await FaultsDocument.FetchAsync(endpoint, cancellationToken);
         await narrator.OpenAsync(demo);
 
-        VerbResult? failure = null;
+        CommandOutput? failure = null;
         string? unhealed;
         try
         {
@@ -61,12 +61,12 @@ internal static class DemoRun
         }
 
         if (unhealed is not null)
-            failure = VerbResult.Error(ExitCode.Failure, "not-healed", unhealed);
+            failure = CommandOutput.Error(ExitCode.Failure, "not-healed", unhealed);
         return narrator.Conclude(demo, failure);
     }
 
     /// <summary>Plays the generals in a cluster that is simulated in this process.</summary>
-    public static async Task<VerbResult> PlayAsync(
+    public static async Task<CommandOutput> PlayAsync(
         SimulatedGeneralsDemo demo,
         Narrator narrator,
         CancellationToken cancellationToken

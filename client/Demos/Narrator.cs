@@ -57,11 +57,11 @@ internal sealed class Narrator(ConsoleIo io, bool isJson, bool pauses)
     /// <summary>
     /// Makes the result of the scenario. It is a failure if a check failed, or if something stopped the scenario.
     /// </summary>
-    public VerbResult Conclude(Demo demo, VerbResult? failure)
+    public CommandOutput Conclude(Demo demo, CommandOutput? failure)
     {
         if (failure is null && _unmet.Count > 0)
         {
-            failure = VerbResult.Error(
+            failure = CommandOutput.Error(
                 ExitCode.Failure,
                 "not-as-expected",
                 $"This was expected but did not happen: {string.Join("; ", _unmet)}."
@@ -77,7 +77,7 @@ internal sealed class Narrator(ConsoleIo io, bool isJson, bool pauses)
             ["steps"] = _steps.DeepClone(),
         };
         if (failure is null)
-            return VerbResult.Done(["", .. Screen.Wrap($"The point: {demo.Point}", io.Columns).Split('\n')], json);
+            return CommandOutput.Done(["", .. Screen.Wrap($"The point: {demo.Point}", io.Columns).Split('\n')], json);
         json["error"] = failure.Json["error"]!.DeepClone();
         return failure with { Json = json };
     }

@@ -141,7 +141,7 @@ internal static class Wording
             ]),
             ["milliseconds"] = Milliseconds(asked.Elapsed),
             ["accepted"] = asked.Outcome is { } outcome
-                ? Verbs.Agreement.AddTo(
+                ? Commands.Agreement.AddTo(
                     new() { ["says"] = Of(asked.Answer!.Value.Result) },
                     outcome.View,
                     outcome.Sequence,

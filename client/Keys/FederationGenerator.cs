@@ -15,7 +15,7 @@ internal static class FederationGenerator
     /// <param name="found">Makes the founding document.</param>
     /// <exception cref="UsageException">There are not enough ports.</exception>
     /// <exception cref="IOException">The folder is not empty, or cannot be written.</exception>
-    public static VerbResult MakeAll(
+    public static CommandOutput MakeAll(
         DirectoryInfo root,
         ReplicaAddress[] addresses,
         int httpPort,
@@ -47,15 +47,15 @@ internal static class FederationGenerator
             WriteClient(Path.Combine(root.FullName, client), clientKey, file);
             var json = KeyDescription.JsonOf(file);
             (json["folder"], json["client"]) = (root.FullName, client);
-            return VerbResult.Done(
+            return CommandOutput.Done(
                 [
                     .. KeyDescription.LinesOf(file),
                     "",
                     $"{root}/{ConfigFolder.Cluster} is public. Each member has a folder of its name there, and {root}/{client} is a first client.",
                     "This machine has seen all private keys, so this is for trials. In production each organisation runs 'keys member'.",
-                    $"Each silo starts with: {Commands.Silo} -- --config {root}/{members[0].File.Name}",
-                    $"To start all on this machine: {Commands.Console} cluster start {root}",
-                    $"A client connects with: {Commands.Console} --config {root}/{client} status",
+                    $"Each silo starts with: {LaunchCommands.Silo} -- --config {root}/{members[0].File.Name}",
+                    $"To start all on this machine: {LaunchCommands.Console} cluster start {root}",
+                    $"A client connects with: {LaunchCommands.Console} --config {root}/{client} status",
                 ],
                 json
             );
@@ -74,7 +74,7 @@ internal static class FederationGenerator
     /// <param name="httpPort">The port of its HTTP API.</param>
     /// <param name="cluster">The cluster that it will join; null if it founds one.</param>
     /// <exception cref="IOException">The folder is not empty, or cannot be written.</exception>
-    public static VerbResult MakeMember(
+    public static CommandOutput MakeMember(
         DirectoryInfo folder,
         string name,
         ReplicaAddress address,
@@ -90,7 +90,7 @@ internal static class FederationGenerator
         if (cluster is not null)
             KeyFolder.WritePublic(Path.Combine(folder.FullName, ConfigFolder.Cluster), cluster.ToJson());
         var path = Path.Combine(folder.ToString(), ConfigFolder.Member);
-        return VerbResult.Done(
+        return CommandOutput.Done(
             [
                 .. KeyDescription.LinesOf(keys.File.ToMember()),
                 $"Publish {path}, and tell the others these fingerprints in another way. All other files in {folder} are private.",
@@ -112,7 +112,7 @@ internal static class FederationGenerator
     /// <param name="folder">The member's folder.</param>
     /// <param name="adminKey">The file of its administrator's key.</param>
     /// <exception cref="InvalidDataException">The document does not have the member as its own file describes it.</exception>
-    public static VerbResult Sign(FileInfo[] copies, string folder, string adminKey)
+    public static CommandOutput Sign(FileInfo[] copies, string folder, string adminKey)
     {
         var own = MemberFile.Load(Path.Combine(folder, ConfigFolder.Member));
         var file = copies
@@ -140,7 +140,7 @@ internal static class FederationGenerator
         if (file.Unsigned is [])
             Install(file, copies[0].DirectoryName!, folder);
         file.Save(copies[0].FullName);
-        return VerbResult.Done(
+        return CommandOutput.Done(
             [
                 .. KeyDescription.LinesOf(file),
                 file.Unsigned is []
@@ -156,7 +156,7 @@ internal static class FederationGenerator
     /// <param name="name">The name of the client.</param>
     /// <param name="cluster">The file of the cluster; null if the client gets it in another way.</param>
     /// <exception cref="IOException">The folder already has a key.</exception>
-    public static VerbResult MakeClient(DirectoryInfo folder, string name, ClusterFile? cluster)
+    public static CommandOutput MakeClient(DirectoryInfo folder, string name, ClusterFile? cluster)
     {
         using var key = KeyPair.Create();
         WriteClient(folder.FullName, key, cluster);
@@ -170,7 +170,7 @@ internal static class FederationGenerator
             ["line"] = line,
         };
         string[] needed = cluster is null ? [$"The folder also needs the cluster's {ConfigFolder.Cluster}."] : [];
-        return VerbResult.Done(
+        return CommandOutput.Done(
             [
                 $"made {Path.Combine(folder.ToString(), ConfigFolder.ClientKey)}, the private key of the client {name}. Only the client may have it",
                 "If the cluster serves only listed clients, somebody who is in its cluster file must allow this one with 'keys allow' and this line:",

@@ -6,7 +6,7 @@ using OrleansPbft.Cryptography;
 namespace OrleansPbft.ClientConsole.Keys;
 
 /// <summary>The options with which the founders of a cluster choose everything but its members.</summary>
-/// <param name="defaultServices">Says what the verb does without --service; null if it takes the built-in ones.</param>
+/// <param name="defaultServices">Says what the command does without --service; null if it takes the built-in ones.</param>
 internal sealed class FoundingOptions(string? defaultServices = null)
 {
     private const string BuiltInServices = "KeyValueStore,Counter";
@@ -117,10 +117,10 @@ internal sealed class FoundingOptions(string? defaultServices = null)
         }
     }
 
-    public void AddTo(Command verb)
+    public void AddTo(Command command)
     {
         foreach (var option in Options)
-            verb.Add(option);
+            command.Add(option);
     }
 
     /// <summary>Makes the founding document that the command line describes.</summary>

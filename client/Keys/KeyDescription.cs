@@ -18,7 +18,7 @@ internal static class KeyDescription
 
     /// <summary>Describes a file, or the files in a folder.</summary>
     /// <exception cref="FileNotFoundException">There is nothing to describe.</exception>
-    public static VerbResult Describe(string path)
+    public static CommandOutput Describe(string path)
     {
         string[] files =
             Directory.Exists(path) ? [.. Known.Select(name => Path.Combine(path, name)).Where(File.Exists)]
@@ -42,7 +42,7 @@ internal static class KeyDescription
             json.Add((JsonNode)details);
         }
 
-        return VerbResult.Done(lines, new() { ["files"] = json });
+        return CommandOutput.Done(lines, new() { ["files"] = json });
     }
 
     /// <summary>Says everything that a founder signs, or that applies in the file's last epoch.</summary>

@@ -45,7 +45,7 @@ internal sealed class MemberKeys : IDisposable
         };
         KeyFolder.WritePublic(
             Path.Combine(folder, ConfigFolder.Settings),
-            settings.ToJsonString(VerbResult.Indented) + "\n"
+            settings.ToJsonString(CommandOutput.Indented) + "\n"
         );
     }
 

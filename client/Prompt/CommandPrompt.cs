@@ -1,7 +1,7 @@
 namespace OrleansPbft.ClientConsole.Prompt;
 
 /// <summary>
-/// Reads lines and runs each as a verb with its arguments. On a terminal there are history, editing and completion.
+/// Reads lines and runs each as a command with its arguments. On a terminal there are history, editing and completion.
 /// </summary>
 /// <param name="io">The console.</param>
 /// <param name="cluster">The name of the cluster, to show before each line.</param>
@@ -26,7 +26,7 @@ internal sealed class CommandPrompt(
     {
         if (io.ReadsTerminal)
         {
-            await io.Output.WriteLineAsync("'help' lists the verbs, Tab completes, and 'exit' leaves.");
+            await io.Output.WriteLineAsync("'help' lists the commands, Tab completes, and 'exit' leaves.");
         }
 
         var terminal = io.ReadsTerminal

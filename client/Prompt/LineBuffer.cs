@@ -118,7 +118,7 @@ internal sealed class LineBuffer(LineHistory history, Func<string, Completions> 
                 Search = new(history);
                 break;
             case ConsoleKey.L:
-                return LineState.EditingAlone;
+                return LineState.ClearScreen;
             case ConsoleKey.J or ConsoleKey.M:
                 return LineState.Complete;
             case ConsoleKey.I:

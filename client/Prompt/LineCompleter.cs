@@ -3,8 +3,8 @@ using System.CommandLine.Completions;
 
 namespace OrleansPbft.ClientConsole.Prompt;
 
-/// <summary>Completes verbs, options, and the known values of arguments and options.</summary>
-/// <param name="root">The console's command, with all verbs.</param>
+/// <summary>Completes commands, options, and the known values of arguments and options.</summary>
+/// <param name="root">The console's command, with all commands.</param>
 /// <param name="promptWords">The words that work only at the prompt.</param>
 internal sealed class LineCompleter(Command root, IReadOnlyList<string> promptWords)
 {
@@ -23,10 +23,10 @@ internal sealed class LineCompleter(Command root, IReadOnlyList<string> promptWo
     public static bool TakesValue(Option option) =>
         option.Arity.MaximumNumberOfValues > 0 && option.ValueType != typeof(bool);
 
-    /// <summary>Lists the visible options of a verb, its own first.</summary>
-    public static IEnumerable<Option> OptionsOf(Command root, Command verb) =>
-        verb
-            .Options.Concat(verb == root ? [] : root.Options.Where(static option => option.Recursive))
+    /// <summary>Lists the visible options of a command, its own first.</summary>
+    public static IEnumerable<Option> OptionsOf(Command root, Command command) =>
+        command
+            .Options.Concat(command == root ? [] : root.Options.Where(static option => option.Recursive))
             .Where(static option => !option.Hidden);
 
     /// <summary>Lists the values that are currently known for an argument or option.</summary>
@@ -42,9 +42,9 @@ internal sealed class LineCompleter(Command root, IReadOnlyList<string> promptWo
     private IEnumerable<string> Candidates(IReadOnlyList<string> words, string typed)
     {
         if (words is [Help, ..])
-            return VerbAt(words.Skip(1))
-                .Subcommands.Where(static verb => !verb.Hidden)
-                .Select(static verb => verb.Name);
+            return CommandAt(words.Skip(1))
+                .Subcommands.Where(static command => !command.Hidden)
+                .Select(static command => command.Name);
         var place = Walk(words);
         if (place.Awaiting is { } awaiting)
             return ValuesOf(awaiting);
@@ -52,26 +52,26 @@ internal sealed class LineCompleter(Command root, IReadOnlyList<string> promptWo
         {
             var equals = typed.IndexOf('=', StringComparison.Ordinal);
             if (equals < 0)
-                return OptionsOf(root, place.Verb)
+                return OptionsOf(root, place.Command)
                     .Select(static option => option.Name)
                     .Except(place.Given, StringComparer.Ordinal);
-            var named = FindOption(place.Verb, typed[..equals]);
+            var named = FindOption(place.Command, typed[..equals]);
             return named is null ? [] : ValuesOf(named).Select(value => $"{typed[..equals]}={value}");
         }
 
-        var verbs =
+        var commands =
             place.Arguments == 0
-                ? place.Verb.Subcommands.Where(static verb => !verb.Hidden).Select(static verb => verb.Name)
+                ? place.Command.Subcommands.Where(static command => !command.Hidden).Select(static command => command.Name)
                 : [];
         if (words.Count == 0)
-            verbs = verbs.Concat(promptWords);
-        if (place.Verb.Arguments.ElementAtOrDefault(place.Arguments) is not { } argument)
-            return verbs;
-        return verbs.Concat(ValuesOf(argument, root.Parse(words, ConsoleProgram.Parser).GetCompletionContext()));
+            commands = commands.Concat(promptWords);
+        if (place.Command.Arguments.ElementAtOrDefault(place.Arguments) is not { } argument)
+            return commands;
+        return commands.Concat(ValuesOf(argument, root.Parse(words, ConsoleProgram.Parser).GetCompletionContext()));
     }
 
-    private Command VerbAt(IEnumerable<string> words) =>
-        words.Aggregate(root, static (verb, word) => verb.Subcommands.FirstOrDefault(sub => sub.Name == word) ?? verb);
+    private Command CommandAt(IEnumerable<string> words) =>
+        words.Aggregate(root, static (command, word) => command.Subcommands.FirstOrDefault(sub => sub.Name == word) ?? command);
 
     private Place Walk(IReadOnlyList<string> words)
     {
@@ -86,7 +86,7 @@ internal sealed class LineCompleter(Command root, IReadOnlyList<string> promptWo
             {
                 place.IsPastOptions = true;
             }
-            else if (!place.IsPastOptions && FindOption(place.Verb, word.Split('=')[0]) is { } option)
+            else if (!place.IsPastOptions && FindOption(place.Command, word.Split('=')[0]) is { } option)
             {
                 if (!option.AllowMultipleArgumentsPerToken && option.Arity.MaximumNumberOfValues <= 1)
                     place.Given.Add(option.Name);
@@ -95,10 +95,10 @@ internal sealed class LineCompleter(Command root, IReadOnlyList<string> promptWo
             }
             else if (
                 place.Arguments == 0
-                && place.Verb.Subcommands.FirstOrDefault(verb => verb.Name == word) is { } verb
+                && place.Command.Subcommands.FirstOrDefault(command => command.Name == word) is { } command
             )
             {
-                place.Verb = verb;
+                place.Command = command;
             }
             else
             {
@@ -109,17 +109,17 @@ internal sealed class LineCompleter(Command root, IReadOnlyList<string> promptWo
         return place;
     }
 
-    private Option? FindOption(Command verb, string word) =>
+    private Option? FindOption(Command command, string word) =>
         word.StartsWith('-')
-            ? OptionsOf(root, verb).FirstOrDefault(option => option.Name == word || option.Aliases.Contains(word))
+            ? OptionsOf(root, command).FirstOrDefault(option => option.Name == word || option.Aliases.Contains(word))
             : null;
 
     /// <summary>A place in a command line.</summary>
-    private sealed class Place(Command verb)
+    private sealed class Place(Command command)
     {
-        public Command Verb { get; set; } = verb;
+        public Command Command { get; set; } = command;
 
-        /// <summary>How many arguments of the verb were given.</summary>
+        /// <summary>How many arguments of the command were given.</summary>
         public int Arguments { get; set; }
 
         /// <summary>The option whose value comes next.</summary>

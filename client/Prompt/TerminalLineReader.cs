@@ -44,7 +44,7 @@ internal sealed class TerminalLineReader(
                         if (_history.Add(line.Text.TrimEnd()))
                             file.Append(line.Text.TrimEnd());
                         return line.Text;
-                    case LineState.EditingAlone:
+                    case LineState.ClearScreen:
                         output.Unescaped.Write(ClearScreen);
                         break;
                     case LineState.Abandoned:

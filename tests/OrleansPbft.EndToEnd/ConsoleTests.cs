@@ -21,26 +21,26 @@ public sealed class ConsoleTests(SiloFixture fixture) : IClassFixture<SiloFixtur
     }
 
     [Fact]
-    public async Task Every_verb_returns_the_exit_code_of_its_outcome()
+    public async Task Every_command_returns_the_exit_code_of_its_outcome()
     {
-        Assert.Equal(3, (await RunAsync("get", "console/verbs")).ExitCode);
-        Assert.Equal(0, (await RunAsync("cas", "console/verbs", "0", "7")).ExitCode);
-        Assert.Equal(4, (await RunAsync("cas", "console/verbs", "0", "8")).ExitCode);
-        Assert.Equal(0, (await RunAsync("incr", "console/verbs", "-9")).ExitCode);
+        Assert.Equal(3, (await RunAsync("get", "console/commands")).ExitCode);
+        Assert.Equal(0, (await RunAsync("cas", "console/commands", "0", "7")).ExitCode);
+        Assert.Equal(4, (await RunAsync("cas", "console/commands", "0", "8")).ExitCode);
+        Assert.Equal(0, (await RunAsync("incr", "console/commands", "-9")).ExitCode);
         Assert.Contains(
-            "console/verbs = -2",
-            (await RunAsync("list", "console/verbs")).Output,
+            "console/commands = -2",
+            (await RunAsync("list", "console/commands")).Output,
             StringComparison.Ordinal
         );
-        Assert.Equal(0, (await RunAsync("put", "console/verbs", "word")).ExitCode);
-        Assert.Equal(4, (await RunAsync("incr", "console/verbs")).ExitCode);
-        Assert.Equal(0, (await RunAsync("delete", "console/verbs")).ExitCode);
-        Assert.Equal(3, (await RunAsync("delete", "console/verbs")).ExitCode);
+        Assert.Equal(0, (await RunAsync("put", "console/commands", "word")).ExitCode);
+        Assert.Equal(4, (await RunAsync("incr", "console/commands")).ExitCode);
+        Assert.Equal(0, (await RunAsync("delete", "console/commands")).ExitCode);
+        Assert.Equal(3, (await RunAsync("delete", "console/commands")).ExitCode);
         Assert.Equal(1, (await RunAsync("put", "control\ncharacter", "x")).ExitCode);
         Assert.Equal(1, (await RunAsync("submit", "zw==")).ExitCode);
         Assert.Equal(0, (await RunAsync("status")).ExitCode);
-        Assert.Equal(2, (await RunAsync("put", "console/verbs")).ExitCode);
-        Assert.Equal(2, (await RunAsync("put", "console/verbs", new string('v', 70_000))).ExitCode);
+        Assert.Equal(2, (await RunAsync("put", "console/commands")).ExitCode);
+        Assert.Equal(2, (await RunAsync("put", "console/commands", new string('v', 70_000))).ExitCode);
     }
 
     [Fact]

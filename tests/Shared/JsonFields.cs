@@ -4,7 +4,7 @@ using System.Text.RegularExpressions;
 namespace OrleansPbft.Tests;
 
 /// <summary>
-/// The members of each verb's JSON: those that docs/reference/console.md lists, and those that a document really has.
+/// The members of each command's JSON: those that docs/reference/console.md lists, and those that a document really has.
 /// </summary>
 /// <remarks>
 /// A row: | `put`, `cas` | `key`, `items[].{key,version?}`, `errors.*` |. A question mark: may be missing. A star:
@@ -12,15 +12,15 @@ namespace OrleansPbft.Tests;
 /// </remarks>
 internal static partial class JsonFields
 {
-    /// <summary>The members that the page lists, by verb.</summary>
+    /// <summary>The members that the page lists, by command.</summary>
     public static IReadOnlyDictionary<string, string[]> Documented { get; } = Read();
 
     /// <summary>
-    /// The differences between a verb's document and the page, one for each line; empty if there are none.
+    /// The differences between a command's document and the page, one for each line; empty if there are none.
     /// </summary>
-    public static IReadOnlyList<string> Problems(string verb, JsonElement json)
+    public static IReadOnlyList<string> Problems(string command, JsonElement json)
     {
-        var documented = Documented[verb];
+        var documented = Documented[command];
         var names = documented.Select(static one => one.TrimEnd('?')).ToArray();
         var actual = new SortedSet<string>(StringComparer.Ordinal);
         // Null, or an array or object without members, so nothing can be below.
@@ -28,10 +28,10 @@ internal static partial class JsonFields
         Walk(json, "", actual, empty);
         return
         [
-            .. actual.Where(path => !IsDocumented(path)).Select(path => $"{verb}: {path} is not documented"),
+            .. actual.Where(path => !IsDocumented(path)).Select(path => $"{command}: {path} is not documented"),
             .. documented
                 .Where(path => !path.EndsWith('?') && !IsThere(path))
-                .Select(path => $"{verb}: {path} is documented and not there"),
+                .Select(path => $"{command}: {path} is documented and not there"),
         ];
 
         bool IsDocumented(string path) =>
@@ -87,15 +87,15 @@ internal static partial class JsonFields
         var isInTable = false;
         foreach (var line in File.ReadLines(Path.Combine(Repository.Root, "docs", "reference", "console.md")))
         {
-            if (line.StartsWith("| verb | members |", StringComparison.Ordinal))
+            if (line.StartsWith("| command | members |", StringComparison.Ordinal))
                 isInTable = true;
             else if (!line.StartsWith('|'))
                 isInTable = false;
-            if (!isInTable || line.Split('|') is not [_, var verbs, var members, ..])
+            if (!isInTable || line.Split('|') is not [_, var commands, var members, ..])
                 continue;
             string[] paths = [.. Code().Matches(members).SelectMany(static match => Expand(match.Groups[1].Value))];
-            foreach (Match verb in Code().Matches(verbs))
-                documented.Add(verb.Groups[1].Value, paths);
+            foreach (Match command in Code().Matches(commands))
+                documented.Add(command.Groups[1].Value, paths);
         }
 
         return documented;

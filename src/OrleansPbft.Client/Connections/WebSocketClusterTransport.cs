@@ -356,7 +356,7 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
             {
                 _state = TransportState.Disconnected;
                 _problem = _tls is null
-                    ? $"The connection to {Name} was lost. Is the silo still running? Start one: {Commands.Silo}"
+                    ? $"The connection to {Name} was lost. Is the silo still running? Start one: {LaunchCommands.Silo}"
                     : $"The connection to {Name} was lost.";
             }
         }

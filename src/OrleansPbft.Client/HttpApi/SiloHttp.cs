@@ -150,7 +150,7 @@ internal static class SiloHttp
 
     /// <summary>The message when nobody listens at an address.</summary>
     public static string NobodyAt(Uri endpoint) =>
-        $"No cluster answers at {endpoint.GetLeftPart(UriPartial.Authority)}. Start one: {Commands.Silo}";
+        $"No cluster answers at {endpoint.GetLeftPart(UriPartial.Authority)}. Start one: {LaunchCommands.Silo}";
 }
 
 /// <summary>The members of a silo's problem details (RFC 9457) that clients read.</summary>

@@ -216,8 +216,8 @@ internal sealed class MemberHost(
     private string DeclareLost =>
         (
             _links is null
-                ? $"{Commands.Console} --endpoint ANOTHER-SILO members declare-lost --folder {folder.Path}"
-                : $"{Commands.Console} --config {folder.Path} members declare-lost"
+                ? $"{LaunchCommands.Console} --endpoint ANOTHER-SILO members declare-lost --folder {folder.Path}"
+                : $"{LaunchCommands.Console} --config {folder.Path} members declare-lost"
         )
         + (
             options.Value.JournalDirectory == folder.PathOf(ConfigFolder.Journals)

@@ -71,7 +71,7 @@ internal sealed class ReplicaFolder
         if (!Directory.Exists(path))
         {
             problems.Add(
-                $"There is no folder '{path}'. '{Commands.Console} keys init' makes one for each organisation."
+                $"There is no folder '{path}'. '{LaunchCommands.Console} keys init' makes one for each organisation."
             );
             return null;
         }

@@ -35,7 +35,7 @@ internal sealed class SingleSiloCheck(
     private static string DescribeRefusal(SiloAddress other) =>
         $"AddPbft() without a folder keeps all replicas on this silo, but the Orleans cluster also has the silo {other.Endpoint}. "
         + "Each silo would have a state of its own. Run one silo, also in a TestCluster. "
-        + $"Or give each silo one replica with AddPbft(folder): '{Commands.Console} keys init --access Open' makes the folders.";
+        + $"Or give each silo one replica with AddPbft(folder): '{LaunchCommands.Console} keys init --access Open' makes the folders.";
 
     /// <returns>All silos in the table: this one, and those that are gone.</returns>
     private async Task<HashSet<SiloAddress>> RequireAloneAsync(CancellationToken cancellationToken)

@@ -91,8 +91,8 @@ internal static class Announcement
             : null;
         text.AppendLine(
             example is null ? "Serving. Ctrl-C stops."
-            : self is null ? $"Serving. Ctrl-C stops. Try: {Commands.Console} {example}{where}"
-            : $"Serving. Ctrl-C stops. Clients connect to all replicas: {Commands.Console} --config cluster/client {example}"
+            : self is null ? $"Serving. Ctrl-C stops. Try: {LaunchCommands.Console} {example}{where}"
+            : $"Serving. Ctrl-C stops. Clients connect to all replicas: {LaunchCommands.Console} --config cluster/client {example}"
         );
         return text.ToString();
     }

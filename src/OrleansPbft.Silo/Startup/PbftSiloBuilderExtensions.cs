@@ -245,7 +245,7 @@ public static class PbftSiloBuilderExtensions
                 typeof(PbftOptions),
                 [
                     $"The cluster of {folder.Path} serves listed clients only, which needs a federation. "
-                        + $"Make new folders with: {Commands.Console} keys init --access Open",
+                        + $"Make new folders with: {LaunchCommands.Console} keys init --access Open",
                 ]
             );
         }

@@ -163,7 +163,7 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
         string[] joining = change.Newcomer is { } newcomer
             ? [federation.PathOf($"replica-{newcomer}", ConfigFolder.Member)]
             : [];
-        var verb =
+        var command =
             leaving is [] ? "add"
             : joining is [] ? "remove"
             : "replace";
@@ -178,7 +178,7 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
                 if (listed.GetProperty("epoch").GetInt64() > epoch)
                     return null;
                 if (listed.GetProperty("proposals").EnumerateArray().ToArray() is not [var proposal])
-                    return $"Recovery: {change} is not proposed: {await AdministerAsync(staying[0], ["members", verb, .. leaving, .. joining])}";
+                    return $"Recovery: {change} is not proposed: {await AdministerAsync(staying[0], ["members", command, .. leaving, .. joining])}";
                 var approvals = proposal.GetProperty("approvals").Deserialize<string[]>()!;
                 foreach (var member in staying.Except(approvals).Take(round.Quorum - approvals.Length))
                     await AdministerAsync(member, "proposals", "approve", proposal.GetProperty("id").GetString()!);

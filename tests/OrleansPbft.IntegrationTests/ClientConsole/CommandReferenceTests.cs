@@ -24,12 +24,12 @@ public sealed class CommandReferenceTests
 
             `pbft` is the installed tool. In this repository, write `dotnet run --project client --` instead. [The console](console.md) explains the output, with examples.
 
-            These options work with every verb, before or after it:
+            These options work with every command, before or after it:
 
             """
         );
         AppendTable(page, Root);
-        foreach (var (name, command) in Verbs(Root, "pbft"))
+        foreach (var (name, command) in Commands(Root, "pbft"))
         {
             page.Append($"\n## {name}\n\n{Escape(command.Description)}\n");
             if (command.Arguments.Count > 0)
@@ -44,20 +44,20 @@ public sealed class CommandReferenceTests
     }
 
     [Fact]
-    public void Every_verb_argument_and_option_has_a_description() =>
+    public void Every_command_argument_and_option_has_a_description() =>
         Assert.Empty(
-            Verbs(Root, "pbft")
-                .SelectMany(static verb =>
-                    ((Symbol[])[verb.Command, .. verb.Command.Arguments, .. verb.Command.Options])
+            Commands(Root, "pbft")
+                .SelectMany(static command =>
+                    ((Symbol[])[command.Command, .. command.Command.Arguments, .. command.Command.Options])
                         .Where(static symbol => string.IsNullOrEmpty(symbol.Description))
-                        .Select(symbol => $"{verb.Name}: {symbol.Name}")
+                        .Select(symbol => $"{command.Name}: {symbol.Name}")
                 )
         );
 
-    private static IEnumerable<(string Name, Command Command)> Verbs(Command parent, string prefix) =>
+    private static IEnumerable<(string Name, Command Command)> Commands(Command parent, string prefix) =>
         parent
-            .Subcommands.Where(static verb => !verb.Hidden)
-            .SelectMany(verb => Verbs(verb, $"{prefix} {verb.Name}").Prepend(($"{prefix} {verb.Name}", verb)));
+            .Subcommands.Where(static command => !command.Hidden)
+            .SelectMany(command => Commands(command, $"{prefix} {command.Name}").Prepend(($"{prefix} {command.Name}", command)));
 
     private static void AppendTable(StringBuilder page, Command command)
     {

@@ -37,7 +37,7 @@ public sealed class ConsoleIoTests
             WantsColour = wantsColour,
         };
 
-        await VerbResult.Error(ExitCode.Failure, "failed", "It failed.").WriteAsync(io, asJson: false);
+        await CommandOutput.Error(ExitCode.Failure, "failed", "It failed.").WriteAsync(io, asJson: false);
 
         Assert.Equal(written, errors.ToString());
     }
@@ -67,7 +67,7 @@ public sealed class ConsoleIoTests
             OutputBytes = () => bytes,
         };
 
-        await (VerbResult.Done([], []) with { Raw = System.Text.Encoding.UTF8.GetBytes(value) }).WriteAsync(
+        await (CommandOutput.Done([], []) with { Raw = System.Text.Encoding.UTF8.GetBytes(value) }).WriteAsync(
             io,
             asJson: false
         );

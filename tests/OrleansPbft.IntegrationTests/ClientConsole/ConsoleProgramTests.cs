@@ -67,7 +67,7 @@ public sealed class ConsoleProgramTests
     [InlineData("status --watch")]
     [InlineData("bench")]
     [InlineData("demo lie")]
-    public async Task Without_a_silo_every_verb_says_in_one_line_how_to_start_one(string line)
+    public async Task Without_a_silo_every_command_says_in_one_line_how_to_start_one(string line)
     {
         var (exitCode, output, errors) = await RunAsync([.. line.Split(' '), Nowhere]);
 
@@ -100,7 +100,7 @@ public sealed class ConsoleProgramTests
     }
 
     [Fact]
-    public async Task Help_names_every_verb_and_every_exit_code()
+    public async Task Help_names_every_command_and_every_exit_code()
     {
         var (exitCode, output, _) = await RunAsync(["--help"]);
 
@@ -121,7 +121,7 @@ public sealed class ConsoleProgramTests
                     "cost",
                     "completion",
                 ],
-            verb => Assert.Contains($"\n  {verb} ", output, StringComparison.Ordinal)
+            command => Assert.Contains($"\n  {command} ", output, StringComparison.Ordinal)
         );
         Assert.Contains(
             "3 not found, 4 conflict, 5 no quorum in time, 6 busy, 7 degraded",
@@ -131,7 +131,7 @@ public sealed class ConsoleProgramTests
     }
 
     [Fact]
-    public async Task The_word_help_explains_a_verb() =>
+    public async Task The_word_help_explains_a_command() =>
         Assert.Equal(await RunAsync(["bench", "--help"]), await RunAsync(["help", "bench"]));
 
     [Fact]

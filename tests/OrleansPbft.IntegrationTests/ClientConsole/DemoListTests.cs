@@ -6,7 +6,7 @@ namespace OrleansPbft.ClientConsole.Tests;
 public sealed class DemoListTests
 {
     [Fact]
-    public async Task The_demo_verb_without_a_scenario_lists_all_scenarios()
+    public async Task The_demo_command_without_a_scenario_lists_all_scenarios()
     {
         var text = await ConsoleRun.OfAsync("demo");
         var json = await ConsoleRun.OfAsync("demo", "--json");

@@ -1,7 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using OrleansPbft.Client;
-using OrleansPbft.ClientConsole.Verbs;
+using OrleansPbft.ClientConsole.Commands;
 using static OrleansPbft.ClientConsole.Tests.StatusDocuments;
 
 namespace OrleansPbft.ClientConsole.Tests;
@@ -102,7 +102,7 @@ public sealed class DoctorTests
                 }
             );
 
-        AssertWarning(DoctorVerb.Describe(Status([.. replicas])), "quota", cause);
+        AssertWarning(DoctorCommand.Describe(Status([.. replicas])), "quota", cause);
     }
 
     [Theory]
@@ -172,7 +172,7 @@ public sealed class DoctorTests
         var others = Enumerable.Range(0, 3).Select(id => Healthy(id) with { AgreedTime = time });
         var ahead = Healthy(3) with { LastExecuted = 9, AgreedTime = time.AddSeconds(seconds) };
 
-        AssertWarning(DoctorVerb.Describe(Status([.. others, ahead])), "history", cause);
+        AssertWarning(DoctorCommand.Describe(Status([.. others, ahead])), "history", cause);
     }
 
     [Fact]
@@ -246,7 +246,7 @@ public sealed class DoctorTests
     {
         var unready = Healthy(0).Health! with { IsReady = false, Detail = "It has no quorum." };
 
-        var result = DoctorVerb.Describe(
+        var result = DoctorCommand.Describe(
             Status(
                 Healthy(0) with
                 {
@@ -277,7 +277,7 @@ public sealed class DoctorTests
         };
         var own = Healthy(0).Health! with { FaultTolerance = 0, IsSafeToStop = false, Peers = [peer] };
 
-        var result = DoctorVerb.Describe(Status(Healthy(0) with { Health = own }));
+        var result = DoctorCommand.Describe(Status(Healthy(0) with { Health = own }));
 
         AssertWarning(result, "clock", "The clock of replica 2 is 5 min ahead");
         Assert.EndsWith("This one is not safe to stop.", result.Text, StringComparison.Ordinal);
@@ -345,17 +345,17 @@ public sealed class DoctorTests
             },
         };
 
-    private static VerbResult Examine(Func<ReplicaStatusDocument, ReplicaStatusDocument> changeLast) =>
-        DoctorVerb.Describe(Status(Healthy(0), Healthy(1), Healthy(2), changeLast(Healthy(3))));
+    private static CommandOutput Examine(Func<ReplicaStatusDocument, ReplicaStatusDocument> changeLast) =>
+        DoctorCommand.Describe(Status(Healthy(0), Healthy(1), Healthy(2), changeLast(Healthy(3))));
 
-    private static VerbResult ExamineHealth(Func<ReplicaHealthDocument, ReplicaHealthDocument> changeLast) =>
+    private static CommandOutput ExamineHealth(Func<ReplicaHealthDocument, ReplicaHealthDocument> changeLast) =>
         Examine(one => one with { Health = changeLast(one.Health!) });
 
-    private static string[] CodesOf(VerbResult result) =>
+    private static string[] CodesOf(CommandOutput result) =>
         [.. result.Json["findings"]!.AsArray().Select(static one => (string)one!["code"]!)];
 
     /// <summary>Asserts that there is exactly this warning, or none if <paramref name="cause"/> is null.</summary>
-    private static void AssertWarning(VerbResult result, string code, string? cause)
+    private static void AssertWarning(CommandOutput result, string code, string? cause)
     {
         Assert.Equal(cause is null ? [] : [code], CodesOf(result));
         Assert.Equal(cause is null ? ExitCode.Done : ExitCode.Degraded, result.ExitCode);

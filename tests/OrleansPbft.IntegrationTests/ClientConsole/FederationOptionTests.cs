@@ -3,7 +3,7 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.ClientConsole.Tests;
 
-/// <summary>--config: a folder instead of a silo's address, and the verbs that do not accept it.</summary>
+/// <summary>--config: a folder instead of a silo's address, and the commands that do not accept it.</summary>
 public sealed class FederationOptionTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("orleanspbft-config-").FullName;
@@ -14,7 +14,7 @@ public sealed class FederationOptionTests : IDisposable
     [InlineData("Give only one of them", "put a b --config x --endpoint http://127.0.0.1:1")]
     [InlineData("only with a single silo", "fault list --config x")]
     [InlineData("only with a single silo", "demo lie --config x")]
-    public async Task Verbs_and_options_that_do_not_work_with_config_are_refused(string reason, string line)
+    public async Task Commands_and_options_that_do_not_work_with_config_are_refused(string reason, string line)
     {
         var run = await ConsoleRun.OfAsync(line.Split(' '));
 

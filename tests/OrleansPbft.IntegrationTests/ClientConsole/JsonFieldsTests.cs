@@ -7,7 +7,7 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.ClientConsole.Tests;
 
 /// <summary>
-/// The JSON of every verb has exactly the members that docs/reference/console.md lists, because programs depend on
+/// The JSON of every command has exactly the members that docs/reference/console.md lists, because programs depend on
 /// them.
 /// </summary>
 public sealed class JsonFieldsTests(TestCluster cluster) : IClassFixture<TestCluster>, IDisposable
@@ -36,7 +36,7 @@ public sealed class JsonFieldsTests(TestCluster cluster) : IClassFixture<TestClu
     [InlineData("demo SCENARIO", "demo four-steps")]
     [InlineData("demo SCENARIO", "demo generals --generals 4 --seed 1")]
     [InlineData("completion", "completion zsh")]
-    public async Task A_verb_answers_with_the_members_that_are_documented(string row, string line)
+    public async Task A_command_answers_with_the_members_that_are_documented(string row, string line)
     {
         var run = await RunAsync(line.Split(' '));
         AssertDocumented(
@@ -129,22 +129,22 @@ public sealed class JsonFieldsTests(TestCluster cluster) : IClassFixture<TestClu
     }
 
     [Fact]
-    public void Every_verb_has_documented_json_members()
+    public void Every_command_has_documented_json_members()
     {
         var root = ConsoleProgram.CreateRoot(
             new(new(TextWriter.Null), new(TextReader.Null, TextWriter.Null, TextWriter.Null))
         );
-        var verbs = root.Subcommands.SelectMany(static verb =>
-            verb.Subcommands.Count == 0 ? [verb.Name] : verb.Subcommands.Select(sub => $"{verb.Name} {sub.Name}")
+        var commands = root.Subcommands.SelectMany(static command =>
+            command.Subcommands.Count == 0 ? [command.Name] : command.Subcommands.Select(sub => $"{command.Name} {sub.Name}")
         );
 
-        Assert.All(verbs, static verb => Assert.Contains(verb, JsonFields.Documented));
+        Assert.All(commands, static command => Assert.Contains(command, JsonFields.Documented));
     }
 
     public void Dispose() => _directory.Delete(recursive: true);
 
-    private static void AssertDocumented(string verb, JsonElement json) =>
-        Assert.Empty(JsonFields.Problems(verb, json));
+    private static void AssertDocumented(string command, JsonElement json) =>
+        Assert.Empty(JsonFields.Problems(command, json));
 
     private Task<ConsoleRun> RunAsync(params string[] arguments) =>
         ConsoleRun.OfAsync([.. arguments, "--endpoint", cluster.Address, "--json"]);

@@ -42,7 +42,7 @@ public sealed class LineBufferTests
     {
         var line = Line();
 
-        Assert.Equal(LineState.EditingAlone, Type(line, "put a<^L>"));
+        Assert.Equal(LineState.ClearScreen, Type(line, "put a<^L>"));
         Assert.Equal("put a", line.Text);
     }
 

@@ -3,7 +3,7 @@ using OrleansPbft.ClientConsole.Prompt;
 namespace OrleansPbft.ClientConsole.Tests;
 
 /// <summary>
-/// What Tab offers at the prompt: the arguments that the verbs accept, and the names that this session has seen.
+/// What Tab offers at the prompt: the arguments that the commands accept, and the names that this session has seen.
 /// </summary>
 public sealed class LineCompleterTests
 {
@@ -63,12 +63,12 @@ public sealed class LineCompleterTests
         Assert.Equal("", new Completions(0, []).CommonBeginning);
     }
 
-    /// <summary>The console's verbs, and a session that has seen some names.</summary>
+    /// <summary>The console's commands, and a session that has seen some names.</summary>
     private sealed class ConsoleProgramFixture
     {
         public ConsoleProgramFixture()
         {
-            var context = new Verbs.VerbContext(
+            var context = new Commands.CommandContext(
                 new(TextWriter.Null),
                 new(TextReader.Null, TextWriter.Null, TextWriter.Null)
             );

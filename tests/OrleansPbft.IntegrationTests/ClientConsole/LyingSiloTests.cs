@@ -36,9 +36,9 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
     [InlineData("list lies/")]
     [InlineData("bench --clients 2 --bundle 4 --operations 16 --warmup 0")]
     [InlineData("demo four-steps")]
-    public async Task Text_from_a_lying_silo_is_shown_but_cannot_control_the_terminal(string verb)
+    public async Task Text_from_a_lying_silo_is_shown_but_cannot_control_the_terminal(string command)
     {
-        var run = await RunAsync(verb);
+        var run = await RunAsync(command);
 
         AssertHarmless(run);
         Assert.Contains("pwned", run.Output + run.Errors, StringComparison.Ordinal);
@@ -50,8 +50,8 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
     [InlineData("incr lies/told")]
     [InlineData("delete lies/none")]
     [InlineData("submit AA==")]
-    public async Task No_verb_lets_a_lying_silo_control_the_terminal(string verb) =>
-        AssertHarmless(await RunAsync(verb));
+    public async Task No_command_lets_a_lying_silo_control_the_terminal(string command) =>
+        AssertHarmless(await RunAsync(command));
 
     [Theory]
     [InlineData("status")]
@@ -64,9 +64,9 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
     [InlineData("get lies/told")]
     [InlineData("list lies/")]
     [InlineData("bench --clients 2 --bundle 4 --operations 16 --warmup 0")]
-    public async Task Json_keeps_the_text_of_a_lying_silo_but_cannot_control_the_terminal(string verb)
+    public async Task Json_keeps_the_text_of_a_lying_silo_but_cannot_control_the_terminal(string command)
     {
-        var run = await RunAsync($"{verb} --json");
+        var run = await RunAsync($"{command} --json");
 
         AssertHarmless(run);
         Assert.Contains(Lies.Text, TextsOf(run.Json));
@@ -78,7 +78,7 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
     [InlineData("phases --interval 0.1 --json")]
     [InlineData("events --follow")]
     [InlineData("events --follow --json")]
-    public async Task Watched_output_of_a_lying_silo_cannot_control_the_terminal(string verb)
+    public async Task Watched_output_of_a_lying_silo_cannot_control_the_terminal(string command)
     {
         using var stop = new CancellationTokenSource();
         // The answers before this question have been shown.
@@ -91,7 +91,7 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
             },
         };
 
-        var run = await RunAsync(verb, stop);
+        var run = await RunAsync(command, stop);
 
         AssertHarmless(run);
         Assert.Contains("pwned", run.Output, StringComparison.Ordinal);
@@ -100,11 +100,11 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
     [Theory]
     [InlineData("get lies/told")]
     [InlineData("get lies/told --json")]
-    public async Task A_silo_that_lies_about_its_keys_is_refused(string verb)
+    public async Task A_silo_that_lies_about_its_keys_is_refused(string command)
     {
         _cluster.Lies = new() { AboutKeys = true };
 
-        var run = await RunAsync(verb);
+        var run = await RunAsync(command);
 
         Assert.Equal(ExitCode.Failure, run.ExitCode);
         AssertHarmless(run);
@@ -183,10 +183,10 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
             _ => [],
         };
 
-    private Task<ConsoleRun> RunAsync(string verb, CancellationTokenSource? stop = null) =>
+    private Task<ConsoleRun> RunAsync(string command, CancellationTokenSource? stop = null) =>
         ConsoleRun.OfAsync(
             [
-                .. verb.Split(' ').Select(static word => word == "LIE" ? Lies.Text : word),
+                .. command.Split(' ').Select(static word => word == "LIE" ? Lies.Text : word),
                 "--endpoint",
                 _cluster.Address,
             ],

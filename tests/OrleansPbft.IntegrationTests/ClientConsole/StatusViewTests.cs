@@ -1,5 +1,5 @@
 using OrleansPbft.Client;
-using OrleansPbft.ClientConsole.Verbs;
+using OrleansPbft.ClientConsole.Commands;
 using static OrleansPbft.ClientConsole.Tests.StatusDocuments;
 
 namespace OrleansPbft.ClientConsole.Tests;

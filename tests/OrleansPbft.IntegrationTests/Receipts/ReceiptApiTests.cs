@@ -127,15 +127,15 @@ public sealed class ReceiptApiTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
             Assert.Equal((404, "no-ledger"), (status, problem.GetProperty("code").GetString()));
         }
 
-        string[][] verbs =
+        string[][] commands =
         [
             ["incr", "a", "--receipt", folder],
             ["receipt", "0"],
             ["history", "a"],
             ["audit", folder],
         ];
-        foreach (var verb in verbs)
-            await plain.RunAsync(verb).Fails("keeps no ledger");
+        foreach (var command in commands)
+            await plain.RunAsync(command).Fails("keeps no ledger");
         Assert.Throws<NotSupportedException>(plain.Client.WithReceipt);
         await Assert.ThrowsAsync<NotSupportedException>(() => plain.ProveAsync(0));
 

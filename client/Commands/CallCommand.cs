@@ -1,0 +1,136 @@
+using System.CommandLine;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using OrleansPbft.Client;
+
+namespace OrleansPbft.ClientConsole.Commands;
+
+/// <summary>call: calls a replicated grain, or lists all of them.</summary>
+internal static class CallCommand
+{
+    public static Command Create(CommandContext context)
+    {
+        var grain = new Argument<string?>("grain")
+        {
+            Description = "The grain, such as Account. Without it, all are listed.",
+            Arity = ArgumentArity.ZeroOrOne,
+        };
+        var key = new Argument<string?>("key") { Description = "The grain's key.", Arity = ArgumentArity.ZeroOrOne };
+        var method = new Argument<string?>("method") { Description = "What to call.", Arity = ArgumentArity.ZeroOrOne };
+        var arguments = new Argument<string[]>("arguments")
+        {
+            Description = "As text, or as JSON.",
+            Arity = ArgumentArity.ZeroOrMore,
+        };
+        var id = new Option<string?>("--id")
+        {
+            Description = "A name for this call. The same call with the same name within a day is executed only once.",
+            HelpName = "name",
+        };
+        grain.CompletionSources.Add(_ => context.KnownGrains().Select(static one => one.Name));
+        key.CompletionSources.Add(_ => context.Seen.Keys);
+        method.CompletionSources.Add(line =>
+            context
+                .KnownGrains()
+                .Where(one => one.Name == line.ParseResult.GetValue(grain))
+                .SelectMany(static one => one.Methods)
+                .Select(static one => one.Name)
+        );
+        var command = new Command("call", "Call a replicated grain.")
+        {
+            grain,
+            key,
+            method,
+            arguments,
+            id,
+            context.Receipt.Option,
+        };
+        context.SetAction(command, async (parse, cancelled) =>
+        {
+            if (
+                parse.GetValue(id) is not null
+                && context.Options is { OfPrompt: null } options
+                && options.TargetOf(parse) is { Folder: null, KeyPath: null }
+            )
+            {
+                throw new UsageException(
+                    "An id belongs to a key, and without --key or --config each start of the console has a new one. Use one of them, or the prompt."
+                );
+            }
+
+            var grains = await context.ConnectToGrainsAsync(parse, cancelled);
+            var known = context.Seen.Grains = await grains.DescribeAsync(cancelled);
+            if (parse.GetValue(grain) is not { } name)
+                return List(known);
+            var called = Find(known, name, parse.GetValue(method));
+            var words = parse.GetValue(arguments) ?? [];
+            if (
+                words.Length > called.Parameters.Length
+                || words.Length < called.Parameters.Count(static one => !one.IsOptional)
+            )
+                throw new UsageException(
+                    $"{name} has {called}, which takes {called.Parameters.Length} arguments, not {words.Length}."
+                );
+            var args = words.Zip(called.Parameters, static (word, parameter) => Read(word, parameter.Type)).ToArray();
+            var answer = await new GrainClient(context.Receipt.Track(grains.Client, parse)).AskAsync(
+                new(name, parse.GetRequiredValue(key)!, called.Name, args, parse.GetValue(id)),
+                called.IsReadOnly,
+                cancelled
+            );
+            context.Seen.SeeKey(parse.GetRequiredValue(key)!);
+            var result = JsonNode.Parse(answer.Value.GetRawText());
+            var shown =
+                answer.Value.ValueKind == JsonValueKind.String
+                    ? answer.Value.GetString()!
+                    : JsonSerializer.Serialize(result, CommandOutput.OneLine);
+            if (called.Result.Length == 0)
+                shown = "done";
+            var how = $"  {Agreement.Describe(answer.View, answer.Sequence, answer.Replicas)}";
+            var json = new JsonObject { ["result"] = result };
+            return CommandOutput.Done([shown, how], Agreement.AddTo(json, answer.View, answer.Sequence, answer.Replicas));
+        });
+        return command;
+    }
+
+    private static CommandOutput List(GrainContract[] grains)
+    {
+        var lines = grains.SelectMany(static grain =>
+            grain.Methods.Select(method =>
+                $"{grain.Name} KEY {method}{(method.IsReadOnly ? ", read-only" : "")}{(method.Name.Contains('(', StringComparison.Ordinal) ? $", as '{method.Name}'" : "")}"
+            )
+        );
+        return CommandOutput.Done(lines, new() { ["grains"] = JsonSerializer.SerializeToNode(grains, GrainClient.Json) });
+    }
+
+    private static MethodContract Find(GrainContract[] grains, string name, string? method)
+    {
+        var grain = grains.FirstOrDefault(one => one.Name == name)
+            ?? throw new UsageException(
+                $"There is no grain '{name}'.{Spelling.Question(name, grains.Select(static one => one.Name))} 'call' alone lists all."
+            );
+        if (method is null)
+            throw new UsageException(
+                $"Say which grain and what to call, such as: call {name} KEY {grain.Methods.FirstOrDefault()?.Name}"
+            );
+        return grain.Methods.FirstOrDefault(one => one.Name == method)
+            ?? throw new UsageException(
+                $"{name} has no method '{method}'.{Spelling.Question(method, grain.Methods.Select(static one => one.Name))} 'call' alone lists all."
+            );
+    }
+
+    /// <summary>Reads a word as JSON if that is possible and no text is wanted.</summary>
+    private static JsonElement Read(string word, string type)
+    {
+        if (type != "String")
+        {
+            try
+            {
+                return JsonElement.Parse(word);
+            }
+            catch (JsonException) // a date, the name of an enum, and the like
+            { }
+        }
+
+        return JsonSerializer.SerializeToElement(word);
+    }
+}

@@ -1,0 +1,290 @@
+using System.CommandLine;
+using System.Text.Json;
+using Microsoft.Extensions.Configuration;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+
+namespace OrleansPbft.ClientConsole.Commands;
+
+/// <summary>The options of commands that act for a member, and what these commands have in common.</summary>
+internal sealed class MemberOptions(CommandContext context)
+{
+    // Silos say within a moment that they are ready, so the last approver usually sees the outcome.
+    private const int Looks = 25;
+    private static readonly TimeSpan LookAfter = TimeSpan.FromMilliseconds(200);
+
+    private readonly Option<string?> _folder = new("--folder")
+    {
+        Description = "Your member's folder. By default that of --config.",
+        HelpName = "folder",
+    };
+    private readonly Option<string?> _adminKey = new("--admin-key")
+    {
+        Description = $"Your administrator's key. By default {ConfigFolder.AdminKey} in that folder.",
+        HelpName = "file",
+    };
+
+    /// <summary>Describes an open proposal.</summary>
+    public static IEnumerable<string> LinesOf(ProposalDocument proposal) =>
+        [
+            $"proposal {proposal.Id}",
+            .. proposal.Changes.Select(static line => $"  {line}"),
+            $"  approved by {string.Join(", ", proposal.Approvals)}; it needs {proposal.Needs}",
+        ];
+
+    /// <summary>Connects, and follows the cluster into its current epoch.</summary>
+    /// <exception cref="UsageException">It is a local cluster.</exception>
+    public static async Task<(ConfigurationClient Service, ClusterConfiguration Current)> ConnectAsync(
+        CommandContext context,
+        ParseResult parse,
+        CancellationToken cancelled
+    )
+    {
+        var client = await context.ConnectAsync(parse, cancelled);
+        if (client.Cluster.Configuration is not { } known)
+            throw new UsageException(
+                "A local cluster has no members. Give --config and a folder of a federation, or the --endpoint of an Orleans cluster."
+            );
+        var service = new ConfigurationClient(client, () => client.Cluster.Configuration!);
+        await service.ReadAsync(known.Members[0].Name, cancelled); // only the current epoch answers
+        return (service, client.Cluster.Configuration);
+    }
+
+    public void AddTo(Command command)
+    {
+        command.Add(_folder);
+        command.Add(_adminKey);
+    }
+
+    /// <exception cref="UsageException">No member's folder is named.</exception>
+    public string FolderOf(ParseResult parse) =>
+        (parse.GetValue(_folder) ?? context.Options.TargetOf(parse).Folder) is { } folder
+        && File.Exists(Path.Combine(folder, ConfigFolder.Member))
+            ? folder
+            : throw new UsageException(
+                $"This needs your member's folder, which has a {ConfigFolder.Member}. Give it with --config, or with --folder."
+            );
+
+    public string AdminKeyOf(ParseResult parse) =>
+        parse.GetValue(_adminKey) ?? Path.Combine(FolderOf(parse), ConfigFolder.AdminKey);
+
+    /// <summary>Finds the member that the command line acts for.</summary>
+    /// <exception cref="UsageException">It is no member in this epoch.</exception>
+    public Member SelfIn(ClusterConfiguration current, ParseResult parse) =>
+        MemberFile.Load(Path.Combine(FolderOf(parse), ConfigFolder.Member)).Name is var name
+        && current.Find(name) is { } self
+            ? self
+            : throw new UsageException($"{name} is no member in epoch {current.Epoch}.");
+
+    /// <summary>Gets the HTTP API of the member's own silo: that of --endpoint, or else the one in the folder's settings.</summary>
+    public Uri SiloOf(ParseResult parse) =>
+        context.Options.TargetOf(parse).Endpoint
+        ?? EndpointIn(FolderOf(parse))
+        ?? throw new UsageException(
+            $"{Path.GetFullPath(Path.Combine(FolderOf(parse), ConfigFolder.Settings))} does not say where the silo listens. Give its address with --endpoint."
+        );
+
+    /// <summary>Reads the address of the HTTP API from the settings in a member's folder; null if they have none.</summary>
+    public static Uri? EndpointIn(string folder) =>
+        SettingsIn(folder)["Urls"]?.Split(';')[0] is { } url
+            ? GlobalOptions.AddressOf(url.Replace("0.0.0.0", "127.0.0.1", StringComparison.Ordinal))
+            : null;
+
+    /// <summary>Gets the journal directory that the settings in the member's folder name.</summary>
+    public string JournalDirectoryOf(ParseResult parse) =>
+        Path.Combine(FolderOf(parse), SettingsIn(FolderOf(parse))["Pbft:JournalDirectory"] ?? ConfigFolder.Journals);
+
+    /// <summary>Has an epoch replace the member's voting key, on the word of its administrator.</summary>
+    /// <returns>The fingerprint of the new key.</returns>
+    public async Task<string> RenewVotingKeyAsync(
+        ParseResult parse,
+        Func<Member, Task<ProvenKey>> createKey,
+        CancellationToken cancelled
+    )
+    {
+        ProvenKey? next = null;
+        try
+        {
+            var (service, current) = await ConnectAsync(context, parse, cancelled);
+            var self = SelfIn(current, parse);
+            using var admin = KeyFile.LoadCurrent(AdminKeyOf(parse), self.AdminKey);
+            if (admin.PublicKey != self.AdminKey)
+                throw new UsageException($"{AdminKeyOf(parse)} is not the administrator's key of {self.Name}.");
+            await service.RenewVotingKeyAsync(self.Name, admin, async () => next = await createKey(self), cancelled);
+        }
+        catch (PbftTimeoutException)
+        {
+            throw new PbftTimeoutException(
+                next is null
+                    ? "No quorum of the members answers, and a new voting key needs one. Nothing was changed. 'pbft doctor' says who is missing."
+                    : "The cluster did not answer in time, and the new key may still take effect when a quorum is back. "
+                        + "So delete neither the old journal nor the new one until the cluster works again. Then run this again.",
+                mayHaveExecuted: next is not null
+            );
+        }
+
+        return PublicKey.TryParse(next!.Key, out var key) ? key.Fingerprint : next.Key;
+    }
+
+    /// <summary>Opens a proposal, which its proposer thereby approves.</summary>
+    /// <param name="parse">The command line.</param>
+    /// <param name="change">Changes the settings of the current configuration, and adds a proof for each new key.</param>
+    /// <param name="cancelled">Stops waiting.</param>
+    public async Task<CommandOutput> ProposeAsync(
+        ParseResult parse,
+        Action<ProposalDraft> change,
+        CancellationToken cancelled
+    )
+    {
+        var (service, current) = await ConnectAsync(context, parse, cancelled);
+        var draft = new ProposalDraft(current, SelfIn(current, parse));
+        change(draft);
+        var changes = ConfigurationChanges.Between(current.Settings, draft.Settings);
+        using var admin = KeyFile.LoadCurrent(AdminKeyOf(parse), draft.Proposer.AdminKey);
+        var propose = Propose.Of(
+            current,
+            await service.ReadAsync(draft.Proposer.Name, cancelled),
+            changes,
+            draft.Proofs,
+            admin
+        );
+        return Describe(current, propose.Id, changes, await service.SubmitAsync(propose, cancelled));
+    }
+
+    /// <summary>Approves or withdraws a proposal.</summary>
+    public async Task<CommandOutput> RespondAsync(
+        ParseResult parse,
+        string id,
+        ProposalResponse response,
+        CancellationToken cancelled
+    )
+    {
+        var (service, current) = await ConnectAsync(context, parse, cancelled);
+        var (self, proposal) = (SelfIn(current, parse), await FindAsync(service, id, cancelled));
+        using var admin = KeyFile.LoadCurrent(AdminKeyOf(parse), self.AdminKey);
+        var record = await service.SubmitAsync(Respond.Of(current, self.Name, proposal, response, admin), cancelled);
+        for (var i = 0; i < Looks && record.Open?.Round is not null; i++)
+        {
+            await Task.Delay(LookAfter, context.Io.Time, cancelled);
+            record = await service.ReadAsync(record.Name, cancelled);
+        }
+
+        return Describe(current, id, proposal.Changes, record);
+    }
+
+    /// <summary>Reads an open proposal.</summary>
+    /// <exception cref="PbftOperationException">It is not open. The message says what became of it.</exception>
+    public static async Task<Proposal> FindAsync(ConfigurationClient service, string id, CancellationToken cancelled)
+    {
+        var proposer = Proposal.ProposerOf(id);
+        var record = IClientList.IsName(proposer) ? await service.ReadAsync(proposer, cancelled) : null;
+        return record?.Open is { } open && open.Id == id
+            ? open
+            : throw new PbftOperationException(
+                OperationStatus.Rejected,
+                $"{MemberRecord.WhyNotOpen(record, id)} 'proposals' lists the open ones."
+            );
+    }
+
+    private static IConfigurationRoot SettingsIn(string folder) =>
+        new ConfigurationBuilder()
+            .AddJsonFile(Path.GetFullPath(Path.Combine(folder, ConfigFolder.Settings)), optional: true)
+            .Build();
+
+    private static CommandOutput Describe(
+        ClusterConfiguration current,
+        string id,
+        ConfigurationChanges changes,
+        MemberRecord record
+    )
+    {
+        var open = record.Open?.Id == id ? ProposalDocument.Of(current, record.Open) : null;
+        return CommandOutput.Done(
+            open is null
+                ?
+                [
+                    $"proposal {id}",
+                    .. changes.Describe(current.Settings).Select(static line => $"  {line}"),
+                    $"  it {record.Outcome}",
+                ]
+                :
+                [
+                    .. LinesOf(open),
+                    .. open.Approvals.Length < current.Membership.Cluster.Quorum
+                        ? [$"The others check it with 'proposals show {id}', and run 'proposals approve {id}'."]
+                        : Array.Empty<string>(),
+                ],
+            new()
+            {
+                ["id"] = id,
+                ["changes"] = JsonSerializer.SerializeToNode(changes.Describe(current.Settings)),
+                ["needs"] = open?.Needs,
+                ["outcome"] = open is null ? record.Outcome : null,
+            }
+        );
+    }
+}
+
+/// <summary>The configuration that a proposal is to lead to.</summary>
+/// <param name="current">The current one.</param>
+/// <param name="proposer">Who proposes.</param>
+internal sealed class ProposalDraft(ClusterConfiguration current, Member proposer)
+{
+    public ClusterConfiguration Current => current;
+
+    public Member Proposer => proposer;
+
+    public Dictionary<string, string> Settings { get; } = new(current.Settings);
+
+    /// <summary>The proofs of the new keys, by their fingerprints.</summary>
+    public Dictionary<string, byte[]> Proofs { get; } = [];
+
+    /// <summary>Adds a member behind the others. In a cluster of listed clients, its silo becomes one.</summary>
+    public void Add(MemberFile file)
+    {
+        if (current.Find(file.Name) is not null || Settings.ContainsKey(Setting.Client + file.Name))
+            throw new UsageException(
+                $"The cluster has a member or a client {file.Name} already. The new member needs another name."
+            );
+        Settings[Setting.Members] += $",{file.Name}";
+        Set(file.ToMember().Settings);
+        if (current.Access == AccessMode.Listed)
+            Settings[Setting.Client + file.Name] = file.ClientKey;
+        foreach (var (key, proof) in file.Proofs)
+            Proofs[key] = proof;
+    }
+
+    /// <summary>Removes a member, and the client of its silo.</summary>
+    public void Remove(string name)
+    {
+        foreach (var setting in Require(name).Settings)
+            Settings.Remove(setting.Key);
+        Settings.Remove(Setting.Client + name);
+        Settings[Setting.Members] = string.Join(',', Settings[Setting.Members].Split(',').Where(one => one != name));
+    }
+
+    public void Set(IEnumerable<KeyValuePair<string, string>> settings)
+    {
+        foreach (var (name, value) in settings)
+            Settings[name] = value;
+    }
+
+    /// <summary>Puts the proposer's next key in place of one. The key is made beside the old one, unless it is there.</summary>
+    public void Rotate(string setting, string keyFile)
+    {
+        // First, because the next key may be the current one by now.
+        if (PublicKey.TryParse(current.Settings[setting], out var inUse) && File.Exists(keyFile))
+            KeyFile.LoadCurrent(keyFile, inUse).Dispose();
+        using var next = KeyFile.LoadOrCreate(ConfigFolder.NextOf(keyFile));
+        Settings[setting] = next.ToString();
+        Proofs[next.PublicKey.Fingerprint] = SigningInput.Possession(proposer.Name).Sign(next);
+    }
+
+    /// <exception cref="UsageException">There is no such member.</exception>
+    public Member Require(string name) =>
+        current.Find(name)
+        ?? throw new UsageException(
+            $"There is no member {name}, but {current.Settings[Setting.Members].Replace(",", ", ", StringComparison.Ordinal)}."
+        );
+}

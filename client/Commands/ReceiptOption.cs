@@ -1,0 +1,74 @@
+using System.CommandLine;
+using System.Text;
+using OrleansPbft.Client;
+using OrleansPbft.ClientConsole.Backups;
+using OrleansPbft.Cryptography;
+
+namespace OrleansPbft.ClientConsole.Commands;
+
+/// <summary>--receipt, which all commands that make one call have. It also tells where the ledger has that call.</summary>
+internal sealed class ReceiptOption
+{
+    private ReceiptClient? _client; // of the command that runs
+
+    public Option<FileInfo?> Option { get; } =
+        new("--receipt")
+        {
+            Description = "Save the call's receipt in a new file. A read is then ordered.",
+            HelpName = "file",
+        };
+
+    /// <summary>Writes a receipt to a new file, which only its owner can read.</summary>
+    /// <exception cref="IOException">It cannot be written.</exception>
+    public static void Save(Receipt receipt, FileInfo path)
+    {
+        RequireNew(path);
+        using var file = BackupFiles.CreatePrivate(path.FullName);
+        file.Write(Encoding.UTF8.GetBytes(receipt.ToString()));
+        file.Flush();
+        FileSync.Flush(file.SafeFileHandle, path.FullName);
+    }
+
+    /// <summary>Returns the client through which the command must make its call.</summary>
+    /// <exception cref="NotSupportedException">A receipt is wanted, and the cluster keeps no ledger.</exception>
+    public IPbftClient Track(IPbftClient client, ParseResult parse)
+    {
+        if (parse.GetValue(Option) is not { } file)
+            return _client = new(client, ordersReads: false);
+        RequireNew(file);
+        return _client = client.WithReceipt();
+    }
+
+    /// <summary>Adds the ledger's index to the result of a command, and saves the receipt. A refused call has both too.</summary>
+    public async Task<CommandOutput> CompleteAsync(CommandOutput result, ParseResult parse, CancellationToken cancelled)
+    {
+        if (Interlocked.Exchange(ref _client, null) is not { LedgerIndex: { } index } client)
+            return result;
+        var json = result.Json["error"] ?? result.Json;
+        json["ledgerIndex"] = index;
+        if (parse.GetValue(Option) is not { } file)
+            return result.WithLine($"  ledger entry {index}");
+        try
+        {
+            Save(await ((IPbftClient)client).GetReceiptAsync(index, cancelled), file);
+            json["receipt"] = file.FullName;
+            return result.WithLine($"  ledger entry {index}, whose receipt is in {file}");
+        }
+        catch (Exception failure)
+            when (failure is PbftException or IOException or UnauthorizedAccessException or OperationCanceledException)
+        {
+            var problem =
+                $"The call was executed, so do not repeat it. But its receipt was not saved. {failure.Message} To get it later: receipt {index}";
+            json["receiptProblem"] = problem;
+            return result.WithLine(problem) with { ExitCode = ExitCode.Failure, Raw = null };
+        }
+    }
+
+    private static void RequireNew(FileInfo file)
+    {
+        if (Path.Exists(file.FullName))
+            throw new IOException($"{file} exists already. Nothing is overwritten.");
+        if (!Directory.Exists(file.DirectoryName))
+            throw new IOException($"There is no folder {file.DirectoryName}.");
+    }
+}

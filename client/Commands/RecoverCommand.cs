@@ -1,0 +1,273 @@
+using System.CommandLine;
+using System.Text.Json;
+using OrleansPbft.ClientConsole.Backups;
+using OrleansPbft.ClientConsole.Keys;
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Journal.Recovery;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ClientConsole.Commands;
+
+/// <summary>recover: founds a new cluster with the data of one that cannot go on (ADR 0050).</summary>
+internal static class RecoverCommand
+{
+    /// <summary>An agreed time that is further ahead of this machine's clock is taken to be ruined.</summary>
+    private static readonly TimeSpan MaxAhead = TimeSpan.FromMinutes(5);
+
+    public static Command Create(CommandContext context)
+    {
+        var journals = new Option<DirectoryInfo[]>("--journal")
+        {
+            Description = "The journal directory of a stopped member. Give all that are left.",
+            HelpName = "folder",
+        };
+        var backup = new Option<FileInfo?>("--backup")
+        {
+            Description = "A backup. Journals continue it.",
+            HelpName = "file",
+        };
+        var members = new Option<FileInfo[]>("--member")
+        {
+            Description =
+                $"The {ConfigFolder.Member} of a founder of the new cluster, from a new 'keys member'. Give one for each.",
+            HelpName = "file",
+            Required = true,
+        };
+        var output = new Option<DirectoryInfo>("--out")
+        {
+            Description = "The new folder for the founding document and the state.",
+            HelpName = "folder",
+            Required = true,
+        };
+        var skipped = new Option<long[]>("--skip")
+        {
+            Description = "Leave out the batch with this sequence number, such as one that halts replicas.",
+            HelpName = "number",
+        };
+        var until = new Option<long?>("--until")
+        {
+            Description = "Leave out everything after this sequence number.",
+            HelpName = "number",
+        };
+        var resetsTime = new Option<DateTimeOffset?>("--reset-time")
+        {
+            Description = "Set the agreed time back to this one, such as 2030-01-31T12:00Z.",
+            HelpName = "time",
+        };
+        var command = SiloProgram.CommandArgument(
+            "the build that the cluster ran, if it had grains or services of its own",
+            ArgumentArity.ZeroOrMore
+        );
+        var command = new Command(
+            "recover",
+            "Found a new cluster from a backup or from surviving journals. It changes neither."
+        )
+        {
+            command,
+            journals,
+            backup,
+            members,
+            output,
+            skipped,
+            until,
+            resetsTime,
+        };
+        context.SetAction(command, async (parse, cancelled) =>
+        {
+            var sources = new RecoverySources(
+                parse.GetValue(backup)?.FullName,
+                [.. (parse.GetValue(journals) ?? []).Select(static one => one.FullName)],
+                parse.GetValue(skipped) ?? [],
+                parse.GetValue(until)
+            );
+            if (sources is { Backup: null, Journals: [] })
+                throw new UsageException("Give the data with --journal or --backup.");
+            var folder = parse.GetRequiredValue(output);
+            KeyFolder.RequireEmpty(folder);
+            MemberFile[] founders =
+            [
+                .. parse.GetRequiredValue(members).Select(static one => MemberFile.Load(one.FullName)),
+            ];
+            using var pages = new RecoveryPages();
+            var (old, state, report) = await StateRecoveryAsync(
+                sources,
+                pages,
+                parse.GetValue(command) ?? [],
+                context.Io,
+                cancelled
+            );
+            var time = TimeOf(state, context.Io.Time.GetUtcNow(), parse.GetValue(resetsTime));
+            if (time != state.Header.Timestamp)
+                report =
+                [
+                    .. report,
+                    $"The agreed time changes from {state.Header.Timestamp.ToDateTimeOffset():u} to {time.ToDateTimeOffset():u}.",
+                ];
+            var (file, start) = Found(old, state, founders, time);
+            KeyFolder.Create(folder.FullName);
+            BackupFile.Save(Path.Combine(folder.FullName, ConfigFolder.RecoveredState), file, start);
+            file.Save(Path.Combine(folder.FullName, ConfigFolder.Cluster));
+            var json = KeyDescription.JsonOf(file);
+            (json["from"], json["sequence"], json["report"]) = (
+                old.Id.ToString(),
+                state.Sequence.Value,
+                JsonSerializer.SerializeToNode(report)
+            );
+            return CommandOutput.Done(
+                [
+                    .. report,
+                    .. KeyDescription.LinesOf(file),
+                    $"Send {folder} to the founders. Each checks it, and runs 'keys sign'. It has all data, so keep it from others.",
+                    $"This is a new cluster. Each client needs the signed {ConfigFolder.Cluster}, and must not repeat a call whose outcome it does not know.",
+                ],
+                json
+            );
+        });
+        return command;
+    }
+
+    private static async Task<(ClusterFile Cluster, StateSnapshot State, string[] Report)> StateRecoveryAsync(
+        RecoverySources sources,
+        RecoveryPages pages,
+        string[] command,
+        ConsoleIo io,
+        CancellationToken cancelled
+    )
+    {
+        if (command is [])
+        {
+            var recovery = new StateRecovery(sources, pages);
+            return (recovery.Cluster, recovery.Run(CreateBuiltIn), [.. recovery.Report]);
+        }
+
+        using var silo = new SiloProgram();
+        var result = await silo.RunAsync(command, new(sources, IsRecovery: true), io, cancelled);
+        using var state = BackupFile.Open(silo.PathOf(OfflineTask.StateFile), isCertified: false);
+        return (state.Cluster, state.CopyTo(pages), result.Report);
+    }
+
+    private static IStateMachine[] CreateBuiltIn(ClusterConfiguration configuration)
+    {
+        if (
+            configuration.Program.IsEmpty
+            || configuration.DescribeDifference(ClusterConfiguration.BuiltInProgram) is not null
+        )
+            throw new UsageException(
+                "The journals have calls that only the cluster's own program can execute. Add -- and the command that starts it."
+            );
+        var clients = configuration.Access == AccessMode.Listed ? RegisterOf(configuration.Clients) : null;
+        IStateMachine[] own =
+        [
+            .. configuration
+                .Service.Split(',')
+                .Select(static name => name == nameof(Counter) ? (IStateMachine)new Counter() : new KeyValueStore()),
+        ];
+        return
+        [
+            .. own,
+            .. configuration.Options.LedgerMiB == 0
+                ? []
+                : new[]
+                {
+                    new LedgerService(
+                        configuration.Options,
+                        configuration.AllServices.Split(','),
+                        own,
+                        configuration.RoleAuthority
+                    ),
+                },
+            .. clients is null ? [] : new[] { clients },
+            new ConfigurationService(configuration, clients),
+        ];
+    }
+
+    /// <summary>Chooses the new cluster's time. A reset names one, so that all founders can get the same state.</summary>
+    private static Instant TimeOf(StateSnapshot state, DateTimeOffset now, DateTimeOffset? reset)
+    {
+        var time = reset ?? state.Header.Timestamp.ToDateTimeOffset();
+        if (time > now + MaxAhead || time < DateTimeOffset.UnixEpoch)
+            throw new UsageException(
+                $"The agreed time would be {time:u}, and it is {now:u} here. If this clock is right, use --reset-time {now.UtcDateTime:yyyy-MM-dd'T'HH':'mm}Z"
+            );
+        return reset is null ? state.Header.Timestamp : new(time.ToUnixTimeMilliseconds() * 1000);
+    }
+
+    /// <summary>Makes the founding document, and the state that it names: without sessions and ledger, and with the new members' clients.</summary>
+    private static (ClusterFile File, StateSnapshot Start) Found(
+        ClusterFile old,
+        StateSnapshot state,
+        MemberFile[] founders,
+        Instant time
+    )
+    {
+        // A state can also be the end of an epoch whose certificate no source has.
+        var last = StateRecovery.ConfigurationAfter(state.Header, old) ?? old.Current;
+        var used = old
+            .Configurations.SelectMany(static one => one.Members)
+            .SelectMany(static one => one.Keys)
+            .ToHashSet();
+        if (Array.Find(founders, one => one.ToMember().Keys.Any(used.Contains)) is { } stale)
+            throw new UsageException(
+                $"{stale.Name} has keys of the old cluster. Each founder runs 'keys member' again, with a new folder."
+            );
+        ListedClient[] staying =
+        [
+            .. last.Clients.Where(client =>
+                last.Find(client.Name) is null && !founders.Any(one => one.Name == client.Name)
+            ),
+        ];
+        var (pages, sequence) = (new PageStore(state.Storage), state.Sequence.RoundUp(last.Options.CheckpointInterval));
+        StateTree[] trees = [new SessionTable(last.Options).State, .. state.OpenTrees(pages)[1..^1], new()];
+        // The old ledger may have gone further than this state, and receipts of that may exist.
+        if (
+            state.Header.Trees.Select(static tree => tree.Name).ToList().IndexOf(ILedger.TreeName)
+            is >= 0
+                and var ledger
+        )
+            trees[ledger] = new();
+        if (last.Access == AccessMode.Listed)
+        {
+            var register = RegisterOf([]);
+            register.Restore(trees[^2].Fork());
+            register.SetPermanent(
+                founders
+                    .Select(static one => one.ToClient())
+                    .Concat(staying)
+                    .Select(static one => (one.Key.ClientId, one.Name))
+            );
+            trees[^2] = trees[^2].Commit(register.State, new(pages, last.Options.LeafBytes), sequence);
+            trees[^2].Save();
+        }
+
+        var header = new StateHeader(
+            time,
+            [.. state.Header.Trees.Zip(trees, static (named, tree) => StateHeader.Tree.Of(named.Name, tree))]
+        );
+        var start = new StateSnapshot(sequence, header.ComputeDigest(Digest.Zero, sequence), header, state.Storage);
+        KeyValuePair<string, string>[] more =
+        [
+            new(Setting.RecoveredFrom, old.Id.ToString()),
+            new(Setting.RecoveredSequence, $"{sequence.Value}"),
+            new(Setting.RecoveredState, start.Digest.ToHex()),
+            .. last.Settings.Where(static one => one.Key == Setting.RoleAuthority),
+            // A quorum of the new silos declares any other program, which may be a repaired one.
+            .. last.DescribeDifference(ClusterConfiguration.BuiltInProgram) is null
+                ? last.Program
+                : last.Program.Clear(),
+        ];
+        return (
+            FoundingOptions.Found(
+                founders,
+                last.Service,
+                last.Options,
+                last.Access == AccessMode.Listed ? staying : null,
+                more
+            ),
+            start
+        );
+    }
+
+    private static ClientRegister RegisterOf(IEnumerable<ListedClient> clients) =>
+        new(clients.Select(static one => (one.Key.ClientId, one.Name)));
+}

@@ -1,0 +1,158 @@
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using OrleansPbft.Client;
+using Spectre.Console;
+using Spectre.Console.Rendering;
+
+namespace OrleansPbft.ClientConsole.Commands;
+
+/// <summary>Describes a status, as text and as JSON.</summary>
+internal static class StatusView
+{
+    private const int DigestShown = 16;
+
+    /// <summary>
+    /// Makes the result of a status. It is a failure if replicas have different states at the same sequence number.
+    /// </summary>
+    public static CommandOutput Describe(StatusDocument status, ConsoleIo io)
+    {
+        var json = JsonSerializer.SerializeToNode(status, StatusJson.Default.StatusDocument)!.AsObject();
+        var contradiction = status.FindContradiction();
+        if (contradiction is not null)
+            json["error"] = new JsonObject { ["code"] = "diverged", ["message"] = contradiction };
+        return CommandOutput.Drawn(io, Parts(status, io), json) with
+        {
+            ExitCode = contradiction is null ? ExitCode.Done : ExitCode.Failure,
+        };
+    }
+
+    /// <summary>Draws a status, from top to bottom.</summary>
+    public static IEnumerable<IRenderable> Parts(StatusDocument status, ConsoleIo io)
+    {
+        yield return Screen.Cell(
+            $"cluster {status.ClusterId}{(status.Epoch > 0 ? $", epoch {status.Epoch}" : "")}: n = {status.N}, f = {status.F}, quorum = {status.Quorum}; {status.Service}; view {status.View}, primary {status.Primary}"
+        );
+        yield return TableOf(status, io);
+        yield return Screen.Cell(Summarize(status), status.FaultTolerance > 0 ? null : Screen.Warning);
+        foreach (var line in DescribeStorage(status))
+            yield return Screen.Cell(line);
+        foreach (var note in status.Replicas.SelectMany(NotesOf))
+            yield return Screen.Cell(note, Screen.Warning);
+        if (status.FindContradiction() is { } contradiction)
+            yield return Screen.Cell(contradiction, Screen.Bad);
+    }
+
+    /// <summary>Says how many more replicas may fail, and which silos are safe to stop.</summary>
+    public static string Summarize(StatusDocument status)
+    {
+        var tolerance = status.FaultTolerance switch
+        {
+            null => "This silo runs no replica, so it knows nothing of the others.",
+            < 0 => "There is no quorum.",
+            0 => "No more replica may fail.",
+            1 => "1 more replica may fail.",
+            var more => $"{more} more replicas may fail.",
+        };
+        // The replicas of a local cluster stop together.
+        if (status.FaultTolerance is null || status.Replicas.All(static one => one.Member is null))
+            return tolerance;
+        return status.Replicas.Length < status.N
+                ? $"{tolerance} This one is {(status.SafeToStop.Count > 0 ? "" : "not ")}safe to stop."
+            : status.SafeToStop.Count == 0 ? $"{tolerance} None is safe to stop."
+            : $"{tolerance} Safe to stop, one at a time: {string.Join(", ", status.SafeToStop)}.";
+    }
+
+    /// <summary>Says how large the state is, and how far each transfer has come.</summary>
+    private static IEnumerable<string> DescribeStorage(StatusDocument status)
+    {
+        var known = status.Replicas.Where(static one => one.Health?.Storage is not null).ToArray();
+        // The median, so that neither a liar nor a replica that is behind decides.
+        if (
+            known
+                .Select(static one => one.Health!.Storage!)
+                .OrderBy(static one => one.SizeBytes)
+                .ElementAtOrDefault(known.Length / 2) is
+            { } usual
+        )
+            yield return FormattableString.Invariant(
+                $"The state takes {usual.SizeBytes / 1048576.0:N1} of {usual.QuotaBytes >> 20:N0} MiB."
+            );
+        var ledgers = known.Select(static one => one.Health!.Storage!.Ledger).OfType<LedgerDocument>().ToArray();
+        if (ledgers.OrderBy(static one => one.Count).ElementAtOrDefault(ledgers.Length / 2) is { } ledger)
+            yield return FormattableString.Invariant(
+                $"The ledger retains {ledger.Count - ledger.First:N0} of its {ledger.Count:N0} entries, in {ledger.SizeBytes / 1048576.0:N1} of {ledger.RetentionBytes >> 20:N0} MiB."
+            );
+        foreach (var replica in known)
+        {
+            if (replica.Health!.Storage is { TransferredBytes: { } present, TransferBytes: { } total and > 0 })
+                yield return FormattableString.Invariant(
+                    $"Replica {replica.Id} has {present >> 20:N0} of {total >> 20:N0} MiB of the state that it fetches."
+                );
+        }
+    }
+
+    private static Table TableOf(StatusDocument status, ConsoleIo io)
+    {
+        var table = Screen.Table(
+            io,
+            [
+                "replica",
+                "state",
+                "view",
+                "executed",
+                "stable",
+                "state digest",
+                "pending",
+                .. io.IsNarrow ? (string[])[] : ["in flight", "sessions"],
+            ]
+        );
+        foreach (var replica in status.Replicas)
+        {
+            var digest = replica.StateDigest;
+            table.AddRow([
+                Screen.Cell(
+                    $"{replica.Id}{(replica.Member is { } name && name != $"replica-{replica.Id}" ? $" {name}" : "")}{(replica.Id == status.Primary ? " primary" : "")}"
+                ),
+                Screen.Cell(
+                    replica.Fault is { } fault ? $"{replica.State}, {fault}" : replica.State,
+                    ColourOf(replica)
+                ),
+                Screen.Cell(replica.View, replica.View < status.View ? Screen.Warning : null),
+                Screen.Cell(replica.LastExecuted),
+                Screen.Cell(replica.StableCheckpoint),
+                Screen.Cell(digest.Length > DigestShown ? digest[..DigestShown] : digest),
+                Screen.Cell(replica.Pending),
+                .. io.IsNarrow ? (Text[])[] : [Screen.Cell(replica.InFlight), Screen.Cell(replica.Sessions)],
+            ]);
+        }
+
+        return table;
+    }
+
+    private static Color ColourOf(ReplicaStatusDocument replica) =>
+        replica switch
+        {
+            { Fault: not null } => Screen.Bad,
+            { State: "Normal", Health.IsReady: false } => Screen.Warning,
+            { State: "Normal" } => Screen.Good,
+            { State: "ViewChanging" or "Behind" or ReplicaStatusDocument.Inactive } => Screen.Warning,
+            _ => Screen.Bad,
+        };
+
+    private static IEnumerable<string> NotesOf(ReplicaStatusDocument replica)
+    {
+        var how = replica.State switch
+        {
+            ReplicaStatusDocument.OutOfSpace => "sends nothing",
+            ReplicaStatusDocument.Halted => "stopped for good",
+            ReplicaStatusDocument.Inactive => "does not vote",
+            _ => "does not answer",
+        };
+        if (replica.HaltedBecause is { } cause)
+            yield return $"replica {replica.Id} {how}: {cause}";
+        else if (replica.Health is { IsReady: false } health)
+            yield return health.Detail;
+        foreach (var evidence in replica.Evidence.Distinct(StringComparer.Ordinal))
+            yield return $"replica {replica.Id} accuses: {evidence}";
+    }
+}

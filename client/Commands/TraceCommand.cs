@@ -1,0 +1,128 @@
+using System.CommandLine;
+using System.Text.Json;
+using OrleansPbft.Client;
+using OrleansPbft.ClientConsole.Traces;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.ClientConsole.Commands;
+
+/// <summary>trace: draws the message sequence diagram of a request, a view change or a checkpoint as text.</summary>
+internal static class TraceCommand
+{
+    private const string List = "list";
+
+    public static Command Create(CommandContext context)
+    {
+        var id = new Argument<string>("id")
+        {
+            Description =
+                "n17, v3 (the change to view 3), c128 (the checkpoint at 128), last (the newest request), or list to see all ids.",
+            HelpName = "id",
+            DefaultValueFactory = static _ => TraceDocument.Last,
+        };
+        id.CompletionSources.Add(static _ => [TraceDocument.Last, List]);
+        var all = new Option<bool>("--all") { Description = "Show a row for each message, however many there are." };
+        var silos = new Option<string[]>("--silo")
+        {
+            Description =
+                "The HTTP address of a silo in a federation. Give it once for each silo, and their reports are joined.",
+            HelpName = "url",
+            Arity = ArgumentArity.ZeroOrMore,
+        };
+        var limit = new Option<int>("--limit")
+        {
+            Description = "How many traces to list.",
+            HelpName = "number",
+            DefaultValueFactory = static _ => TraceListDocument.LimitDefault,
+        };
+        var command = new Command("trace", "Draw the messages of a request.") { id, all, silos, limit };
+        context.SetAction(command, async (parse, cancelled) =>
+        {
+            var endpoints = EndpointsOf(context, parse, parse.GetValue(silos) ?? []);
+            var wanted = parse.GetRequiredValue(id);
+            if (wanted == List)
+                return Describe(await TraceListDocument.FetchAsync(endpoints[0], parse.GetValue(limit), cancelled));
+            var trace = await FetchAsync(endpoints, wanted, cancelled);
+            return CanBe(trace)
+                ? Describe(trace, parse.GetValue(all), context.Io)
+                : throw new PbftConnectionException(
+                    "A silo reports messages between replicas that do not exist. It is faulty, or not a silo.",
+                    false
+                );
+        });
+        return command;
+    }
+
+    /// <summary>Draws a trace.</summary>
+    internal static CommandOutput Describe(TraceDocument trace, bool eachMessage, ConsoleIo io) =>
+        CommandOutput.Done(
+            TraceText.Draw(trace, eachMessage, io.Columns),
+            JsonSerializer.SerializeToNode(trace, TraceJson.Default.TraceDocument)!.AsObject()
+        );
+
+    /// <summary>Describes each trace in a line.</summary>
+    internal static CommandOutput Describe(TraceListDocument traces)
+    {
+        var lines = traces.Items.Select(static one =>
+        {
+            var remark =
+                one.Anomalies > 0 ? $"; {one.Anomalies} missing or lying"
+                : one.Complete ? ""
+                : "; not complete";
+            return $"{one.Start:HH:mm:ss.fff}  {one.Id, -6}  {one.DurationUs / 1000.0, 9:0.000} ms  {one.Title}{remark}";
+        });
+        return CommandOutput.Done(
+            traces.Items.Length == 0 ? ["Nothing has been ordered yet."] : lines,
+            JsonSerializer.SerializeToNode(traces, TraceJson.Default.TraceListDocument)!.AsObject()
+        );
+    }
+
+    /// <summary>
+    /// True if every message is between existing replicas. A false number of replicas could otherwise use up all
+    /// memory.
+    /// </summary>
+    private static bool CanBe(TraceDocument trace)
+    {
+        return trace.Replicas is > 0 and <= ClusterSize.MaxReplicas
+            && trace.Messages.All(message => message.From != message.To && IsEnd(message.From) && IsEnd(message.To));
+
+        bool IsEnd(int end) => end >= TraceMessageDocument.Client && end < trace.Replicas;
+    }
+
+    /// <exception cref="UsageException">The target is a federation, but none of its silos is given.</exception>
+    private static Uri[] EndpointsOf(CommandContext context, ParseResult parse, string[] silos)
+    {
+        if (silos.Length > 0)
+            return [.. silos.Select(GlobalOptions.AddressOf)];
+        return context.Options.TargetOf(parse).Endpoint is { } endpoint
+            ? [endpoint]
+            : throw new UsageException(
+                "A cluster file does not have the addresses of the silos' HTTP APIs, which are only for their operators. Give those that you can reach: "
+                    + "--silo http://127.0.0.1:5080 --silo http://127.0.0.1:5081 ..."
+            );
+    }
+
+    /// <summary>Joins the reports of all silos that answer. The first one decides which trace is the last.</summary>
+    private static async Task<TraceDocument> FetchAsync(Uri[] endpoints, string id, CancellationToken cancelled)
+    {
+        if (endpoints.Length == 1)
+            return await TraceDocument.FetchAsync(endpoints[0], id, cancelled);
+        PbftException? problem = null;
+        var told = new List<TraceDocument>();
+        foreach (var endpoint in endpoints)
+        {
+            try
+            {
+                var trace = await TraceDocument.FetchAsync(endpoint, id, cancelled);
+                told.Add(trace);
+                id = trace.Id;
+            }
+            catch (PbftException e) when (e is PbftConnectionException or PbftRefusedException { Status: 404 })
+            {
+                problem ??= e; // the others may still know the trace
+            }
+        }
+
+        return told.Count > 0 ? TraceMerge.Join(told) : throw problem!;
+    }
+}

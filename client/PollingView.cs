@@ -1,0 +1,135 @@
+using OrleansPbft.Client;
+using Spectre.Console;
+using Spectre.Console.Rendering;
+
+namespace OrleansPbft.ClientConsole;
+
+/// <summary>
+/// Polls a silo and shows its answers. On a terminal the page is redrawn in place. Otherwise each changed answer is
+/// written.
+/// </summary>
+/// <typeparam name="T">The silo's answer.</typeparam>
+/// <param name="fetch">Gets an answer.</param>
+/// <param name="describe">Makes the result of an answer.</param>
+/// <param name="draw">Draws an answer, from top to bottom.</param>
+/// <param name="io">The console.</param>
+/// <param name="isJson">Whether to write each answer as a line of JSON.</param>
+/// <param name="interval">How long to wait between two requests.</param>
+internal sealed class PollingView<T>(
+    Func<CancellationToken, Task<T>> fetch,
+    Func<T, CommandOutput> describe,
+    Func<T, IEnumerable<IRenderable>> draw,
+    ConsoleIo io,
+    bool isJson,
+    TimeSpan interval
+)
+    where T : class
+{
+    private T? _last;
+    private CommandOutput? _problem; // why there is no newer answer; null if there is one
+
+    /// <summary>
+    /// Watches until it is stopped. Only the first request must succeed. Later failures are shown, and the next request
+    /// tries again.
+    /// </summary>
+    /// <returns>The exit code of the last answer, or a failure if the last request had none.</returns>
+    /// <exception cref="PbftException">The first request failed.</exception>
+    public async Task<CommandOutput> RunAsync(CancellationToken cancelled)
+    {
+        _last = await fetch(cancelled);
+        if (io.CanRedraw && !isJson)
+            await RedrawAsync(cancelled);
+        else
+            await WriteChangesAsync(cancelled);
+        return CommandOutput.Written((_problem ?? describe(_last)).ExitCode);
+    }
+
+    private async Task RedrawAsync(CancellationToken cancelled)
+    {
+        var console = Screen.On(io, io.Output.Unescaped, AnsiSupport.Yes);
+        await console
+            .Live(Page())
+            .Overflow(VerticalOverflow.Crop)
+            .StartAsync(async live =>
+            {
+                live.Refresh();
+                while (await WaitAsync(cancelled))
+                {
+                    if (!await AskAsync(cancelled))
+                        break;
+                    live.UpdateTarget(Page());
+                }
+            });
+    }
+
+    private async Task WriteChangesAsync(CancellationToken cancelled)
+    {
+        var written = "";
+        do
+        {
+            var result = _problem ?? describe(_last!);
+            var text = isJson ? result.Json.ToJsonString(CommandOutput.OneLine) : result.Text;
+            if (text == written)
+                continue;
+            if (!isJson && written.Length > 0)
+                await io.Output.WriteLineAsync();
+            if (!isJson)
+                await io.Output.WriteLineAsync($"at {Now}");
+            await io.Output.WriteLineAsync(text);
+            await io.Output.FlushAsync(CancellationToken.None);
+            written = text;
+        } while (await WaitAsync(cancelled) && await AskAsync(cancelled));
+    }
+
+    private Rows Page()
+    {
+        var parts = new List<IRenderable>(draw(_last!));
+        if (_problem is not null)
+            parts.Add(Screen.Cell(_problem.Text, Screen.Bad));
+        var state = _problem is null ? $"at {Now}, updated" : "the above is out of date, trying again";
+        parts.Add(
+            Screen.Cell(
+                $"{state} every {interval.TotalSeconds:0.##} s; Ctrl-C stops",
+                _problem is null ? null : Screen.Bad
+            )
+        );
+        return new(parts);
+    }
+
+    private string Now =>
+        io.Time.GetUtcNow().ToString("yyyy-MM-dd HH:mm:ss'Z'", System.Globalization.CultureInfo.InvariantCulture);
+
+    /// <summary>Waits until the next request is due. Returns false if it is stopped.</summary>
+    private async Task<bool> WaitAsync(CancellationToken cancelled)
+    {
+        try
+        {
+            await Task.Delay(interval, io.Time, cancelled);
+            return true;
+        }
+        catch (OperationCanceledException)
+        {
+            return false;
+        }
+    }
+
+    /// <summary>Gets an answer, or remembers the problem. Returns false if it is stopped.</summary>
+    private async Task<bool> AskAsync(CancellationToken cancelled)
+    {
+        try
+        {
+            _last = await fetch(cancelled);
+            _problem = null;
+        }
+        catch (PbftException failure)
+        {
+            _problem = Failures.Describe(failure)!; // not null for any PbftException
+        }
+        catch (OperationCanceledException)
+        {
+            return false;
+        }
+
+        return true;
+    }
+}

@@ -1,0 +1,156 @@
+using OrleansPbft.ClientConsole.Tests.Support;
+using OrleansPbft.Cryptography;
+
+namespace OrleansPbft.ClientConsole.Tests;
+
+/// <summary>keys member, assemble and sign: four organisations found a cluster, and no private key leaves its folder.</summary>
+public sealed class FoundingCommandTests : IAsyncLifetime
+{
+    private static readonly string[] Founders = ["a", "b", "c", "d"];
+
+    private readonly DirectoryInfo _root = Directory.CreateTempSubdirectory("orleanspbft-founding-");
+
+    public async ValueTask InitializeAsync()
+    {
+        foreach (var name in Founders)
+            await DoneAsync($"keys member --name {name} --address {name}.example:7000 --out /{name}");
+    }
+
+    public ValueTask DisposeAsync()
+    {
+        _root.Delete(recursive: true);
+        return default;
+    }
+
+    [Fact]
+    public async Task The_document_counts_once_all_founders_have_signed()
+    {
+        await AssembleAsync("doc.json");
+        foreach (var name in Founders[..3])
+            await DoneAsync($"keys sign /doc.json --folder /{name}");
+
+        await RefusedAsync("not signed by d", "keys client --name x --out /x --cluster /doc.json");
+        Assert.False(File.Exists(PathOf("a/cluster.json")));
+        await DoneAsync("keys sign /doc.json --folder /d");
+        File.Delete(PathOf("a/admin.pem")); // it has signed already
+        await DoneAsync("keys sign /doc.json --folder /a");
+
+        Assert.Equal(
+            Founders.Select(name => MemberFile.Load(PathOf($"{name}/member.json")).ToMember()),
+            ClusterFile.Load(PathOf("a/cluster.json")).Current.Members
+        );
+        Assert.Equal(Read("a/cluster.json"), Read("d/cluster.json"));
+        Assert.DoesNotContain("PRIVATE", Read("doc.json") + Read("a/member.json"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Copies_that_were_signed_separately_are_merged()
+    {
+        foreach (var name in Founders)
+        {
+            await AssembleAsync($"{name}.json");
+            await DoneAsync($"keys sign /{name}.json --folder /{name}");
+        }
+
+        await AssembleAsync("other.json", "--option LogWindow=512");
+        await RefusedAsync("One file is of the cluster", "keys sign /a.json /other.json --folder /a");
+        await DoneAsync("keys sign /a.json /b.json /c.json /d.json --folder /a");
+
+        Assert.Equal(Founders, ClusterFile.Load(PathOf("a/cluster.json")).Signatures.Keys);
+    }
+
+    [Theory]
+    [InlineData("its keys")]
+    [InlineData("its address")]
+    [InlineData("its client")]
+    public async Task A_founder_does_not_sign_if_the_assembler_has_replaced(string what)
+    {
+        await DoneAsync("keys member --name a --address a.example:7000 --out /impostor");
+        var (own, other) = (MemberFile.Load(PathOf("a/member.json")), MemberFile.Load(PathOf("impostor/member.json")));
+        var shown = what switch
+        {
+            "its keys" => other,
+            "its address" => own with { Address = "elsewhere.example:7000" },
+            _ => own with { ClientKey = other.ClientKey, Proofs = new([.. own.Proofs, .. other.Proofs]) },
+        };
+        await File.WriteAllTextAsync(PathOf("shown.json"), shown.ToJson(), TestContext.Current.CancellationToken);
+        await DoneAsync("keys assemble /shown.json /b/member.json /c/member.json /d/member.json --out /doc.json");
+
+        await RefusedAsync("Do not sign it", "keys sign /doc.json --folder /a");
+
+        Assert.Empty(ClusterFile.Load(PathOf("doc.json"), allowsUnsigned: true).Signatures);
+    }
+
+    [Fact]
+    public async Task Only_the_founders_own_admin_key_signs()
+    {
+        await AssembleAsync("doc.json");
+
+        await RefusedAsync("founders signed", "keys sign /doc.json --folder /a --admin-key /b/admin.pem");
+        await RefusedAsync("founders signed", "keys sign /doc.json --folder /a --admin-key /a/identity.pem");
+    }
+
+    [Fact]
+    public async Task A_folder_stays_with_its_first_cluster()
+    {
+        await AssembleAsync("first.json");
+        await AssembleAsync("second.json", "--option LogWindow=512");
+        foreach (var name in Founders)
+            await DoneAsync($"keys sign /first.json --folder /{name}");
+        foreach (var name in Founders[..3])
+            await DoneAsync($"keys sign /second.json --folder /{name}");
+
+        await RefusedAsync("One file is of the cluster", "keys sign /second.json --folder /d");
+
+        Assert.Equal(Read("first.json"), Read("d/cluster.json"));
+        Assert.Equal(["d"], ClusterFile.Load(PathOf("second.json"), allowsUnsigned: true).Unsigned);
+    }
+
+    [Theory]
+    [InlineData("but not 3", "/a/member.json /b/member.json /c/member.json")]
+    [InlineData("is given twice", "/a/member.json /b/member.json /c/member.json /c/member.json")]
+    [InlineData("is not a member's file", "/a/member.json /b/member.json /c/member.json /d/appsettings.json")]
+    public async Task Founders_that_make_no_cluster_are_refused(string reason, string files)
+    {
+        await RefusedAsync(reason, $"keys assemble {files} --out /doc.json");
+
+        Assert.False(File.Exists(PathOf("doc.json")));
+    }
+
+    [Fact]
+    public async Task A_new_member_gets_the_cluster_file_and_needs_a_new_name_and_folder()
+    {
+        await DoneAsync("keys init --out /cluster");
+        const string Join = "keys member --address e.example:7000 --cluster /cluster/cluster.json";
+
+        await RefusedAsync("has a member replica-1 already", $"{Join} --name replica-1 --out /e");
+        await RefusedAsync("Nothing is overwritten", $"{Join} --name e --out /a");
+        await DoneAsync($"{Join} --name e --out /e");
+
+        Assert.Equal(Read("cluster/cluster.json"), Read("e/cluster.json"));
+    }
+
+    private Task AssembleAsync(string file, string options = "") =>
+        DoneAsync($"keys assemble /a/member.json /b/member.json /c/member.json /d/member.json --out /{file} {options}");
+
+    private async Task DoneAsync(string line)
+    {
+        var run = await RunAsync(line);
+        Assert.Equal((ExitCode.Done, ""), (run.ExitCode, run.Errors));
+    }
+
+    private async Task RefusedAsync(string reason, string line)
+    {
+        var run = await RunAsync(line);
+        Assert.NotEqual(ExitCode.Done, run.ExitCode);
+        Assert.Contains(reason, run.Errors, StringComparison.Ordinal);
+    }
+
+    /// <summary>Runs a line whose paths begin with a slash, which stands for the test's folder.</summary>
+    private Task<ConsoleRun> RunAsync(string line) =>
+        ConsoleRun.OfAsync([.. line.Trim().Split(' ').Select(word => word[0] == '/' ? PathOf(word[1..]) : word)]);
+
+    private string PathOf(string name) => Path.Combine(_root.FullName, name);
+
+    private string Read(string name) => File.ReadAllText(PathOf(name));
+}

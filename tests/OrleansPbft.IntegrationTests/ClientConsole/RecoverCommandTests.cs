@@ -1,0 +1,127 @@
+using OrleansPbft.ClientConsole.Tests.Support;
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Services;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.ClientConsole.Tests;
+
+/// <summary>recover, from the backup of a cluster whose agreed time is in the year 3000.</summary>
+public sealed class RecoverCommandTests : IDisposable
+{
+    private static readonly string[] Founders = ["e", "f", "g", "h"];
+
+    private readonly DirectoryInfo _root = Directory.CreateTempSubdirectory("orleanspbft-recover-");
+
+    public RecoverCommandTests()
+    {
+        WriteBackup(ledgerMiB: 0);
+        foreach (var name in Founders)
+            File.WriteAllText(PathOf(name), TestMembers.FileOf(name).ToJson());
+    }
+
+    public void Dispose() => _root.Delete(recursive: true);
+
+    [Fact]
+    public async Task Founders_who_name_the_same_time_get_the_same_cluster_which_begins_at_that_time()
+    {
+        var first = await RecoverAsync("first", "--reset-time", "2020-01-31T12:00Z");
+        var second = await RecoverAsync("second", "--reset-time", "2020-01-31T14:00+02:00");
+
+        Assert.Equal((ExitCode.Done, ExitCode.Done), (first.ExitCode, second.ExitCode));
+        Assert.Contains(
+            "changes from 3000-01-01 00:00:00Z to 2020-01-31 12:00:00Z",
+            first.Output,
+            StringComparison.Ordinal
+        );
+        using var start = BackupFile.Open(PathOf($"first/{ConfigFolder.RecoveredState}"), isCertified: false);
+        Assert.Equal(new(2020, 1, 31, 12, 0, 0, TimeSpan.Zero), start.State.Header.Timestamp.ToDateTimeOffset());
+        var other = ClusterFile.Load(PathOf($"second/{ConfigFolder.Cluster}"), allowsUnsigned: true);
+        Assert.Equal((other.Id, other.Start), (start.Cluster.Id, start.Id));
+    }
+
+    [Theory]
+    [InlineData("3000-01-01")]
+    [InlineData("2999-01-01", "--reset-time", "2999-01-01T00:00Z")]
+    [InlineData("1969-12-31", "--reset-time", "1969-12-31T00:00Z")]
+    public async Task A_time_that_cannot_be_right_founds_nothing(string day, params string[] options)
+    {
+        var run = await RecoverAsync("new", options);
+
+        Assert.NotEqual(ExitCode.Done, run.ExitCode);
+        Assert.Matches($"The agreed time would be {day} .* use --reset-time ", run.Errors);
+        Assert.False(Directory.Exists(PathOf("new")));
+    }
+
+    [Fact]
+    public async Task A_cluster_with_a_ledger_is_recovered_as_one_with_a_ledger()
+    {
+        WriteBackup(ledgerMiB: 7);
+
+        var run = await RecoverAsync("new", "--reset-time", "2020-01-31T12:00Z");
+
+        Assert.Equal("", run.Errors);
+        using var start = BackupFile.Open(PathOf($"new/{ConfigFolder.RecoveredState}"), isCertified: false);
+        Assert.Equal(7, start.Cluster.Current.Options.LedgerMiB);
+        Assert.Contains(start.State.Header.Trees, static tree => tree.Name == ILedger.TreeName);
+    }
+
+    [Fact]
+    public async Task The_options_are_those_of_the_recovered_state_and_not_of_a_later_epoch()
+    {
+        var founded = TestMembers.Found();
+        Directory.CreateDirectory(PathOf("journal/epoch-1"));
+        founded
+            .Then(TestMembers.Changes((Setting.Option + nameof(ProtocolOptions.MaxBatchSize), "7")))
+            .Save(PathOf($"journal/{ConfigFolder.Cluster}"));
+
+        var run = await RecoverAsync("new", "--journal", PathOf("journal"), "--reset-time", "2020-01-31T12:00Z");
+
+        Assert.Equal("", run.Errors);
+        var recovered = ClusterFile.Load(PathOf($"new/{ConfigFolder.Cluster}"), allowsUnsigned: true);
+        Assert.Equal(founded.Current.Options.MaxBatchSize, recovered.Current.Options.MaxBatchSize);
+    }
+
+    private void WriteBackup(int ledgerMiB)
+    {
+        var file = TestMembers.Found(options: new() { Cluster = new(4), LedgerMiB = ledgerMiB });
+        var (current, time) = (file.Current, new DateTimeOffset(3000, 1, 1, 0, 0, 0, TimeSpan.Zero));
+        IStateMachine[] services = [new KeyValueStore()];
+        if (ledgerMiB > 0)
+            services = [.. services, new LedgerService(current.Options, current.AllServices.Split(','), services, [])];
+        var empty = new ReplicatedState(
+            current.Options,
+            file.Id,
+            [.. services, new ConfigurationService(current, clients: null)]
+        );
+        var header = empty.ComputeHeader() with { Timestamp = new(time.ToUnixTimeMilliseconds() * 1000) };
+        var sequence = new SequenceNumber(current.Options.CheckpointInterval);
+        var state = new StateSnapshot(
+            sequence,
+            header.ComputeDigest(Digest.Zero, sequence),
+            header,
+            empty.TakeSnapshot().Storage
+        );
+        File.WriteAllBytes(
+            PathOf("backup.pbft"),
+            [
+                .. BackupFile
+                    .Encode(file, current.Certify(sequence, header), state.ReadAll())
+                    .SelectMany(static piece => piece.ToArray()),
+            ]
+        );
+    }
+
+    private Task<ConsoleRun> RecoverAsync(string folder, params string[] options) =>
+        ConsoleRun.OfAsync([
+            "recover",
+            "--backup",
+            PathOf("backup.pbft"),
+            "--out",
+            PathOf(folder),
+            .. Founders.SelectMany(name => new[] { "--member", PathOf(name) }),
+            .. options,
+        ]);
+
+    private string PathOf(string name) => Path.Combine(_root.FullName, name);
+}
