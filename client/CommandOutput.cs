@@ -1,126 +1,84 @@
 using System.Text;
-using System.Text.Encodings.Web;
-using System.Text.Json;
 using System.Text.Json.Nodes;
 using OrleansPbft.Exporters;
 using Spectre.Console.Rendering;
 
 namespace OrleansPbft.ClientConsole;
 
-/// <summary>The result of a command, as text and as JSON, with its exit code.</summary>
+/// <summary>The output of a command, as text and as JSON, with its exit code.</summary>
+/// <remarks>A parameter <c>json</c> takes records. The members of all of them form one JSON object.</remarks>
 internal sealed record CommandOutput
 {
-    /// <summary>Writes a JSON document in one line.</summary>
-    internal static readonly JsonSerializerOptions OneLine = new()
-    {
-        Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
-    };
+    // Lazy, because a command that prints text should not wait for the serializer to start.
+    private readonly Lazy<JsonObject> _json;
 
-    internal static readonly JsonSerializerOptions Indented = new()
-    {
-        WriteIndented = true,
-        Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
-    };
+    private CommandOutput(int exitCode, string text, object[] json) =>
+        (ExitCode, Text, _json) = (exitCode, text, new(() => ConsoleJson.Merge(json)));
 
     /// <summary>See <see cref="ClientConsole.ExitCode"/>.</summary>
-    public required int ExitCode { get; init; }
+    public int ExitCode { get; init; }
 
-    /// <summary>The result for people, without a final line end. It can be empty.</summary>
-    public string Text { get; private init; } = "";
+    /// <summary>The output for people, without a final line end. It can be empty.</summary>
+    public string Text { get; private init; }
 
-    /// <summary>The result for programs.</summary>
-    public required JsonObject Json { get; init; }
-
-    /// <summary>True if the text is an error, not an answer.</summary>
-    public bool IsError { get; private init; }
-
-    /// <summary>True if everything is already written.</summary>
-    public bool IsWritten { get; private init; }
-
-    /// <summary>True if the text was drawn and may have colours, so that it must not be escaped again.</summary>
-    private bool IsDrawn { get; init; }
+    /// <summary>The output for programs.</summary>
+    public JsonObject Json
+    {
+        get => _json.Value;
+        init => _json = new(value);
+    }
 
     /// <summary>Bytes to write instead of the text; null for none. They are escaped only on a terminal.</summary>
     public ReadOnlyMemory<byte>? Raw { get; init; }
 
-    /// <summary>Makes the result of a command that has already written everything.</summary>
-    public static CommandOutput Written(int exitCode) =>
-        new()
-        {
-            ExitCode = exitCode,
-            Json = [],
-            IsWritten = true,
-        };
+    private bool IsError { get; init; }
 
-    /// <summary>Makes an answer.</summary>
-    /// <param name="lines">The answer for people. Text from others cannot add lines.</param>
-    /// <param name="json">The answer for programs.</param>
-    public static CommandOutput Done(IEnumerable<string> lines, JsonObject json) =>
-        new()
-        {
-            ExitCode = ClientConsole.ExitCode.Done,
-            Text = TextOf(lines),
-            Json = json,
-        };
+    private bool IsWritten { get; init; }
+
+    /// <summary>True if the text was drawn and may have colours, so that it must not be escaped again.</summary>
+    private bool IsDrawn { get; init; }
+
+    /// <summary>Ends a command that has already written everything.</summary>
+    public static CommandOutput Written(int exitCode) => new(exitCode, "", []) { IsWritten = true };
+
+    /// <summary>Makes an answer. Each line is escaped, so that text from others cannot add lines.</summary>
+    public static CommandOutput Done(IEnumerable<string> lines, params object[] json) =>
+        new(ClientConsole.ExitCode.Done, TextOf(lines), json);
+
+    /// <summary>Makes an answer that is the content of a file.</summary>
+    public static CommandOutput Bytes(byte[] raw, object json) => Done([], json) with { Raw = raw };
 
     /// <summary>Makes an answer of tables and lines, from top to bottom.</summary>
-    public static CommandOutput Drawn(ConsoleIo io, IEnumerable<IRenderable> parts, JsonObject json) =>
-        new()
-        {
-            ExitCode = ClientConsole.ExitCode.Done,
-            Text = Screen.Draw(io, parts),
-            Json = json,
-            IsDrawn = true,
-        };
+    public static CommandOutput Drawn(ConsoleIo io, IEnumerable<IRenderable> parts, object json) =>
+        new(ClientConsole.ExitCode.Done, Screen.Draw(io, parts), [json]) { IsDrawn = true };
 
     /// <summary>Makes an error: <c>{"error": {"code", "message", ...}}</c>.</summary>
-    /// <param name="exitCode">See <see cref="ClientConsole.ExitCode"/>.</param>
     /// <param name="code">The code for programs, as in the HTTP API.</param>
-    /// <param name="message">Says what is wrong, and what to do.</param>
-    /// <param name="more">More members of the error.</param>
-    public static CommandOutput Error(
-        int exitCode,
-        string code,
-        string message,
-        params ReadOnlySpan<(string Name, JsonNode? Value)> more
-    )
+    /// <param name="json">More members of the error.</param>
+    public static CommandOutput Error(int exitCode, string code, string message, params object[] json)
     {
-        var error = new JsonObject { ["code"] = code, ["message"] = message };
-        foreach (var (name, value) in more)
-            error[name] = value;
-        return new()
-        {
-            ExitCode = exitCode,
-            Text = TerminalWriter.EscapeLine(message),
-            Json = new() { ["error"] = error },
-            IsError = true,
-        };
+        var error = ConsoleJson.Merge([new { code, message }, .. json]);
+        return new(exitCode, TerminalWriter.EscapeLine(message), [new { error }]) { IsError = true };
     }
 
-    /// <summary>Makes an error of several lines. Text from others cannot add lines.</summary>
+    /// <summary>Makes an error of several lines, each of which is escaped.</summary>
     public static CommandOutput Error(int exitCode, string code, IEnumerable<string> lines) =>
         Error(exitCode, code, string.Join('\n', lines)) with
         {
             Text = TextOf(lines),
         };
 
-    /// <summary>Makes an error for a wrong command line.</summary>
-    public static CommandOutput Usage(params IEnumerable<string> lines) =>
-        Error(ClientConsole.ExitCode.Usage, "usage", lines);
-
     /// <summary>The same with one more line for people.</summary>
     public CommandOutput WithLine(string line) => this with { Text = $"{Text}\n{TerminalWriter.EscapeLine(line)}" };
 
-    /// <summary>
-    /// Writes the result. Answers and all JSON go to standard output, and failures to standard error.
-    /// </summary>
+    /// <summary>Writes answers and all JSON to standard output, and failures to standard error.</summary>
     public async Task WriteAsync(ConsoleIo io, bool asJson)
     {
         if (IsWritten)
             return;
         if (asJson)
         {
-            await io.Output.WriteLineAsync(Json.ToJsonString(Indented));
+            await io.Output.WriteLineAsync(Json.ToJsonString(ConsoleJson.Indented));
         }
         else if (Raw is { } raw)
         {

@@ -1,8 +1,9 @@
 using System.CommandLine;
+using System.CommandLine.Help;
 using System.CommandLine.Invocation;
 using OrleansPbft.Client;
-using OrleansPbft.ClientConsole.Prompt;
 using OrleansPbft.ClientConsole.Commands;
+using OrleansPbft.ClientConsole.Prompt;
 
 namespace OrleansPbft.ClientConsole;
 
@@ -11,70 +12,18 @@ namespace OrleansPbft.ClientConsole;
 /// </summary>
 internal sealed class ConsoleProgram
 {
-    private const string NoGateway =
-        "The console does not use Orleans' gateways. Give the silos' HTTP addresses instead: --endpoint http://127.0.0.1:5080,http://127.0.0.1:5081";
-
     // By default a value such as @name would be replaced by the content of that file. Here it is just a value.
     internal static readonly ParserConfiguration Parser = new() { ResponseFileTokenReplacer = null };
 
     private readonly ConsoleIo _io;
     private readonly GlobalOptions _options;
-    private readonly RootCommand _root;
+    private readonly ConsoleRoot _root;
     private bool _isPrompting;
 
-    private ConsoleProgram(ConsoleSession session, ConsoleIo io)
+    private ConsoleProgram(CommandContext context)
     {
-        _io = io;
-        SiloHttp.Token = ConsoleSession.ConfiguredToken();
-        var context = new CommandContext(session, io);
-        _options = context.Options;
-        _root = CreateRoot(context);
-        context.SetAction(_root, OpenPromptAsync);
-    }
-
-    /// <summary>Makes the console's command with all commands. Without a command it does nothing yet.</summary>
-    internal static RootCommand CreateRoot(CommandContext context)
-    {
-        var root = new RootCommand(
-            "A client of an OrleansPbft cluster. Without a command it opens a prompt.\n\n"
-                + "exit codes: 0 done, 1 failure, 2 usage, 3 not found, 4 conflict, 5 no quorum in time, 6 busy, 7 degraded"
-        )
-        {
-            context.Options.Json,
-            context.Options.Endpoint,
-            context.Options.Config,
-            context.Options.Key,
-            context.Options.Timeout,
-        };
-        foreach (var command in StoreCommands.Create(context))
-            root.Add(command);
-        root.Add(CallCommand.Create(context));
-        root.Add(GrainsCommand.Create(context));
-        root.Add(RolesCommand.Create(context));
-        root.Add(SubmitCommand.Create(context));
-        foreach (var command in LedgerCommand.Create(context))
-            root.Add(command);
-        root.Add(StatusCommand.Create(context));
-        root.Add(DoctorCommand.Create(context));
-        root.Add(TraceCommand.Create(context));
-        root.Add(EventsCommand.Create(context));
-        root.Add(PhasesCommand.Create(context));
-        root.Add(FaultCommand.Create(context));
-        root.Add(BenchCommand.Create(context));
-        root.Add(SimulateCommand.Create(context));
-        root.Add(CostCommand.Create(context));
-        root.Add(DemoCommand.Create(context));
-        root.Add(ClusterCommand.Create(context));
-        root.Add(KeysCommand.Create(context));
-        root.Add(MembersCommand.Create(context));
-        root.Add(ProposalCommands.Create(context));
-        root.Add(UpgradeCommand.Create(context));
-        root.Add(BackupCommand.CreateBackup(context));
-        root.Add(BackupCommand.CreateExport(context));
-        root.Add(RecoverCommand.Create(context));
-        root.Add(JournalCommand.Create(context));
-        root.Add(CompletionCommand.Create(context, root));
-        return root;
+        (_io, _options, _root) = (context.Io, context.Options, new(context));
+        context.WithAction(_root, OpenPromptAsync);
     }
 
     /// <summary>Runs the console until it is done, or stopped.</summary>
@@ -85,9 +34,11 @@ internal sealed class ConsoleProgram
         CancellationToken stop = default
     )
     {
-        using var telemetry = ConsoleTelemetry.Start(io.Errors);
+        var settings = new ConsoleSettings();
+        SiloHttp.Token = settings.Token;
+        using var telemetry = ConsoleTelemetry.Start(settings.All, io.Errors);
         await using var session = new ConsoleSession(io.Errors);
-        return await new ConsoleProgram(session, io).InvokeAsync(arguments, isLine: false, stop);
+        return await new ConsoleProgram(new(session, io)).InvokeAsync(arguments, isLine: false, stop);
     }
 
     private async Task<CommandOutput> OpenPromptAsync(ParseResult parse, CancellationToken cancellationToken)
@@ -95,7 +46,7 @@ internal sealed class ConsoleProgram
         if (_isPrompting)
             return CommandOutput.Written(ExitCode.Done); // a line with only options, at the prompt
         _isPrompting = true;
-        _options.Inherit(parse);
+        _options.OfPrompt = parse;
         var prompt = new CommandPrompt(
             _io,
             _options.TargetOf(parse).Name,
@@ -115,15 +66,23 @@ internal sealed class ConsoleProgram
         var command = parse.CommandResult.Command;
         if (parse.Action is ParseErrorAction)
         {
-            var advice = command == _root ? "--help lists the commands." : $"'{command.Name} --help' explains the command.";
-            if (arguments.Any(static word => word.Split('=')[0] == "--gateway"))
-                advice = NoGateway;
-            var wrong = CommandOutput.Usage([
-                .. parse.Errors.Select(error => error.Message + Suggest(error.Message, command)),
-                advice,
-            ]);
-            await wrong.WriteAsync(_io, _options.IsJson(parse));
-            return wrong.ExitCode;
+            var advice =
+                command == _root ? "--help lists the commands." : $"'{command.GetPath()} --help' explains the command.";
+            var problems = parse.Errors.Select(error =>
+                error.Message.Split('\'') is [_, var word, ..] // the messages quote the wrong word
+                    ? error.Message + _root.Suggest(word, command)
+                    : error.Message
+            );
+            await CommandOutput
+                .Error(ExitCode.Usage, "usage", [.. problems, advice])
+                .WriteAsync(_io, _options.IsJson(parse));
+            return ExitCode.Usage;
+        }
+
+        if (parse.Action is HelpAction && command == _root)
+        {
+            await CommandOutput.Done(_root.GetHelp()).WriteAsync(_io, asJson: false);
+            return ExitCode.Done;
         }
 
         return await parse.InvokeAsync(
@@ -137,19 +96,6 @@ internal sealed class ConsoleProgram
                 ProcessTerminationTimeout = !isLine && command != _root ? TimeSpan.FromSeconds(5) : null,
             },
             cancellationToken
-        );
-    }
-
-    /// <summary>Suggests a command or option for the word that an error quotes; empty if none is similar.</summary>
-    private string Suggest(string error, Command command)
-    {
-        if (error.Split('\'') is not [_, var word, ..])
-            return "";
-        return Spelling.Question(
-            word,
-            word.StartsWith('-')
-                ? LineCompleter.OptionsOf(_root, command).Select(static option => option.Name)
-                : command.Subcommands.Select(static sub => sub.Name)
         );
     }
 }

@@ -1,4 +1,3 @@
-using Microsoft.Extensions.Configuration;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
@@ -8,14 +7,8 @@ namespace OrleansPbft.ClientConsole;
 /// <summary>
 /// The console's key and connection. The connection is made when it is first needed, and again if it is lost.
 /// </summary>
-/// <param name="notices">Receives notices for the user.</param>
 internal sealed class ConsoleSession(TextWriter notices) : IAsyncDisposable
 {
-    private const string EndpointKey = "Pbft:Client:Endpoint";
-    private const string FolderKey = "Pbft:Client:Config";
-    private const string TokenKey = "Pbft:Client:Token";
-    private const string DefaultEndpoint = "http://127.0.0.1:5080";
-
     private KeyPair? _keys;
     private ClusterTarget? _keysOf;
     private ClusterTarget? _target;
@@ -24,35 +17,7 @@ internal sealed class ConsoleSession(TextWriter notices) : IAsyncDisposable
     private TimeSpan _timeout;
     private ClusterId? _cluster;
 
-    /// <summary>True if there is a working connection.</summary>
-    public bool IsConnected => _connection?.Transport.State == TransportState.Connected;
-
-    /// <summary>
-    /// Reads the target from the settings. The environment overrides the file, and a folder overrides an address.
-    /// </summary>
-    public static (string? Folder, string Endpoint) ConfiguredTarget()
-    {
-        var configuration = Configuration();
-        return (
-            configuration[FolderKey] is { Length: > 0 } folder ? folder : null,
-            configuration[EndpointKey] ?? DefaultEndpoint
-        );
-    }
-
-    /// <summary>Reads the silo's token (its <c>Pbft:Http:Token</c>) from the settings; null if there is none.</summary>
-    public static string? ConfiguredToken() => Configuration()[TokenKey] is { Length: > 0 } token ? token : null;
-
-    private static IConfigurationRoot Configuration() =>
-        new ConfigurationBuilder()
-            .SetBasePath(AppContext.BaseDirectory)
-            .AddJsonFile("appsettings.json", optional: true)
-            .AddEnvironmentVariables()
-            .Build();
-
     /// <summary>Gets the client for a cluster, and connects if necessary.</summary>
-    /// <param name="target">The cluster.</param>
-    /// <param name="timeout">How long a request may take.</param>
-    /// <param name="cancellationToken">Gives up.</param>
     /// <exception cref="PbftConnectionException">No cluster answers there.</exception>
     public async Task<PbftClient> ConnectAsync(
         ClusterTarget target,
@@ -60,13 +25,9 @@ internal sealed class ConsoleSession(TextWriter notices) : IAsyncDisposable
         CancellationToken cancellationToken
     )
     {
-        // If the connection was lost, this makes a new one. That shows at once if nobody answers, or if another cluster
-        // does.
-        if (_connection is not null && (_target != target || _timeout != timeout || !IsConnected))
-        {
+        // Reconnecting shows at once if nobody answers any more, or if another cluster does.
+        if (_target != target || _timeout != timeout || _connection?.Transport.State != TransportState.Connected)
             await DisconnectAsync();
-        }
-
         if (_client is not null)
             return _client;
         var cluster = await target.DescribeAsync(cancellationToken);

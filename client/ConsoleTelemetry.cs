@@ -15,16 +15,9 @@ internal static class ConsoleTelemetry
     private const double DefaultSampleRatio = 0.01; // the same as the silo's
 
     /// <summary>Starts the export, which ends when the result is disposed; null if nothing is exported.</summary>
-    /// <param name="notices">
-    /// Receives a notice if a setting is wrong. The console still works then, but without an export.
-    /// </param>
-    public static TelemetryExport? Start(TextWriter notices)
+    /// <remarks>A wrong setting only causes a notice. The console then works without an export.</remarks>
+    public static TelemetryExport? Start(IConfiguration configuration, TextWriter notices)
     {
-        var configuration = new ConfigurationBuilder()
-            .SetBasePath(AppContext.BaseDirectory)
-            .AddJsonFile("appsettings.json", optional: true)
-            .AddEnvironmentVariables()
-            .Build();
         var settings = new OtlpSettings(configuration);
         if (!settings.Any)
             return null;

@@ -1,5 +1,4 @@
 using System.Security.Cryptography;
-using System.Text.Json.Nodes;
 using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Clusters;
 using OrleansPbft.ClientConsole.Ledger;
@@ -7,10 +6,10 @@ using OrleansPbft.Journal;
 
 namespace OrleansPbft.ClientConsole;
 
-/// <summary>Turns exceptions into results of commands. Only this class maps them to exit codes.</summary>
+/// <summary>Turns exceptions into outputs of commands. Only this class maps them to exit codes.</summary>
 internal static class Failures
 {
-    /// <summary>Makes the result for an exception that users can cause; null for a defect of the program.</summary>
+    /// <summary>Describes an exception that users can cause; null for a bug.</summary>
     public static CommandOutput? Describe(Exception exception) =>
         exception switch
         {
@@ -22,15 +21,13 @@ internal static class Failures
                 ExitCode.Failure,
                 refused.Code,
                 $"{refused.Message} The console takes it from the environment variable Pbft__Client__Token.",
-                ("mayHaveExecuted", false)
+                new { mayHaveExecuted = false }
             ),
             PbftOperationException { Details: { } thrown } failure => CommandOutput.Error(
                 ExitCode.Failure,
                 failure.Code,
                 failure.Message,
-                ("mayHaveExecuted", false),
-                ("exception", thrown.ClassName),
-                ("fields", JsonObject.Create(thrown.Fields))
+                new { mayHaveExecuted = false, exception = thrown.ClassName, thrown.Fields }
             ),
             PbftException other => Of(ExitCode.Failure, other),
             StartFailedException failure => CommandOutput.Error(ExitCode.Failure, "not-started", failure.Lines),
@@ -42,12 +39,9 @@ internal static class Failures
             ),
             UsageException usage => CommandOutput.Error(ExitCode.Usage, "usage", usage.Message),
             ArgumentException refused => CommandOutput.Error(ExitCode.Usage, "usage", WithoutParameter(refused)),
-            FileNotFoundException missing => CommandOutput.Error(ExitCode.Failure, "file", missing.Message),
-            JournalException journal => CommandOutput.Error(ExitCode.Failure, "file", journal.Message),
-            IOException file => CommandOutput.Error(ExitCode.Failure, "file", file.Message),
-            InvalidDataException content => CommandOutput.Error(ExitCode.Failure, "file", content.Message),
+            JournalException or IOException or InvalidDataException or UnauthorizedAccessException =>
+                CommandOutput.Error(ExitCode.Failure, "file", exception.Message),
             CryptographicException key => CommandOutput.Error(ExitCode.Failure, "key", key.Message),
-            UnauthorizedAccessException file => CommandOutput.Error(ExitCode.Failure, "file", file.Message),
             // That is how HttpClient reports its time-out.
             OperationCanceledException { InnerException: TimeoutException } late => Of(
                 ExitCode.Failure,
@@ -57,13 +51,13 @@ internal static class Failures
                 ExitCode.Failure,
                 "stopped",
                 "Stopped. Requests that were sent may still be executed.",
-                ("mayHaveExecuted", true)
+                new { mayHaveExecuted = true }
             ),
             _ => null,
         };
 
     private static CommandOutput Of(int exitCode, PbftException failure) =>
-        CommandOutput.Error(exitCode, failure.Code, failure.Message, ("mayHaveExecuted", failure.MayHaveExecuted));
+        CommandOutput.Error(exitCode, failure.Code, failure.Message, new { failure.MayHaveExecuted });
 
     private static string WithoutParameter(ArgumentException refused) =>
         refused.ParamName is null

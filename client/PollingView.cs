@@ -1,3 +1,4 @@
+using System.Globalization;
 using OrleansPbft.Client;
 using Spectre.Console;
 using Spectre.Console.Rendering;
@@ -8,13 +9,7 @@ namespace OrleansPbft.ClientConsole;
 /// Polls a silo and shows its answers. On a terminal the page is redrawn in place. Otherwise each changed answer is
 /// written.
 /// </summary>
-/// <typeparam name="T">The silo's answer.</typeparam>
-/// <param name="fetch">Gets an answer.</param>
-/// <param name="describe">Makes the result of an answer.</param>
-/// <param name="draw">Draws an answer, from top to bottom.</param>
-/// <param name="io">The console.</param>
 /// <param name="isJson">Whether to write each answer as a line of JSON.</param>
-/// <param name="interval">How long to wait between two requests.</param>
 internal sealed class PollingView<T>(
     Func<CancellationToken, Task<T>> fetch,
     Func<T, CommandOutput> describe,
@@ -53,12 +48,8 @@ internal sealed class PollingView<T>(
             .StartAsync(async live =>
             {
                 live.Refresh();
-                while (await WaitAsync(cancelled))
-                {
-                    if (!await AskAsync(cancelled))
-                        break;
+                while (await PollAsync(cancelled))
                     live.UpdateTarget(Page());
-                }
             });
     }
 
@@ -68,7 +59,7 @@ internal sealed class PollingView<T>(
         do
         {
             var result = _problem ?? describe(_last!);
-            var text = isJson ? result.Json.ToJsonString(CommandOutput.OneLine) : result.Text;
+            var text = isJson ? result.Json.ToJsonString(ConsoleJson.OneLine) : result.Text;
             if (text == written)
                 continue;
             if (!isJson && written.Length > 0)
@@ -78,7 +69,7 @@ internal sealed class PollingView<T>(
             await io.Output.WriteLineAsync(text);
             await io.Output.FlushAsync(CancellationToken.None);
             written = text;
-        } while (await WaitAsync(cancelled) && await AskAsync(cancelled));
+        } while (await PollAsync(cancelled));
     }
 
     private Rows Page()
@@ -96,28 +87,14 @@ internal sealed class PollingView<T>(
         return new(parts);
     }
 
-    private string Now =>
-        io.Time.GetUtcNow().ToString("yyyy-MM-dd HH:mm:ss'Z'", System.Globalization.CultureInfo.InvariantCulture);
+    private string Now => io.Time.GetUtcNow().ToString("u", CultureInfo.InvariantCulture);
 
-    /// <summary>Waits until the next request is due. Returns false if it is stopped.</summary>
-    private async Task<bool> WaitAsync(CancellationToken cancelled)
+    /// <summary>Waits for the interval, then fetches an answer or notes the problem. False if it is stopped.</summary>
+    private async Task<bool> PollAsync(CancellationToken cancelled)
     {
         try
         {
             await Task.Delay(interval, io.Time, cancelled);
-            return true;
-        }
-        catch (OperationCanceledException)
-        {
-            return false;
-        }
-    }
-
-    /// <summary>Gets an answer, or remembers the problem. Returns false if it is stopped.</summary>
-    private async Task<bool> AskAsync(CancellationToken cancelled)
-    {
-        try
-        {
             _last = await fetch(cancelled);
             _problem = null;
         }

@@ -13,16 +13,13 @@ internal static class Screen
     // So wide that no line is wrapped if a program reads the output.
     private const int MaxWidth = 400;
 
-    // How the commands begin that answers and errors recommend.
+    // The start of a command that an answer or error recommends.
     private const string Command = "dotnet run";
 
-    /// <summary>The colour for something good.</summary>
     public static Color Good => Color.Green;
 
-    /// <summary>The colour for something that needs attention.</summary>
-    public static Color Doubtful => Color.Yellow;
+    public static Color Warning => Color.Yellow;
 
-    /// <summary>The colour for something wrong.</summary>
     public static Color Bad => Color.Red;
 
     /// <summary>Makes a table without rows.</summary>
@@ -40,15 +37,6 @@ internal static class Screen
             table.AddColumn(column);
         }
 
-        return table;
-    }
-
-    /// <summary>Makes a table of numbers, without rows.</summary>
-    public static Table Numbers(ConsoleIo io, params ReadOnlySpan<string> columns)
-    {
-        var table = Table(io, columns);
-        foreach (var column in table.Columns)
-            column.Alignment = Justify.Right;
         return table;
     }
 

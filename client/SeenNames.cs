@@ -24,10 +24,7 @@ internal sealed class SeenNames
     public int Replicas { get; set; }
 
     /// <summary>The ids of the replicas as text; none if n is not known.</summary>
-    public IEnumerable<string> ReplicaIds =>
-        Enumerable
-            .Range(0, Replicas)
-            .Select(static id => id.ToString(System.Globalization.CultureInfo.InvariantCulture));
+    public IEnumerable<string> ReplicaIds => Enumerable.Range(0, Replicas).Select(static id => $"{id}");
 
     /// <summary>Remembers the key of an existing entry.</summary>
     public void SeeKey(string key)

@@ -8,10 +8,7 @@ internal static class WaitNotice
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
-    /// <summary>Shows the reason in one line, which goes away with the answer.</summary>
-    /// <param name="target">The cluster that was asked.</param>
-    /// <param name="io">The console.</param>
-    /// <param name="answered">Ends it.</param>
+    /// <summary>Shows the reason in one line, until <paramref name="answered"/> is cancelled.</summary>
     public static async Task ShowAsync(ClusterTarget target, ConsoleIo io, CancellationToken answered)
     {
         if (!io.ReportsToTerminal)
@@ -34,7 +31,6 @@ internal static class WaitNotice
     }
 
     /// <summary>Finds the most likely reason in what the replicas report.</summary>
-    /// <param name="status">The status of the replicas.</param>
     /// <param name="suspecting">How many replicas suspect the primary.</param>
     internal static string Explain(StatusDocument status, int suspecting)
     {
@@ -54,14 +50,14 @@ internal static class WaitNotice
         return $"primary {status.Primary} is {what}{(suspecting > 0 ? $"; {suspecting} of {status.N} suspect it" : "")}";
     }
 
-    private static async Task<string> ExplainAsync(ClusterTarget target, CancellationToken over)
+    private static async Task<string> ExplainAsync(ClusterTarget target, CancellationToken answered)
     {
         StatusDocument? status = null;
         try
         {
-            status = await target.FetchStatusAsync(over);
+            status = await target.FetchStatusAsync(answered);
             var events = target.Endpoint is { } silo
-                ? (await EventListDocument.FetchAsync(silo, cancellationToken: over)).Items
+                ? (await EventListDocument.FetchAsync(silo, cancellationToken: answered)).Items
                 : [];
             var suspicions = events.Where(what =>
                 what.Kind == nameof(ProtocolEventKind.Suspected) && what.View == status.View

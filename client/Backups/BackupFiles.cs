@@ -8,8 +8,6 @@ namespace OrleansPbft.ClientConsole.Backups;
 
 /// <summary>What a verified backup has.</summary>
 /// <param name="Cluster">The cluster, up to the epoch of the state.</param>
-/// <param name="Id">The checkpoint.</param>
-/// <param name="Time">The agreed time there.</param>
 /// <param name="Signers">Who signed it; nobody if the cluster file proves it.</param>
 /// <param name="Entries">How many entries the services have.</param>
 internal sealed record BackupSummary(
@@ -23,12 +21,12 @@ internal sealed record BackupSummary(
 /// <summary>Fetches, verifies and exports backups. None of this holds the state in memory.</summary>
 internal static class BackupFiles
 {
-    private const int EntriesOfProgress = 100_000;
+    private const int ProgressEveryEntries = 100_000;
 
     private static readonly TimeSpan ProbeInterval = TimeSpan.FromSeconds(10);
 
     /// <summary>Fetches a backup from a member's own silo into a new file, which only its owner can read.</summary>
-    /// <remarks>That takes longer with the distance and the state, so it waits for as long as the silo answers other requests.</remarks>
+    /// <remarks>It has no time limit, because states can be large. It fails when a probe, sent every 10 s, fails.</remarks>
     /// <returns>How many of the cluster's batches it lacks; null if the silo cannot tell. Without <paramref name="allowsStale"/>, 0.</returns>
     /// <exception cref="PbftException">The silo refuses, or does not answer.</exception>
     /// <exception cref="IOException">The file exists, or cannot be written.</exception>
@@ -64,10 +62,7 @@ internal static class BackupFiles
     /// <inheritdoc cref="Verify"/>
     public static BackupSummary Export(string path, Stream output, ConsoleIo io)
     {
-        using var json = new Utf8JsonWriter(
-            output,
-            new() { Encoder = System.Text.Encodings.Web.JavaScriptEncoder.UnsafeRelaxedJsonEscaping }
-        );
+        using var json = new Utf8JsonWriter(output, new() { Encoder = ConsoleJson.OneLine.Encoder });
         return Read(path, io, (service, entry) =>
         {
             json.WriteStartObject();
@@ -159,7 +154,7 @@ internal static class BackupFiles
                 if (tree == 0 || trees[tree].Name == IConfigurationService.TreeName)
                     continue;
                 onEntry(trees[tree].Name, entry);
-                if (++entries % EntriesOfProgress == 0)
+                if (++entries % ProgressEveryEntries == 0)
                     io.ShowProgress($"{entries} entries ...");
             }
 

@@ -1,20 +1,22 @@
 using System.CommandLine;
+using OrleansPbft.ClientConsole.Commands;
 using OrleansPbft.Journal.Recovery;
 
 namespace OrleansPbft.ClientConsole.Backups;
 
-/// <summary>Has a silo's program do an <see cref="OfflineTask"/>, in a private directory that is deleted afterwards.</summary>
+/// <summary>Runs a silo's program for an <see cref="OfflineTask"/>, in a private temporary directory.</summary>
 internal sealed class SiloProgram : IDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("pbft-");
 
-    /// <summary>Makes the argument that has the program's command.</summary>
-    public static Argument<string[]> CommandArgument(string description, ArgumentArity arity) =>
-        new("command")
-        {
-            Description = $"After --, the command that starts {description}, such as: dotnet out/Bank.Silo.dll",
-            Arity = arity,
-        };
+    /// <summary>Adds the argument that takes the program's command line.</summary>
+    public static Argument<string[]> AddArgument(Command command, string program, ArgumentArity arity)
+    {
+        var description = $"After --, the command that starts {program}, such as: dotnet out/Bank.Silo.dll";
+        var argument = command.AddArgument<string[]>("command", description);
+        argument.Arity = arity;
+        return argument;
+    }
 
     /// <summary>The path of a file in the directory.</summary>
     public string PathOf(string name) => Path.Combine(_directory.FullName, name);
@@ -39,13 +41,13 @@ internal sealed class SiloProgram : IDisposable
         return OfflineResult.Load(_directory.FullName) switch
         {
             null => throw new IOException(
-                $"'{string.Join(' ', command)}' ended with {exitCode} and without an answer. It must be a silo's program. "
+                $"'{string.Join(' ', command)}' ended with exit code {exitCode} and without an answer. It must be a silo's program. "
                     + (
                         task.IsRecovery
                             ? "If it names a call that halts the replica, add --skip and that call's sequence number. "
                             : ""
                     )
-                    + $"It said: {(output + errors).Trim().ReplaceLineEndings(" ")}"
+                    + $"Its output: {(output + errors).Trim().ReplaceLineEndings(" ")}"
             ),
             { Problems: [_, ..] problems } => throw new InvalidDataException(
                 (task.IsRecovery ? "" : "This build cannot use the data. ") + string.Join(' ', problems)

@@ -5,7 +5,7 @@ namespace OrleansPbft.ClientConsole.Clusters;
 /// <summary>One run of 'cluster start'. It starts all the silos that it should, or none.</summary>
 internal sealed class ClusterStart(StartOptions options, ParseResult parse, ConsoleIo io)
 {
-    /// <summary>What the log has if a silo serves, but its replica cannot vote. The reason follows.</summary>
+    /// <summary>The line in the log of a silo that serves, but whose replica cannot vote. The reason follows.</summary>
     private const string NoReplica = "This silo runs no replica";
 
     private readonly SiloLauncher _launcher = new(io);
@@ -14,7 +14,6 @@ internal sealed class ClusterStart(StartOptions options, ParseResult parse, Cons
 
     /// <summary>Makes keys if there are none, and starts the silos that do not run.</summary>
     /// <param name="names">The members to start; none for all.</param>
-    /// <param name="cancelled">Gives up.</param>
     /// <returns>The silos that it has started.</returns>
     /// <exception cref="StartFailedException">A silo did not start.</exception>
     public async Task<SiloFolder[]> RunAsync(string[] names, CancellationToken cancelled)
@@ -23,7 +22,7 @@ internal sealed class ClusterStart(StartOptions options, ParseResult parse, Cons
         var started = await (
             Cluster.HasKeys ? ResumeAsync(names, launch, cancelled) : FoundAsync(names, launch, cancelled)
         );
-        // They serve, and may have acknowledged writes. Nothing is taken back from here on.
+        // They serve, and may have acknowledged writes. So nothing is rolled back from here on.
         await AwaitReadinessAsync(started, cancelled);
         return started;
     }
@@ -76,7 +75,7 @@ internal sealed class ClusterStart(StartOptions options, ParseResult parse, Cons
         }
     }
 
-    /// <summary>Goes by the silo's own words, because those of .NET may change.</summary>
+    /// <summary>Matches the silo's own messages, because those of .NET may change.</summary>
     private static string AdviceFor(string failure) =>
         failure.Contains("Another program uses", StringComparison.Ordinal)
             ? " For other ports, add: --port 7100 --http-port 5180. An address in a --setting is the same for all silos, so put that into each member's appsettings.json."
@@ -104,7 +103,7 @@ internal sealed class ClusterStart(StartOptions options, ParseResult parse, Cons
             launch.Command is [] ? launch.WithAssembly(await SiloBuild.StandardAsync(io, cancelled)) : launch,
             cancelled
         );
-        launch.Save(Cluster.LaunchFile);
+        SettingsFile.Save(Cluster.LaunchFile, launch);
         return stopped;
     }
 

@@ -6,19 +6,11 @@ namespace OrleansPbft.ClientConsole.Clusters;
 /// <summary>Finds or builds the assembly of a silo.</summary>
 internal static class SiloBuild
 {
-    /// <summary>The silo with the key-value store and the counter.</summary>
+    /// <summary>The silo with the key-value store.</summary>
     public const string StandardAssembly = "OrleansPbft.SiloProgram.dll";
 
     /// <summary>The program 'dotnet' of the installation that runs this console. It need not be on the PATH.</summary>
-    public static string Dotnet { get; } =
-        Path.GetFullPath(
-            OperatingSystem.IsWindows() ? "../../../dotnet.exe" : "../../../dotnet",
-            RuntimeEnvironment.GetRuntimeDirectory()
-        )
-            is var path
-        && File.Exists(path)
-            ? path
-            : "dotnet";
+    public static string Dotnet { get; } = FindDotnet();
 
     /// <summary>Gets the standard silo. A published console carries it, and in the repository it is built.</summary>
     /// <inheritdoc cref="BuildAsync"/>
@@ -47,6 +39,13 @@ internal static class SiloBuild
             $"{project} cannot be built, so nothing was started:",
             .. LinesOf($"{errors}\n{output}").Distinct().Select(static line => $"  {line}"),
         ]);
+    }
+
+    private static string FindDotnet()
+    {
+        var name = OperatingSystem.IsWindows() ? "dotnet.exe" : "dotnet";
+        var path = Path.GetFullPath($"../../../{name}", RuntimeEnvironment.GetRuntimeDirectory());
+        return File.Exists(path) ? path : "dotnet";
     }
 
     private static string[] LinesOf(string text) =>

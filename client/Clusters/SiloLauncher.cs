@@ -46,7 +46,7 @@ internal sealed partial class SiloLauncher(ConsoleIo io)
         var began = io.Time.GetTimestamp();
         while (silos is [var first, ..] && io.Time.GetElapsedTime(began) < ReadyTimeout)
         {
-            if (await SaysUnreadyAsync(first))
+            if (await IsUnreadyAsync(first))
                 await ShowAndWaitAsync("waiting for", silos.Select(static silo => silo.Folder), cancelled);
             else
                 silos.RemoveAt(0);
@@ -54,7 +54,7 @@ internal sealed partial class SiloLauncher(ConsoleIo io)
 
         return silos;
 
-        async Task<bool> SaysUnreadyAsync(SiloStatus silo)
+        async Task<bool> IsUnreadyAsync(SiloStatus silo)
         {
             if (silo.Endpoint is null)
                 return false;
@@ -147,7 +147,7 @@ internal sealed partial class SiloLauncher(ConsoleIo io)
         };
     }
 
-    /// <summary>What a dedicated silo says, or the host of any other .NET application.</summary>
+    /// <summary>Matches what a dedicated silo logs once it serves, or any other .NET host.</summary>
     [GeneratedRegex(@"^Serving\.|Application started\.")]
     private static partial Regex ServingLine();
 

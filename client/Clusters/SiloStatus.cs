@@ -1,24 +1,33 @@
-using System.Text.Json.Nodes;
+using System.Text.Json.Serialization;
 using OrleansPbft.ClientConsole.Commands;
 using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.ClientConsole.Clusters;
 
-/// <summary>What the folder of a member says about its silo.</summary>
-/// <param name="Folder">The folder.</param>
+/// <summary>The status of a member's silo, as read from its folder.</summary>
 /// <param name="Replica">Its replica; null if it is no member now.</param>
-/// <param name="IsRunning">True if the silo runs.</param>
 /// <param name="Endpoint">The address of its HTTP API; null if the folder does not say.</param>
-internal sealed record SiloStatus(SiloFolder Folder, int? Replica, bool IsRunning, string? Endpoint)
+internal sealed record SiloStatus(
+    [property: JsonIgnore] SiloFolder Folder,
+    int? Replica,
+    [property: JsonPropertyName("running")] bool IsRunning,
+    string? Endpoint
+)
 {
     private const int UpgradeExitCode = 3;
 
     /// <summary>True if it has ended because the members have agreed on another program.</summary>
+    [JsonIgnore]
     public bool AwaitsUpgrade => ExitCode == UpgradeExitCode;
 
-    private int? ProcessId { get; } = IsRunning ? Folder.ReadProcessId() : null;
+    public string Name => Folder.Name;
 
-    private int? ExitCode { get; } = IsRunning ? null : Folder.ReadExitCode();
+    public string Log => Folder.LogFile;
+
+    [JsonPropertyName("pid")]
+    public int? ProcessId { get; } = IsRunning ? Folder.ReadProcessId() : null;
+
+    public int? ExitCode { get; } = IsRunning ? null : Folder.ReadExitCode();
 
     private string State =>
         (IsRunning, ProcessId, ExitCode) switch
@@ -47,21 +56,9 @@ internal sealed record SiloStatus(SiloFolder Folder, int? Replica, bool IsRunnin
     /// <summary>Describes each silo in a line, with aligned columns.</summary>
     public static IEnumerable<string> LinesOf(SiloStatus[] silos)
     {
-        var width = silos.Max(static silo => silo.Folder.Name.Length);
+        var width = silos.Max(static silo => silo.Name.Length);
         return silos.Select(silo =>
-            $"{silo.Folder.Name.PadRight(width)}  {silo.Endpoint}  {silo.State}{(silo.Replica is null ? ", not a member" : "")}"
+            $"{silo.Name.PadRight(width)}  {silo.Endpoint}  {silo.State}{(silo.Replica is null ? ", not a member" : "")}"
         );
     }
-
-    public JsonNode ToJson() =>
-        new JsonObject
-        {
-            ["name"] = Folder.Name,
-            ["replica"] = Replica,
-            ["running"] = IsRunning,
-            ["pid"] = ProcessId,
-            ["exitCode"] = ExitCode,
-            ["endpoint"] = Endpoint,
-            ["log"] = Folder.LogFile,
-        };
 }

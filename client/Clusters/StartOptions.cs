@@ -2,8 +2,8 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Backups;
-using OrleansPbft.ClientConsole.Keys;
 using OrleansPbft.ClientConsole.Commands;
+using OrleansPbft.ClientConsole.Keys;
 
 namespace OrleansPbft.ClientConsole.Clusters;
 
@@ -12,43 +12,33 @@ internal sealed class StartOptions
 {
     private const string FirstClient = "client";
 
-    private readonly Argument<DirectoryInfo> _folder = ClusterCommand.FolderArgument();
-    private readonly Argument<string[]> _command = SiloProgram.CommandArgument(
-        "your own silo",
-        ArgumentArity.ZeroOrMore
-    );
-    private readonly Option<FileSystemInfo?> _project = new("--project")
-    {
-        Description =
-            "Build this project, and start it as the silo. By default the silo has the key-value store and the counter.",
-        HelpName = "path",
-    };
-    private readonly Option<bool> _orleans = new("--orleans")
-    {
-        Description = "Make the silos one Orleans cluster instead of a federation.",
-    };
-    private readonly Option<string[]> _settings = new("--setting")
-    {
-        Description =
-            "A setting for every silo, such as Pbft:FaultInjection:Enabled=true. Give it once for each setting.",
-        HelpName = "name=value",
-    };
-    private readonly Option<int> _replicas = KeysCommand.ReplicasOption();
-    private readonly Option<int> _port = KeysCommand.PortOption();
-    private readonly Option<int> _httpPort = KeysCommand.HttpPortOption();
-    private readonly FoundingOptions _founding = new(
-        $"By default those of the standard silo, or {GrainCall.Service} for your own."
-    );
+    private readonly Argument<DirectoryInfo> _folder;
+    private readonly Argument<string[]> _command;
+    private readonly Option<FileSystemInfo?> _project;
+    private readonly Option<bool> _orleans;
+    private readonly Option<string[]> _settings;
+    private readonly Option<int> _replicas;
+    private readonly Option<int> _port;
+    private readonly Option<int> _httpPort;
+    private readonly FoundingOptions _founding;
 
-    /// <summary>The options that only matter when keys are made.</summary>
-    private Option[] KeyOptions => [_replicas, _port, _httpPort, .. _founding.Options];
-
-    public void AddTo(Command command)
+    public StartOptions(Command command)
     {
-        command.Add(_folder);
-        command.Add(_command);
-        foreach (var option in (Option[])[_project, _orleans, _settings, .. KeyOptions])
-            command.Add(option);
+        _folder = ClusterCommand.AddFolder(command);
+        _command = SiloProgram.AddArgument(command, "your own silo", ArgumentArity.ZeroOrMore);
+        _project = command.AddOption<FileSystemInfo?>(
+            "--project",
+            "path",
+            $"Build this project, and start it as the silo. A new cluster gets the values in its {ProjectDefaults.FileName}. By default the silo has the key-value store."
+        );
+        _orleans = command.AddFlag("--orleans", "Make the silos one Orleans cluster instead of a federation.");
+        _settings = command.AddOption<string[]>(
+            "--setting",
+            "name=value",
+            "A setting for every silo, such as Pbft:FaultInjection:Enabled=true. It can be repeated."
+        );
+        (_replicas, _port, _httpPort) = KeysCommand.AddLayout(command);
+        _founding = new(command);
     }
 
     /// <exception cref="UsageException">There is more than a folder before --.</exception>
@@ -76,8 +66,10 @@ internal sealed class StartOptions
         CancellationToken cancelled
     )
     {
-        var remembered = LaunchSettings.Load(cluster.LaunchFile);
-        var launch = remembered ?? LaunchSettings.Default with { IsOrleansCluster = parse.GetValue(_orleans) };
+        var isOrleans = parse.Has(_orleans) ? parse.GetValue(_orleans) : !cluster.HasKeys && DefaultsOf(parse).Orleans;
+        var launch =
+            SettingsFile.Load<LaunchSettings>(cluster.LaunchFile)
+            ?? LaunchSettings.Default with { IsOrleansCluster = isOrleans };
         if (parse.GetValue(_orleans) && !launch.IsOrleansCluster)
             throw new UsageException($"{cluster.Root} is a federation. Name another folder for an Orleans cluster.");
         if (parse.GetValue(_settings) is [_, ..] settings)
@@ -93,8 +85,11 @@ internal sealed class StartOptions
     }
 
     /// <summary>Lists the given options that cannot change a folder that has keys.</summary>
-    public string[] KeyOptionsIn(ParseResult parse) =>
-        [.. KeyOptions.Where(option => parse.GetResult(option) is { Implicit: false }).Select(static one => one.Name)];
+    public string[] KeyOptionsIn(ParseResult parse)
+    {
+        Option[] options = [_replicas, _port, _httpPort, .. _founding.Options];
+        return [.. options.Where(parse.Has).Select(static option => option.Name)];
+    }
 
     /// <summary>Makes the keys and files of all members, as 'keys init' does.</summary>
     /// <exception cref="UsageException">The options describe no cluster.</exception>
@@ -113,13 +108,16 @@ internal sealed class StartOptions
                     parse,
                     members,
                     launch.IsOrleansCluster ? null : clients,
-                    isStandard ? null : GrainCall.Service
+                    isStandard ? null : GrainCall.Service,
+                    DefaultsOf(parse)
                 )
         );
         // That folder is for the links of a federation.
         if (launch.IsOrleansCluster)
             Directory.Delete(Path.Combine(cluster.Root.FullName, FirstClient), recursive: true);
     }
+
+    private ProjectDefaults DefaultsOf(ParseResult parse) => ProjectDefaults.Load(parse.GetValue(_project));
 
     private static string RequireSetting(string setting) =>
         setting.StartsWith("Pbft:Http:Token=", StringComparison.OrdinalIgnoreCase)

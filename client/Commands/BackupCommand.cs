@@ -1,70 +1,68 @@
 using System.CommandLine;
-using System.Text.Json.Nodes;
 using OrleansPbft.ClientConsole.Backups;
 using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>backup and export: take the state out of a cluster, and verify it anywhere.</summary>
+/// <summary>backup: saves the state of a cluster, verifies it anywhere, and exports it.</summary>
 internal static class BackupCommand
 {
-    public static Command CreateBackup(CommandContext context)
+    public static Command Create(CommandContext context)
     {
-        var member = new MemberOptions(context);
-        var output = new Option<FileInfo>("--out") { Description = "The new file.", HelpName = "file" };
-        var allowsStale = new Option<bool>("--allow-stale")
-        {
-            Description = "Also save a state that is behind the cluster, or may be. By default that is an error.",
-        };
         var command = new Command("backup", "Save the certified state from your own silo, while everything runs.")
         {
-            output,
-            allowsStale,
             CreateVerify(context),
+            CreateExport(context),
         };
-        context.SetAction(command, async (parse, cancelled) =>
+        var output = command.AddOption<FileInfo?>("--out", "file", "The new file.");
+        var allowsStale = command.AddFlag("--allow-stale", "Also save a state that may be behind the cluster.");
+        var member = new MemberOptions(context, command, signs: false);
+        return context.WithAction(command, async (parse, cancelled) =>
         {
             var file = parse.GetValue(output) ?? throw new UsageException("Name the new file with --out.");
-            var (summary, missing) = await WriteNewAsync(file, async path =>
+            var (summary, missingBatches) = await WriteNewAsync(file, async path =>
             {
-                var missing = await BackupFiles.FetchAsync(
-                    member.SiloOf(parse),
-                    path,
-                    parse.GetValue(allowsStale),
-                    context.Io,
-                    cancelled
-                );
+                var (silo, mayBeStale) = (member.SiloOf(parse), parse.GetValue(allowsStale));
+                var missing = await BackupFiles.FetchAsync(silo, path, mayBeStale, context.Io, cancelled);
                 return (BackupFiles.Verify(path, context.Io), missing);
             });
-            var json = JsonOf(summary, file);
-            json["missingBatches"] = missing;
-            return CommandOutput.Done(
-                [
-                    .. LinesOf(summary, file),
-                    missing switch
-                    {
-                        0 => "It has everything that the cluster had executed when this command began.",
-                        null => "It may be stale: the cluster does not answer, so nothing shows what it lacks.",
-                        _ => $"It is stale: it lacks the cluster's last {missing} batches.",
-                    } + " It is not encrypted.",
-                ],
-                json
-            );
+            var staleness = missingBatches switch
+            {
+                0 => "It has everything that the cluster had executed when this command began.",
+                null => "It may be stale: the cluster does not answer, so nothing shows what it lacks.",
+                _ => $"It is stale: it lacks the cluster's last {missingBatches} batches.",
+            };
+            return Describe(summary, file, new { missingBatches }).WithLine($"{staleness} It is not encrypted.");
         });
-        return command;
     }
 
-    public static Command CreateExport(CommandContext context)
+    private static Command CreateVerify(CommandContext context)
     {
-        var backup = BackupArgument();
-        var output = new Option<FileInfo>("--out")
+        var command = new Command("verify", "Check every signature and entry of a backup, without a network or key.");
+        var backup = AddBackup(command);
+        var cluster = command.AddOption<FileInfo?>(
+            "--cluster",
+            "file",
+            $"A {ConfigFolder.Cluster} that you trust. The backup must be of that cluster."
+        );
+        return context.WithAction(command, parse =>
         {
-            Description = "The new file.",
-            HelpName = "file",
-            Required = true,
-        };
-        var command = new Command("export", "Write the data of a backup as JSON Lines.") { backup, output };
-        context.SetAction(command, async (parse, _) =>
+            var file = parse.GetRequiredValue(backup);
+            var summary = BackupFiles.Verify(file.FullName, context.Io);
+            var output = Describe(summary, file);
+            if (parse.GetValue(cluster) is not { } trusted)
+                return output.WithLine("It is valid. Compare the cluster's id with yours, or give --cluster.");
+            ClusterFile.Load(trusted.FullName).Newest(summary.Cluster); // refuses another history
+            return output.WithLine($"It is valid, and of the cluster in {trusted}.");
+        });
+    }
+
+    private static Command CreateExport(CommandContext context)
+    {
+        var command = new Command("export", "Write the data of a backup as JSON Lines.");
+        var backup = AddBackup(command);
+        var output = command.AddRequired<FileInfo>("--out", "file", "The new file.");
+        return context.WithAction(command, async (parse, _) =>
         {
             var file = parse.GetRequiredValue(output);
             var summary = await WriteNewAsync(file, async path =>
@@ -72,44 +70,8 @@ internal static class BackupCommand
                 await using var lines = BackupFiles.CreatePrivate(path);
                 return BackupFiles.Export(parse.GetRequiredValue(backup).FullName, lines, context.Io);
             });
-            return CommandOutput.Done(LinesOf(summary, file), JsonOf(summary, file));
+            return Describe(summary, file);
         });
-        return command;
-    }
-
-    private static Command CreateVerify(CommandContext context)
-    {
-        var backup = BackupArgument();
-        var cluster = new Option<FileInfo?>("--cluster")
-        {
-            Description = $"A {ConfigFolder.Cluster} that you trust. The backup must be of that cluster.",
-            HelpName = "file",
-        };
-        var command = new Command("verify", "Check every signature and entry of a backup. It needs no network and no key.")
-        {
-            backup,
-            cluster,
-        };
-        context.SetAction(command, (parse, _) =>
-        {
-            var file = parse.GetRequiredValue(backup);
-            var summary = BackupFiles.Verify(file.FullName, context.Io);
-            var trusted = parse.GetValue(cluster);
-            if (trusted is not null)
-                ClusterFile.Load(trusted.FullName).Newest(summary.Cluster); // refuses another history
-            return Task.FromResult(
-                CommandOutput.Done(
-                    [
-                        .. LinesOf(summary, file),
-                        trusted is null
-                            ? "It is valid. Compare the cluster's id with yours, or give --cluster."
-                            : $"It is valid, and of the cluster in {trusted}.",
-                    ],
-                    JsonOf(summary, file)
-                )
-            );
-        });
-        return command;
     }
 
     /// <summary>Gives a file its name only when it is complete and verified.</summary>
@@ -132,28 +94,31 @@ internal static class BackupCommand
         }
     }
 
-    private static Argument<FileInfo> BackupArgument() => new("backup") { Description = "A file that 'backup' made." };
+    private static Argument<FileInfo> AddBackup(Command command) =>
+        command.AddArgument<FileInfo>("backup", "A file that 'backup' made.");
 
-    private static string[] LinesOf(BackupSummary summary, FileInfo file) =>
-        [
-            $"{file}: {summary.Entries} entries of the cluster {summary.Cluster.Id}",
-            $"  the state at {summary.Id.Sequence} in epoch {summary.Cluster.Current.Epoch}, {summary.Time:u}, "
-                + (
-                    summary.Signers is []
-                        ? "with which that epoch began"
-                        : $"signed by {string.Join(", ", summary.Signers)}"
-                ),
-        ];
-
-    private static JsonObject JsonOf(BackupSummary summary, FileInfo file) =>
-        new()
+    private static CommandOutput Describe(BackupSummary summary, FileInfo file, params object[] more)
+    {
+        var (cluster, epoch) = (summary.Cluster.Id, summary.Cluster.Current.Epoch);
+        var proof = summary.Signers is []
+            ? "with which that epoch began"
+            : $"signed by {string.Join(", ", summary.Signers)}";
+        var json = new
         {
-            ["file"] = file.FullName,
-            ["cluster"] = summary.Cluster.Id.ToString(),
-            ["epoch"] = summary.Cluster.Current.Epoch,
-            ["sequence"] = summary.Id.Sequence.Value,
-            ["digest"] = summary.Id.Digest.ToHex(),
-            ["time"] = summary.Time,
-            ["entries"] = summary.Entries,
+            file = file.FullName,
+            cluster,
+            epoch,
+            summary.Id.Sequence,
+            summary.Id.Digest,
+            summary.Time,
+            summary.Entries,
         };
+        return CommandOutput.Done(
+            [
+                $"{file}: {summary.Entries} entries of the cluster {cluster}",
+                $"  the state at {summary.Id.Sequence} in epoch {epoch}, {summary.Time:u}, {proof}",
+            ],
+            [json, .. more]
+        );
+    }
 }

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Text.Json;
-using System.Text.Json.Nodes;
 using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole.Commands;
@@ -10,23 +9,17 @@ internal static class CallCommand
 {
     public static Command Create(CommandContext context)
     {
-        var grain = new Argument<string?>("grain")
-        {
-            Description = "The grain, such as Account. Without it, all are listed.",
-            Arity = ArgumentArity.ZeroOrOne,
-        };
-        var key = new Argument<string?>("key") { Description = "The grain's key.", Arity = ArgumentArity.ZeroOrOne };
-        var method = new Argument<string?>("method") { Description = "What to call.", Arity = ArgumentArity.ZeroOrOne };
-        var arguments = new Argument<string[]>("arguments")
-        {
-            Description = "As text, or as JSON.",
-            Arity = ArgumentArity.ZeroOrMore,
-        };
-        var id = new Option<string?>("--id")
-        {
-            Description = "A name for this call. The same call with the same name within a day is executed only once.",
-            HelpName = "name",
-        };
+        var command = new Command("call", "Call a replicated grain.");
+        var grain = command.AddOptionalArgument<string>("grain", "Such as Account. Without it, all are listed.");
+        var key = command.AddOptionalArgument<string>("key", "The grain's key.");
+        var method = command.AddOptionalArgument<string>("method", "What to call.");
+        var arguments = command.AddArgument<string[]>("arguments", "As text, or as JSON.");
+        var id = command.AddOption<string?>(
+            "--id",
+            "name",
+            "A name for this call. The same call with the same name within a day is executed only once."
+        );
+        command.Add(context.Receipt.Option);
         grain.CompletionSources.Add(_ => context.KnownGrains().Select(static one => one.Name));
         key.CompletionSources.Add(_ => context.Seen.Keys);
         method.CompletionSources.Add(line =>
@@ -36,38 +29,21 @@ internal static class CallCommand
                 .SelectMany(static one => one.Methods)
                 .Select(static one => one.Name)
         );
-        var command = new Command("call", "Call a replicated grain.")
+        return context.WithAction(command, async (parse, cancelled) =>
         {
-            grain,
-            key,
-            method,
-            arguments,
-            id,
-            context.Receipt.Option,
-        };
-        context.SetAction(command, async (parse, cancelled) =>
-        {
-            if (
-                parse.GetValue(id) is not null
-                && context.Options is { OfPrompt: null } options
-                && options.TargetOf(parse) is { Folder: null, KeyPath: null }
-            )
-            {
+            var isNewKey = context.Options.TargetOf(parse) is { Folder: null, KeyPath: null };
+            if (parse.Has(id) && isNewKey && context.Options.OfPrompt is null)
                 throw new UsageException(
                     "An id belongs to a key, and without --key or --config each start of the console has a new one. Use one of them, or the prompt."
                 );
-            }
-
             var grains = await context.ConnectToGrainsAsync(parse, cancelled);
             var known = context.Seen.Grains = await grains.DescribeAsync(cancelled);
             if (parse.GetValue(grain) is not { } name)
                 return List(known);
             var called = Find(known, name, parse.GetValue(method));
             var words = parse.GetValue(arguments) ?? [];
-            if (
-                words.Length > called.Parameters.Length
-                || words.Length < called.Parameters.Count(static one => !one.IsOptional)
-            )
+            var required = called.Parameters.Count(static one => !one.IsOptional);
+            if (words.Length < required || words.Length > called.Parameters.Length)
                 throw new UsageException(
                     $"{name} has {called}, which takes {called.Parameters.Length} arguments, not {words.Length}."
                 );
@@ -78,18 +54,13 @@ internal static class CallCommand
                 cancelled
             );
             context.Seen.SeeKey(parse.GetRequiredValue(key)!);
-            var result = JsonNode.Parse(answer.Value.GetRawText());
             var shown =
-                answer.Value.ValueKind == JsonValueKind.String
-                    ? answer.Value.GetString()!
-                    : JsonSerializer.Serialize(result, CommandOutput.OneLine);
-            if (called.Result.Length == 0)
-                shown = "done";
-            var how = $"  {Agreement.Describe(answer.View, answer.Sequence, answer.Replicas)}";
-            var json = new JsonObject { ["result"] = result };
-            return CommandOutput.Done([shown, how], Agreement.AddTo(json, answer.View, answer.Sequence, answer.Replicas));
+                called.Result.Length == 0 ? "done"
+                : answer.Value.ValueKind == JsonValueKind.String ? answer.Value.GetString()!
+                : JsonSerializer.Serialize(answer.Value, ConsoleJson.OneLine);
+            var quorum = new ReplyQuorum(answer.View, answer.Sequence, answer.Replicas);
+            return CommandOutput.Done([shown, $"  {quorum}"], new { result = answer.Value }, quorum);
         });
-        return command;
     }
 
     private static CommandOutput List(GrainContract[] grains)
@@ -99,7 +70,7 @@ internal static class CallCommand
                 $"{grain.Name} KEY {method}{(method.IsReadOnly ? ", read-only" : "")}{(method.Name.Contains('(', StringComparison.Ordinal) ? $", as '{method.Name}'" : "")}"
             )
         );
-        return CommandOutput.Done(lines, new() { ["grains"] = JsonSerializer.SerializeToNode(grains, GrainClient.Json) });
+        return CommandOutput.Done(lines, new { grains = JsonSerializer.SerializeToNode(grains, GrainClient.Json) });
     }
 
     private static MethodContract Find(GrainContract[] grains, string name, string? method)

@@ -1,6 +1,4 @@
 using System.CommandLine;
-using System.Text.Json;
-using System.Text.Json.Nodes;
 using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Clusters;
 using OrleansPbft.Cryptography;
@@ -8,92 +6,78 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>cluster: starts, stops and lists the silos of a federation or an Orleans cluster on this machine.</summary>
+/// <summary>cluster: runs silos on this machine, and has the commands that upgrade and repair a cluster.</summary>
 internal static class ClusterCommand
 {
     public static Command Create(CommandContext context) =>
-        new("cluster", "Run a federation or an Orleans cluster on this machine, with a process for each replica.")
+        new("cluster", "Run a cluster on this machine; upgrade or recover one.")
         {
             CreateStart(context),
             CreateStop(context),
             CreateList(context),
+            UpgradeCommand.Create(context),
+            RecoverCommand.Create(context),
+            JournalCommand.Create(context),
         };
 
-    internal static Argument<DirectoryInfo> FolderArgument() =>
-        new("folder")
-        {
-            Description = "The folder that has the members' folders.",
-            DefaultValueFactory = static _ => new(ClusterFolder.DefaultName),
-        };
+    internal static Argument<DirectoryInfo> AddFolder(Command command) =>
+        command.AddArgument("folder", "Has the members' folders.", new DirectoryInfo(ClusterFolder.DefaultName));
 
-    private static Option<string[]> MemberOption(string command) =>
-        new("--member")
-        {
-            Description = $"{command} only this member, such as replica-2. Give it once for each member.",
-            HelpName = "name",
-        };
+    private static Option<string[]> AddMembers(Command command) =>
+        command.AddOption<string[]>("--member", "name", "Only this member, such as replica-2. It can be repeated.");
 
     private static Command CreateStart(CommandContext context)
     {
-        var (options, members) = (new StartOptions(), MemberOption("Start"));
         var command = new Command(
             "start",
-            "Start the silos that do not run, in the background. It makes keys if the folder has none, and remembers the kind of cluster, the silo and its settings."
-        )
-        {
-            members,
-        };
-        options.AddTo(command);
-        SetAction(context, command, async (parse, cancelled) =>
+            "Start a process for each replica that does not run. It makes keys if the folder has none, and remembers the kind of cluster, the silo and its settings."
+        );
+        var (members, options) = (AddMembers(command), new StartOptions(command));
+        return WithProgress(context, command, async (parse, cancelled) =>
         {
             var start = new ClusterStart(options, parse, context.Io);
-            return Describe(start.Cluster, await start.RunAsync(parse.GetValue(members) ?? [], cancelled));
+            var started = await start.RunAsync(parse.GetValue(members) ?? [], cancelled);
+            return Describe(start.Cluster, new { started = started.Select(static silo => silo.Name) });
         });
-        return command;
     }
 
     private static Command CreateStop(CommandContext context)
     {
-        var (folder, members) = (FolderArgument(), MemberOption("Stop"));
-        var command = new Command("stop", "Stop the silos gracefully. Their keys and data stay.") { folder, members };
-        SetAction(context, command, async (parse, cancelled) =>
+        var command = new Command("stop", "Stop the silos gracefully. Their keys and data stay.");
+        var (folder, members) = (AddFolder(command), AddMembers(command));
+        return WithProgress(context, command, async (parse, cancelled) =>
         {
             var cluster = new ClusterFolder(parse.GetRequiredValue(folder));
             var running = Array.FindAll(cluster.Silos(parse.GetValue(members) ?? []), static silo => silo.IsRunning);
             await new SiloLauncher(context.Io).StopAsync(running, cancelled);
+            var lines = running
+                .Select(static silo =>
+                    silo.ReadExitCode() is { } code and not 0
+                        ? $"{silo.Name} exited with code {code}. See {silo.LogFile}"
+                        : $"{silo.Name} stopped"
+                )
+                .DefaultIfEmpty("Nothing was stopped, because the silos do not run.");
             return CommandOutput.Done(
-                [
-                    .. running
-                        .Select(static silo =>
-                            silo.ReadExitCode() is { } code and not 0
-                                ? $"{silo.Name} exited with code {code}. See {silo.LogFile}"
-                                : $"{silo.Name} stopped"
-                        )
-                        .DefaultIfEmpty("Nothing was stopped, because the silos do not run."),
-                    $"To start again: {cluster.CommandTo("start")}",
-                ],
-                new() { ["folder"] = cluster.Root.FullName, ["stopped"] = NamesOf(running) }
+                [.. lines, $"To start again: {cluster.CommandTo("start")}"],
+                new { folder = cluster.Root.FullName, stopped = running.Select(static silo => silo.Name) }
             );
         });
-        return command;
     }
 
     private static Command CreateList(CommandContext context)
     {
-        var folder = FolderArgument();
-        var command = new Command("list", "Show which silos run, and their addresses.") { folder };
-        context.SetAction(command, (parse, _) =>
-            Task.FromResult(Describe(new(parse.GetRequiredValue(folder)), started: null))
-        );
-        return command;
+        var command = new Command("list", "Show which silos run, and their addresses.");
+        var folder = AddFolder(command);
+        return context.WithAction(command, parse => Describe(new(parse.GetRequiredValue(folder))));
     }
 
     /// <summary>Sets the action of a command that shows progress, and that sends no requests.</summary>
-    private static void SetAction(
+    private static Command WithProgress(
         CommandContext context,
         Command command,
         Func<ParseResult, CancellationToken, Task<CommandOutput>> run
-    ) => context.SetAction(command, async (parse, cancelled) =>
+    ) =>
+        context.WithAction(command, async (parse, cancelled) =>
         {
             try
             {
@@ -113,21 +97,19 @@ internal static class ClusterCommand
             }
         });
 
-    private static CommandOutput Describe(ClusterFolder cluster, SiloFolder[]? started)
+    private static CommandOutput Describe(ClusterFolder cluster, params object[] more)
     {
         var configuration = cluster.ReadConfiguration();
-        var launch = LaunchSettings.Load(cluster.LaunchFile) ?? LaunchSettings.Default;
+        var launch = SettingsFile.Load<LaunchSettings>(cluster.LaunchFile) ?? LaunchSettings.Default;
         var silos = SiloStatus.ReadAll(cluster, configuration);
-        var json = new JsonObject
+        var json = new
         {
-            ["folder"] = cluster.Root.FullName,
-            ["orleans"] = launch.IsOrleansCluster,
-            ["command"] = JsonSerializer.SerializeToNode(launch.Command),
-            ["settings"] = JsonSerializer.SerializeToNode(launch.Settings),
-            ["members"] = new JsonArray([.. silos.Select(static silo => silo.ToJson())]),
+            folder = cluster.Root.FullName,
+            orleans = launch.IsOrleansCluster,
+            launch.Command,
+            launch.Settings,
+            members = silos,
         };
-        if (started is not null)
-            json["started"] = NamesOf(started);
         return CommandOutput.Done(
             [
                 $"{(launch.IsOrleansCluster ? "An Orleans cluster" : "A federation")} in {cluster.Root}. Each member's folder has its silo.log.",
@@ -136,7 +118,7 @@ internal static class ClusterCommand
                 .. SiloStatus.LinesOf(silos),
                 .. NextCommands(cluster, launch, configuration, silos),
             ],
-            json
+            [json, .. more]
         );
     }
 
@@ -167,7 +149,4 @@ internal static class ClusterCommand
             : "status";
         return [$"To stop: {cluster.CommandTo("stop")}", $"Try: {LaunchCommands.Console} {target} {example}"];
     }
-
-    private static JsonNode? NamesOf(SiloFolder[] silos) =>
-        JsonSerializer.SerializeToNode(silos.Select(static silo => silo.Name));
 }

@@ -8,7 +8,7 @@ internal sealed class CommandContext(ConsoleSession session, ConsoleIo io)
 {
     private static readonly TimeSpan CompletionTimeout = TimeSpan.FromSeconds(1);
 
-    // The current command's notice about a request without an answer, and what ends it.
+    // The WaitNotice of the running command, and the source that cancels it.
     private Task _notice = Task.CompletedTask;
     private CancellationTokenSource? _answering;
 
@@ -21,10 +21,7 @@ internal sealed class CommandContext(ConsoleSession session, ConsoleIo io)
     /// <summary>Keys and replicas that were seen so far.</summary>
     public SeenNames Seen { get; } = new();
 
-    /// <summary>
-    /// Gets a client for the cluster that the command line names. If the command then waits for an answer, the user sees
-    /// why.
-    /// </summary>
+    /// <summary>Connects to the cluster that the command line names, and starts the <see cref="WaitNotice"/>.</summary>
     public async Task<PbftClient> ConnectAsync(ParseResult parse, CancellationToken cancellationToken)
     {
         var target = Options.TargetOf(parse);
@@ -41,19 +38,16 @@ internal sealed class CommandContext(ConsoleSession session, ConsoleIo io)
     {
         // The prompt completes words while it reads a line, and cannot await. It waits for a second at most.
         if (Seen.Grains is null && Options.OfPrompt is { } prompt)
-            Seen.Grains = Task.Run(() => AskAsync(prompt)).GetAwaiter().GetResult();
+            Seen.Grains = Task.Run(() => FetchAsync(prompt)).GetAwaiter().GetResult();
         return Seen.Grains ?? [];
 
-        async Task<GrainContract[]?> AskAsync(ParseResult parse)
+        async Task<GrainContract[]?> FetchAsync(ParseResult parse)
         {
             using var completion = new CancellationTokenSource(CompletionTimeout);
             try
             {
-                var client = await session.ConnectAsync(
-                    Options.TargetOf(parse),
-                    Options.TimeoutOf(parse),
-                    completion.Token
-                );
+                var (target, timeout) = (Options.TargetOf(parse), Options.TimeoutOf(parse));
+                var client = await session.ConnectAsync(target, timeout, completion.Token);
                 return client.Cluster.Services.Contains(GrainCall.Service)
                     ? await new GrainClient(client).DescribeAsync(completion.Token)
                     : [];
@@ -79,38 +73,27 @@ internal sealed class CommandContext(ConsoleSession session, ConsoleIo io)
             : throw new UsageException("This cluster has no replicated grains. See docs/guides/grains.md.");
     }
 
-    /// <summary>Ends the notice about a request without an answer, for a command that goes on after its first answer.</summary>
+    /// <summary>Ends the <see cref="WaitNotice"/>, for a command that continues after its first answer.</summary>
     public Task OnAnsweredAsync() => _answering?.CancelAsync() ?? Task.CompletedTask;
 
-    /// <summary>Makes the option for the interval of a command that watches.</summary>
-    public static Option<double> IntervalOption(string description) =>
-        new("--interval")
+    /// <summary>Sets what a command does, and returns it. Its output or exception is written, and gives the exit code.</summary>
+    public Command WithAction(Command command, Func<ParseResult, CancellationToken, Task<CommandOutput>> run)
+    {
+        command.SetAction(async (parse, cancellationToken) =>
         {
-            Description = description,
-            HelpName = "seconds",
-            DefaultValueFactory = static _ => 1,
-        };
+            var output = await RunAsync(run, parse, cancellationToken);
+            output = await Receipt.CompleteAsync(output, parse, cancellationToken);
+            await output.WriteAsync(io, Options.IsJson(parse));
+            return output.ExitCode;
+        });
+        return command;
+    }
 
-    /// <summary>Reads that option.</summary>
-    /// <exception cref="UsageException">The time is out of range.</exception>
-    public static TimeSpan IntervalOf(ParseResult parse, Option<double> interval) =>
-        parse.GetValue(interval) is var seconds and >= 0.1 and <= 3600
-            ? TimeSpan.FromSeconds(seconds)
-            : throw new UsageException("--interval must be 0.1 to 3600 seconds.");
+    /// <summary>The same for an action that does not wait.</summary>
+    public Command WithAction(Command command, Func<ParseResult, CommandOutput> run) =>
+        WithAction(command, (parse, _) => Task.FromResult(run(parse)));
 
-    /// <summary>Sets what a command does. Its result or exception is written, and becomes the exit code.</summary>
-    public void SetAction(Command command, Func<ParseResult, CancellationToken, Task<CommandOutput>> run) =>
-        command.SetAction(
-            async (parse, cancellationToken) =>
-            {
-                var result = await ResultOf(run, parse, cancellationToken);
-                result = await Receipt.CompleteAsync(result, parse, cancellationToken);
-                await result.WriteAsync(io, Options.IsJson(parse));
-                return result.ExitCode;
-            }
-        );
-
-    private async Task<CommandOutput> ResultOf(
+    private async Task<CommandOutput> RunAsync(
         Func<ParseResult, CancellationToken, Task<CommandOutput>> run,
         ParseResult parse,
         CancellationToken cancellationToken

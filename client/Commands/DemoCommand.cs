@@ -1,5 +1,5 @@
 using System.CommandLine;
-using System.Text.Json.Nodes;
+using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Demos;
 
 namespace OrleansPbft.ClientConsole.Commands;
@@ -9,94 +9,48 @@ internal static class DemoCommand
 {
     public static Command Create(CommandContext context)
     {
-        var name = new Argument<string?>("scenario")
+        var names = DemoCatalog.Demos.Select(static demo => demo.Name).ToArray();
+        var command = new Command("demo", "Show how a cluster tolerates faults.");
+        var name = command.AddOptionalArgument<string>("scenario", "The scenario. Without one, all are listed.");
+        var pause = command.AddFlag("--pause", "Wait for Enter between the steps, on a terminal.");
+        var traitors = command.AddOption<int?>(
+            "--traitors",
+            "number",
+            "For 'generals': how many of them are traitors. By default as many as the cluster tolerates."
+        );
+        name.CompletionSources.Add(names);
+        return context.WithAction(command, async (parse, cancelled) =>
         {
-            Description = "The scenario. Without one, all are listed.",
-            HelpName = "scenario",
-            Arity = ArgumentArity.ZeroOrOne,
-        };
-        var pause = new Option<bool>("--pause") { Description = "Wait for Enter between the steps, on a terminal." };
-        var generals = new Option<int?>("--generals")
-        {
-            Description = "For 'generals': how many there are. The cluster is then simulated in this process.",
-            HelpName = "number",
-        };
-        var traitors = new Option<int?>("--traitors")
-        {
-            Description = "For 'generals': how many of them are traitors. By default as many as the cluster tolerates.",
-            HelpName = "number",
-        };
-        var seed = new Option<ulong?>("--seed")
-        {
-            Description = "With --generals: the seed of the simulation.",
-            HelpName = "number",
-        };
-        name.CompletionSources.Add(static _ => DemoCatalog.Demos.Select(static demo => demo.Name));
-        var command = new Command("demo", "Show how a cluster tolerates faults.")
-        {
-            name,
-            pause,
-            generals,
-            traitors,
-            seed,
-        };
-        context.SetAction(command, (parse, cancelled) =>
-        {
-            var chosen = parse.GetValue(name);
-            var (n, t) = (parse.GetValue(generals), parse.GetValue(traitors));
-            if (chosen is null)
-                return Task.FromResult(List());
-            var names = DemoCatalog.Demos.Select(static demo => demo.Name).ToArray();
+            if (parse.GetValue(name) is not { } chosen)
+                return List();
             var demo = DemoCatalog.Find(chosen)
                 ?? throw new UsageException(
                     $"'{chosen}' is not a scenario.{Spelling.Question(chosen, names)} The scenarios are {string.Join(", ", names)}."
                 );
-            if (demo is not GeneralsDemo && (n ?? t) is not null)
-                throw new UsageException($"'demo {demo.Name}' has no generals. Leave out --generals and --traitors.");
-
-            var isJson = context.Options.IsJson(parse);
-            var pauses = parse.GetValue(pause);
+            if (demo is not GeneralsDemo && parse.Has(traitors))
+                throw new UsageException($"'demo {demo.Name}' has no generals. Leave out --traitors.");
+            if (parse.GetValue(traitors) < 0)
+                throw new UsageException("--traitors must be 0 or more.");
+            var (isJson, pauses) = (context.Options.IsJson(parse), parse.GetValue(pause));
             if (pauses && (isJson || !context.Io.ReadsTerminal))
                 throw new UsageException("--pause works only on a terminal. Leave it out here.");
-            var narrator = new Narrator(context.Io, isJson, pauses);
-            if (n is { } number)
-                return DemoRun.PlayAsync(
-                    new SimulatedGeneralsDemo(number, t, parse.GetValue(seed)),
-                    narrator,
-                    cancelled
-                );
-            if (parse.GetValue(seed) is not null)
-                throw new UsageException("--seed is for simulated generals. Give --generals too.");
-            if (t < 0)
-                throw new UsageException("--traitors must be 0 or more.");
-            return DemoRun.PlayAsync(
-                demo is GeneralsDemo ? new GeneralsDemo(t) : demo,
+            return await DemoRun.PlayAsync(
+                demo is GeneralsDemo ? new GeneralsDemo(parse.GetValue(traitors)) : demo,
                 context.Options.EndpointOf(parse),
                 context.Options.TimeoutOf(parse),
-                narrator,
+                new Narrator(context.Io, isJson, pauses),
                 cancelled
             );
         });
-        return command;
     }
 
-    private static CommandOutput List()
-    {
-        var json = DemoCatalog.Demos.Select(static demo =>
-            (JsonNode)
-                new JsonObject
-                {
-                    ["name"] = demo.Name,
-                    ["summary"] = demo.Summary,
-                    ["point"] = demo.Point,
-                }
-        );
-        return CommandOutput.Done(
+    private static CommandOutput List() =>
+        CommandOutput.Done(
             [
                 .. DemoCatalog.Demos.Select(static demo => $"{demo.Name, -12} {demo.Summary}"),
-                "To play one: client demo four-steps. All others need a silo that allows faults (Pbft:FaultInjection:Enabled).",
+                "All but four-steps need a silo with fault injection (Pbft:FaultInjection:Enabled).",
+                $"To play one: {LaunchCommands.Console} demo four-steps",
             ],
-            new() { ["demos"] = new JsonArray([.. json]) }
+            new { demos = DemoCatalog.Demos.Select(static demo => new { demo.Name, demo.Summary, demo.Point }) }
         );
-    }
 }

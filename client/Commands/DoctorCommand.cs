@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Text.Json.Nodes;
 using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole.Commands;
@@ -7,20 +6,13 @@ namespace OrleansPbft.ClientConsole.Commands;
 /// <summary>doctor: names what is wrong with a cluster, and what to do about it.</summary>
 internal static class DoctorCommand
 {
-    public static Command Create(CommandContext context)
-    {
-        var command = new Command(
-            "doctor",
-            $"Name what is wrong, and the remedy. Ends with {ExitCode.Degraded} while the cluster tolerates it, and else with {ExitCode.Failure}."
-        );
-        context.SetAction(command, async (parse, cancelled) =>
+    public static Command Create(CommandContext context) =>
+        context.WithAction(new("doctor", "Name what is wrong, and the remedy."), async (parse, cancelled) =>
         {
             var target = context.Options.TargetOf(parse);
             using var keys = target.Folder is null ? null : target.CreateKeys();
             return Describe(await target.FetchStatusAsync(keys, cancelled));
         });
-        return command;
-    }
 
     public static CommandOutput Describe(StatusDocument status)
     {
@@ -33,25 +25,22 @@ internal static class DoctorCommand
             .SelectMany(static one => new[] { $"{SeverityOf(one)} ({one.Code}): {one.Cause}", $"  {one.Remedy}" })
             .DefaultIfEmpty("Nothing needs attention.")
             .Append(StatusView.Summarize(status));
-        var json = new JsonObject
+        var json = new
         {
-            ["status"] = verdict,
-            ["faultTolerance"] = status.FaultTolerance,
-            ["safeToStop"] = new JsonArray([.. status.SafeToStop.Select(static id => JsonValue.Create(id))]),
-            ["findings"] = new JsonArray([.. findings.Select(JsonOf)]),
+            status = verdict,
+            status.FaultTolerance,
+            status.SafeToStop,
+            findings = findings.Select(static one => new
+            {
+                severity = SeverityOf(one),
+                one.Code,
+                one.Replica,
+                one.Cause,
+                one.Remedy,
+            }),
         };
         return CommandOutput.Done(lines, json) with { ExitCode = exitCode };
     }
 
     private static string SeverityOf(Finding finding) => finding.IsError ? "error" : "warning";
-
-    private static JsonObject JsonOf(Finding finding) =>
-        new()
-        {
-            ["severity"] = SeverityOf(finding),
-            ["code"] = finding.Code,
-            ["replica"] = finding.Replica,
-            ["cause"] = finding.Cause,
-            ["remedy"] = finding.Remedy,
-        };
 }

@@ -5,53 +5,38 @@ using OrleansPbft.Exporters;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>events: shows recent events at the replicas, and new ones as they happen.</summary>
+/// <summary>status events: shows recent events at the replicas, and new ones as they happen.</summary>
 internal static class EventsCommand
 {
-    private const int FollowedFirst = 10;
+    private const int FollowLimit = 10;
 
     private static readonly TimeSpan ReconnectAfter = TimeSpan.FromSeconds(1);
 
     public static Command Create(CommandContext context)
     {
-        var follow = new Option<bool>("--follow", "-f") { Description = "Also show new events, until Ctrl-C." };
-        var limit = new Option<int?>("--limit")
-        {
-            Description =
-                $"How many past events to show ({EventListDocument.LimitDefault}, or {FollowedFirst} with --follow).",
-            HelpName = "number",
-        };
-        var command = new Command("events", "Show recent events, such as view changes.") { follow, limit };
-        context.SetAction(command, async (parse, cancelled) =>
+        var command = new Command("events", "Show recent events, such as view changes.");
+        var follow = command.AddFlag("--follow", "Also show new events, until Ctrl-C.", "-f");
+        var limit = command.AddOption<int?>(
+            "--limit",
+            "number",
+            $"How many past events to show ({EventListDocument.LimitDefault}, or {FollowLimit} with --follow)."
+        );
+        return context.WithAction(command, async (parse, cancelled) =>
         {
             var endpoint = context.Options.EndpointOf(parse);
             var isFollowing = parse.GetValue(follow);
-            var most = parse.GetValue(limit) ?? (isFollowing ? FollowedFirst : EventListDocument.LimitDefault);
-            if (most < 0 || (most == 0 && !isFollowing))
-                throw new UsageException("--limit must be 1 or more.");
-            var past = most == 0 ? null : await EventListDocument.FetchAsync(endpoint, most, cancelled);
-            if (!isFollowing)
-                return Describe(past!);
-            return await FollowAsync(
-                context.Io,
-                context.Options.IsJson(parse),
-                endpoint,
-                past ?? await EventListDocument.FetchAsync(endpoint, 1, cancelled),
-                most,
-                cancelled
+            var count = parse.GetValue(limit) ?? (isFollowing ? FollowLimit : EventListDocument.LimitDefault);
+            if (count < 0 || (count == 0 && !isFollowing))
+                throw new UsageException($"--limit must be 1 or more, but is {count}.");
+            // At least one, because the stream continues from the last event's id.
+            var past = await EventListDocument.FetchAsync(endpoint, Math.Max(count, 1), cancelled);
+            if (isFollowing)
+                return await FollowAsync(context.Io, context.Options.IsJson(parse), endpoint, past, count, cancelled);
+            return CommandOutput.Done(
+                past.Items.Select(LineOf).DefaultIfEmpty("There are no events."),
+                JsonSerializer.SerializeToElement(past, TraceJson.Default.EventListDocument)
             );
         });
-        return command;
-    }
-
-    /// <summary>Describes each event in a line.</summary>
-    internal static CommandOutput Describe(EventListDocument events)
-    {
-        string[] lines = events.Items.Length == 0 ? ["There are no events."] : [.. events.Items.Select(LineOf)];
-        return CommandOutput.Done(
-            lines,
-            JsonSerializer.SerializeToNode(events, TraceJson.Default.EventListDocument)!.AsObject()
-        );
     }
 
     /// <summary>Describes one event. Text from others cannot add lines.</summary>
@@ -92,13 +77,7 @@ internal static class EventsCommand
                 break;
             }
 
-            await Task.Delay(ReconnectAfter, cancelled)
-                .ContinueWith(
-                    static _ => { },
-                    CancellationToken.None,
-                    TaskContinuationOptions.None,
-                    TaskScheduler.Default
-                );
+            await Task.Delay(ReconnectAfter, cancelled).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         return CommandOutput.Written(ExitCode.Done);

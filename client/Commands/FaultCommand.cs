@@ -1,14 +1,11 @@
 using System.CommandLine;
 using System.Globalization;
-using System.Text.Json;
 using OrleansPbft.Client;
 using OrleansPbft.Faults;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>
-/// fault: makes a replica faulty on purpose, heals it, or lists the faults. The silo checks the modes.
-/// </summary>
+/// <summary>fault: injects a fault, heals a replica, or lists the faults. The silo checks the modes.</summary>
 internal static class FaultCommand
 {
     private const string List = "list";
@@ -17,26 +14,17 @@ internal static class FaultCommand
 
     public static Command Create(CommandContext context)
     {
-        var replica = new Argument<string>("replica")
-        {
-            Description = "The replica's id, or 'list' to show all replicas and modes.",
-            HelpName = "replica",
-            DefaultValueFactory = static _ => List,
-        };
-        var mode = new Argument<string?>("mode")
-        {
-            Description =
-                "The fault, such as lie or drop:0.3, or 'heal'. censor:me drops the requests of this console.",
-            HelpName = "mode",
-            Arity = ArgumentArity.ZeroOrOne,
-        };
+        var command = new Command("fault", "Break or heal a replica.");
+        var replica = command.AddArgument("replica", "Its id, or 'list' to show all replicas and modes.", List);
+        var mode = command.AddOptionalArgument<string>(
+            "mode",
+            "The fault, such as lie or drop:0.3, or 'heal'. censor:me drops the requests of this console."
+        );
         replica.CompletionSources.Add(_ => [.. context.Seen.ReplicaIds, List]);
         mode.CompletionSources.Add(_ => [.. Fault.Forms.Select(static form => form.Split('<')[0]), CensorMe, Heal]);
-        var command = new Command("fault", "Break or heal a replica.") { replica, mode };
-        context.SetAction(command, (parse, cancelled) =>
+        return context.WithAction(command, (parse, cancelled) =>
             RunAsync(context, parse, parse.GetRequiredValue(replica), parse.GetValue(mode), cancelled)
         );
-        return command;
     }
 
     private static async Task<CommandOutput> RunAsync(
@@ -60,20 +48,15 @@ internal static class FaultCommand
         }
 
         var id = IdOf(replica);
-        switch (mode)
+        mode = mode switch
         {
-            case null:
-                throw new UsageException(
-                    $"Which fault should replica {id} have? Write 'fault {id} lie' or 'fault {id} heal'. 'fault list' lists the modes."
-                );
-            case Heal:
-                mode = null;
-                break;
-            case CensorMe:
-                mode = $"censor:{(await context.ConnectAsync(parse, cancelled)).Id}";
-                break;
-        }
-
+            null => throw new UsageException(
+                $"Which fault should replica {id} have? Write 'fault {id} lie' or 'fault {id} heal'. 'fault list' lists the modes."
+            ),
+            Heal => null,
+            CensorMe => $"censor:{(await context.ConnectAsync(parse, cancelled)).Id}",
+            _ => mode,
+        };
         return Describe(await FaultAnswer.SetAsync(endpoint, id, mode, cancelled));
     }
 
@@ -81,10 +64,8 @@ internal static class FaultCommand
     internal static CommandOutput Describe(FaultAnswer answer)
     {
         var what = answer.Mode is { } mode ? $"is now faulty: {mode}" : "is healed";
-        return CommandOutput.Done(
-            [$"replica {answer.Replica} {what}", .. Count(answer.Faulty, answer.Tolerated, answer.Warning)],
-            JsonSerializer.SerializeToNode(answer, FaultJson.Default.FaultAnswer)!.AsObject()
-        );
+        var count = Count(answer.Faulty, answer.Tolerated, answer.Warning);
+        return CommandOutput.Done([$"replica {answer.Replica} {what}", .. count], answer);
     }
 
     /// <summary>Describes the faults of all replicas.</summary>
@@ -93,21 +74,15 @@ internal static class FaultCommand
         var replicas = faults.Replicas.Select(static replica =>
             $"replica {replica.Replica}   {(replica.Mode is { } mode ? $"{mode}, acted {replica.Acts} times" : "correct")}"
         );
-        return CommandOutput.Done(
-            [
-                .. replicas,
-                .. Count(faults.Faulty, faults.Tolerated, faults.Warning),
-                $"modes: {string.Join(", ", faults.Modes)}",
-            ],
-            JsonSerializer.SerializeToNode(faults, FaultJson.Default.FaultsDocument)!.AsObject()
-        );
+        var count = Count(faults.Faulty, faults.Tolerated, faults.Warning);
+        return CommandOutput.Done([.. replicas, .. count, $"modes: {string.Join(", ", faults.Modes)}"], faults);
     }
 
-    private static string[] Count(int faulty, int tolerated, string? warning) =>
-        [
-            $"  {faulty} faulty on purpose, {tolerated} tolerated",
-            .. warning is null ? Array.Empty<string>() : [$"  {warning}"],
-        ];
+    private static string[] Count(int faulty, int tolerated, string? warning)
+    {
+        var count = $"  {faulty} faulty, {tolerated} tolerated";
+        return warning is null ? [count] : [count, $"  {warning}"];
+    }
 
     private static int IdOf(string text)
     {

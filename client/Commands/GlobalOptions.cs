@@ -6,85 +6,62 @@ namespace OrleansPbft.ClientConsole.Commands;
 /// <summary>The options that every command has.</summary>
 internal sealed class GlobalOptions
 {
-    private ParseResult? _ofPrompt;
+    private const int DefaultTimeoutSeconds = 10;
 
-    public Option<bool> Json { get; } =
-        new("--json") { Description = "Answer in JSON, errors included.", Recursive = true };
+    private readonly Option<bool> _json = Create<bool>("--json", null, "Answer in JSON, errors included.");
+    private readonly Option<string?> _endpoint = Create<string?>(
+        "--endpoint",
+        "url",
+        "The silo's address, or several of one Orleans cluster, with commas. By default Pbft:Client:Endpoint in the environment or in appsettings.json."
+    );
+    private readonly Option<string?> _config = Create<string?>(
+        "--config",
+        "folder",
+        "Connect to all replicas of a federation, with a client's folder that 'keys init' made. By default Pbft:Client:Config."
+    );
+    private readonly Option<string?> _key = Create<string?>(
+        "--key",
+        "file",
+        "The file with the client's key, which is created if it is missing. By default the key in the --config folder, or else a new key."
+    );
+    private readonly Option<double?> _timeout = Create<double?>(
+        "--timeout",
+        "seconds",
+        $"How long to wait for f + 1 equal answers. By default {DefaultTimeoutSeconds}."
+    );
 
-    public Option<string?> Endpoint { get; } =
-        new("--endpoint")
-        {
-            Description =
-                "The silo's address, or several of one Orleans cluster, with commas. By default Pbft:Client:Endpoint in the environment or in appsettings.json.",
-            HelpName = "url",
-            Recursive = true,
-        };
+    /// <summary>The command line that opened the prompt, whose options are the defaults of its lines; or null.</summary>
+    public ParseResult? OfPrompt { get; set; }
 
-    public Option<string?> Config { get; } =
-        new("--config")
-        {
-            Description =
-                "Connect to all replicas of a federation, with a client's folder that 'keys init' made. By default Pbft:Client:Config.",
-            HelpName = "folder",
-            Recursive = true,
-        };
-
-    public Option<string?> Key { get; } =
-        new("--key")
-        {
-            Description =
-                "The file with the client's key, which is created if it is missing. By default the key in the --config folder, or else a new key.",
-            HelpName = "file",
-            Recursive = true,
-        };
-
-    public Option<double> Timeout { get; } =
-        new("--timeout")
-        {
-            Description = "How many seconds to wait for f + 1 equal answers.",
-            HelpName = "seconds",
-            DefaultValueFactory = static _ => 10,
-            Recursive = true,
-        };
-
-    /// <summary>
-    /// Uses the options that the prompt was opened with for all of its lines. A line can override them.
-    /// </summary>
-    public void Inherit(ParseResult ofPrompt) => _ofPrompt = ofPrompt;
-
-    /// <summary>The command line that opened the prompt; null if there is none.</summary>
-    public ParseResult? OfPrompt => _ofPrompt;
+    public void AddTo(Command root)
+    {
+        foreach (var option in (Option[])[_json, _endpoint, _config, _key, _timeout])
+            root.Add(option);
+    }
 
     /// <summary>Whether to answer in JSON.</summary>
-    public bool IsJson(ParseResult parse) => GivenIn(parse, Json)?.GetValue(Json) ?? false;
+    public bool IsJson(ParseResult parse) => ValueOf(parse, _json);
 
     /// <summary>Gets the cluster that the command line or the settings name, and the key file to use there.</summary>
     /// <exception cref="UsageException">There are both an address and a folder, or the address is invalid.</exception>
-    public ClusterTarget TargetOf(ParseResult parse) =>
-        ClusterOf(parse) with
-        {
-            KeyPath = GivenIn(parse, Key)?.GetValue(Key),
-        };
+    public ClusterTarget TargetOf(ParseResult parse) => ClusterOf(parse) with { KeyPath = ValueOf(parse, _key) };
 
     private ClusterTarget ClusterOf(ParseResult parse)
     {
-        var endpoint = GivenIn(parse, Endpoint)?.GetValue(Endpoint);
-        var folder = GivenIn(parse, Config)?.GetValue(Config);
+        var (endpoint, folder) = (ValueOf(parse, _endpoint), ValueOf(parse, _config));
         if (endpoint is not null && folder is not null)
-        {
             throw new UsageException(
                 "--endpoint connects to one silo, and --config to all replicas of a federation. Give only one of them."
             );
+        if (endpoint is null && folder is null)
+        {
+            var settings = new ConsoleSettings();
+            (endpoint, folder) = (settings.Endpoint, settings.Folder);
         }
 
-        if (endpoint is not null)
-            return ClusterTarget.Silo(AddressesOf(endpoint));
-        if (folder is not null)
-            return ClusterTarget.Federation(folder);
-        var configured = ConsoleSession.ConfiguredTarget();
-        return configured.Folder is not null
-            ? ClusterTarget.Federation(configured.Folder)
-            : ClusterTarget.Silo(AddressesOf(configured.Endpoint));
+        return folder is not null
+            ? ClusterTarget.Federation(folder)
+            : ClusterTarget.Silo([.. endpoint!.Split(',', StringSplitOptions.TrimEntries).Select(AddressOf)]);
     }
 
     /// <summary>Gets the silo's address, for commands that need a single silo.</summary>
@@ -97,13 +74,13 @@ internal sealed class GlobalOptions
 
     /// <summary>How long a request may take.</summary>
     /// <exception cref="UsageException">The time is out of range.</exception>
-    public TimeSpan TimeoutOf(ParseResult parse) =>
-        (GivenIn(parse, Timeout) ?? parse).GetValue(Timeout) is var seconds and > 0 and <= 3600
+    public TimeSpan TimeoutOf(ParseResult parse)
+    {
+        var seconds = ValueOf(parse, _timeout) ?? DefaultTimeoutSeconds;
+        return seconds is > 0 and <= 3600
             ? TimeSpan.FromSeconds(seconds)
-            : throw new UsageException("--timeout must be above 0 and at most 3600 seconds.");
-
-    private static Uri[] AddressesOf(string text) =>
-        [.. text.Split(',', StringSplitOptions.TrimEntries).Select(AddressOf)];
+            : throw new UsageException($"--timeout must be above 0 and at most 3600 seconds, but is {seconds}.");
+    }
 
     /// <summary>Reads the address of a silo.</summary>
     /// <exception cref="UsageException">The text is not an address.</exception>
@@ -113,11 +90,14 @@ internal sealed class GlobalOptions
             ? uri
             : throw new UsageException($"'{text}' is not the address of a silo. Write it as http://127.0.0.1:5080.");
 
-    /// <summary>
-    /// Finds where an option is given: in this line, or else in the prompt's command line. Null if in neither.
-    /// </summary>
-    private ParseResult? GivenIn(ParseResult parse, Option option) =>
-        new[] { parse, _ofPrompt }.FirstOrDefault(one =>
-            one?.GetResult(option) is { Implicit: false, Errors: var errors } && !errors.Any()
-        );
+    private static Option<T> Create<T>(string name, string? valueName, string description) =>
+        new(name) { Description = description, HelpName = valueName, Recursive = true };
+
+    /// <summary>Reads an option from this line, or else from the prompt's command line.</summary>
+    private T? ValueOf<T>(ParseResult parse, Option<T> option)
+    {
+        if (parse.GetResult(option) is { Implicit: false } given && !given.Errors.Any())
+            return parse.GetValue(option);
+        return OfPrompt is null ? default : OfPrompt.GetValue(option);
+    }
 }

@@ -10,25 +10,21 @@ namespace OrleansPbft.ClientConsole.Commands;
 internal static class GrainsCommand
 {
     public static Command Create(CommandContext context) =>
-        new("grains", "Read the keys, states and events of grains.")
+        new("grains", "Read the keys, states and events of grains; give clients roles.")
         {
             CreateKeys(context),
             CreateState(context),
             CreateWatch(context),
+            RolesCommand.Create(context),
         };
 
     private static Command CreateKeys(CommandContext context)
     {
-        var grain = GrainArgument(context);
-        var after = new Option<string?>("--after") { Description = "Begin after this key.", HelpName = "key" };
-        var limit = new Option<int>("--limit")
-        {
-            Description = "How many keys at most, up to 1000.",
-            HelpName = "number",
-            DefaultValueFactory = static _ => 100,
-        };
-        var command = new Command("keys", "List the grains of a type that exist.") { grain, after, limit };
-        context.SetAction(command, async (parse, cancelled) =>
+        var command = new Command("keys", "List the grains of a type that exist.");
+        var grain = AddGrain(command, context);
+        var after = command.AddOption<string?>("--after", "key", "Begin after this key.");
+        var limit = command.AddOption("--limit", "number", "How many keys at most, up to 1000.", 100);
+        return context.WithAction(command, async (parse, cancelled) =>
         {
             var grains = await context.ConnectToGrainsAsync(parse, cancelled);
             var page = await grains.ReadAsync<KeyPage>(
@@ -39,20 +35,17 @@ internal static class GrainsCommand
                 page.Next is not null ? [$"  There are more: --after {page.Next}"]
                 : page.Keys.Count == 0 ? ["There are none."]
                 : [];
-            return CommandOutput.Done(
-                page.Keys.Concat(end).Select(TerminalWriter.EscapeLine),
-                JsonSerializer.SerializeToNode(page, GrainClient.Json)!.AsObject()
-            );
+            var json = JsonSerializer.SerializeToElement(page, GrainClient.Json);
+            return CommandOutput.Done([.. page.Keys, .. end], json);
         });
-        return command;
     }
 
     private static Command CreateState(CommandContext context)
     {
-        var grain = GrainArgument(context);
-        var key = new Argument<string>("key") { Description = "The grain's key." };
-        var command = new Command("state", "Show what is stored for a grain.") { grain, key };
-        context.SetAction(command, async (parse, cancelled) =>
+        var command = new Command("state", "Show what is stored for a grain.");
+        var grain = AddGrain(command, context);
+        var key = command.AddArgument<string>("key", "The grain's key.");
+        return context.WithAction(command, async (parse, cancelled) =>
         {
             var grains = await context.ConnectToGrainsAsync(parse, cancelled);
             var state = await grains.ReadAsync<JsonObject?>(
@@ -61,27 +54,22 @@ internal static class GrainsCommand
             );
             return state is null
                 ? CommandOutput.Error(ExitCode.NotFound, "not-found", "Nothing is stored for this grain.")
-                : CommandOutput.Done([JsonSerializer.Serialize(state, CommandOutput.OneLine)], new() { ["state"] = state });
+                : CommandOutput.Done([JsonSerializer.Serialize(state, ConsoleJson.OneLine)], new { state });
         });
-        return command;
     }
 
     private static Command CreateWatch(CommandContext context)
     {
-        var grain = GrainArgument(context);
-        var key = new Argument<string?>("key")
-        {
-            Description = "Only the events of this grain.",
-            Arity = ArgumentArity.ZeroOrOne,
-        };
-        var after = new Option<string?>("--after")
-        {
-            Description = "Begin after this event, such as 128.3.0. By default with the oldest that is kept.",
-            HelpName = "position",
-        };
-        var once = new Option<bool>("--no-follow") { Description = "End after the events that there are now." };
-        var command = new Command("watch", "Show the events of a grain type, until Ctrl-C.") { grain, key, after, once };
-        context.SetAction(command, async (parse, cancelled) =>
+        var command = new Command("watch", "Show the events of a grain type, until Ctrl-C.");
+        var grain = AddGrain(command, context);
+        var key = command.AddOptionalArgument<string>("key", "Only the events of this grain.");
+        var after = command.AddOption<string?>(
+            "--after",
+            "position",
+            "Begin after this event, such as 128.3.0. By default with the oldest that is kept."
+        );
+        var once = command.AddFlag("--no-follow", "End after the events that there are now.");
+        return context.WithAction(command, async (parse, cancelled) =>
         {
             EventPosition? position =
                 parse.GetValue(after) is not { } text ? null
@@ -90,14 +78,8 @@ internal static class GrainsCommand
             var grains = await context.ConnectToGrainsAsync(parse, cancelled);
             try
             {
-                await foreach (
-                    var page in grains.WatchAsync(
-                        parse.GetRequiredValue(grain),
-                        parse.GetValue(key),
-                        position,
-                        cancelled
-                    )
-                )
+                var pages = grains.WatchAsync(parse.GetRequiredValue(grain), parse.GetValue(key), position, cancelled);
+                await foreach (var page in pages)
                 {
                     await context.OnAnsweredAsync();
                     foreach (var published in page.Events)
@@ -115,17 +97,16 @@ internal static class GrainsCommand
 
             return CommandOutput.Written(ExitCode.Done);
         });
-        return command;
     }
 
     private static string LineOf(GrainEventDocument published) =>
         TerminalWriter.EscapeLine(
-            $"{published.Position}  {published.Time:HH:mm:ss}  {published.Key}  {published.Name} {JsonSerializer.Serialize(published.Data, CommandOutput.OneLine)}"
+            $"{published.Position}  {published.Time:HH:mm:ss}  {published.Key}  {published.Name} {JsonSerializer.Serialize(published.Data, ConsoleJson.OneLine)}"
         );
 
-    private static Argument<string> GrainArgument(CommandContext context)
+    private static Argument<string> AddGrain(Command command, CommandContext context)
     {
-        var grain = new Argument<string>("grain") { Description = "The grain type, such as Account." };
+        var grain = command.AddArgument<string>("grain", "The grain type, such as Account.");
         grain.CompletionSources.Add(_ => context.KnownGrains().Select(static one => one.Name));
         return grain;
     }

@@ -1,105 +1,88 @@
 using System.CommandLine;
-using System.Text.Json.Nodes;
 using OrleansPbft.Core;
 using OrleansPbft.Journal.Inspection;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>journal: shows the journal of a replica without changing it, even while the replica runs.</summary>
+/// <summary>cluster journal: shows the journal of a replica without changing it, even while the replica runs.</summary>
 internal static class JournalCommand
 {
-    private const int DefaultLimit = 1000;
-
     public static Command Create(CommandContext context) =>
-        new("journal", "Show the journal of a replica.") { CreateInspect(context), CreateVerify(context) };
+        new("journal", "Read the journal of a replica, also while it runs.")
+        {
+            CreateInspect(context),
+            CreateVerify(context),
+        };
 
     private static Command CreateInspect(CommandContext context)
     {
-        var directory = Folder();
-        var from = new Option<long>("--from")
+        var command = new Command("inspect", "Show a journal's health, its files and its records.");
+        var directory = AddDirectory(command);
+        var from = command.AddOption("--from", "number", "The first record to show.", 0L);
+        var limit = command.AddOption("--limit", "number", "How many records to show; 0 for none.", 1000);
+        var kind = command.AddOption<string?>("--kind", "kind", "Show only records of this kind, such as PrePrepared.");
+        kind.CompletionSources.Add(Enum.GetNames<JournalRecordKind>());
+        return context.WithAction(command, parse =>
         {
-            Description = "The number of the first record to show.",
-            HelpName = "number",
-        };
-        var limit = new Option<int>("--limit")
-        {
-            Description = "How many records to show; 0 for none.",
-            HelpName = "number",
-            DefaultValueFactory = static _ => DefaultLimit,
-        };
-        var kind = new Option<string?>("--kind")
-        {
-            Description = "Show only records of this kind, such as PrePrepared.",
-            HelpName = "kind",
-        };
-        kind.CompletionSources.Add(static _ => Enum.GetNames<JournalRecordKind>());
-        var command = new Command("inspect", "Show a journal's health, its files and its records.")
-        {
-            directory,
-            from,
-            limit,
-            kind,
-        };
-        context.SetAction(command, (parse, _) =>
-        {
-            if (parse.GetValue(limit) < 0)
-                throw new UsageException("--limit must be 0 or more.");
-            var wanted = parse.GetValue(kind);
-            var inspector = Inspector(parse.GetValue(directory)!);
+            var (first, count, wanted) = (parse.GetValue(from), parse.GetValue(limit), parse.GetValue(kind));
+            if (count < 0)
+                throw new UsageException($"--limit must be 0 or more, but is {count}.");
+            var inspector = Open(parse.GetRequiredValue(directory));
             var report = inspector.Inspect();
-            var matching = inspector
+            var records = inspector
                 .Records()
-                .Where(record =>
-                    record.Number >= parse.GetValue(from)
-                    && (wanted is null || string.Equals(record.Kind, wanted, StringComparison.OrdinalIgnoreCase))
-                );
-            List<InspectedRecord> shown = [.. matching.Take(Math.Min(parse.GetValue(limit), int.MaxValue - 1) + 1)];
-            var next = shown.Count > parse.GetValue(limit) ? shown[^1].Number : (long?)null;
-            if (next is not null)
-                shown.RemoveAt(shown.Count - 1);
-            return Task.FromResult(CommandOutput.Done(Describe(report, shown, next), ToJson(report, shown, next)));
+                .Where(record => record.Number >= first)
+                .Where(record => wanted is null || record.Kind.Equals(wanted, StringComparison.OrdinalIgnoreCase))
+                .Take(Math.Min(count, int.MaxValue - 1) + 1) // one more, which is where to continue
+                .ToList();
+            var next = records.ElementAtOrDefault(count)?.Number;
+            records = [.. records.Take(count)];
+            var shown = records.Select(static record => new
+            {
+                record.Number,
+                record.File,
+                record.Offset,
+                record.Kind,
+                repeated = record.IsRepeated,
+                record.View,
+                record.Sequence,
+                record.Digest,
+                record.Bytes,
+                record.Detail,
+            });
+            return CommandOutput.Done(Describe(report, records, next), report, new { shown, next });
         });
-        return command;
     }
 
     private static Command CreateVerify(CommandContext context)
     {
-        var directory = Folder();
-        var command = new Command("verify", "Check a whole journal. The exit code is 1 if it is damaged.") { directory };
-        context.SetAction(command, (parse, _) =>
+        var command = new Command("verify", "Check a whole journal. The exit code is 1 if it is damaged.");
+        var directory = AddDirectory(command);
+        return context.WithAction(command, parse =>
         {
-            var report = Inspector(parse.GetValue(directory)!).Inspect();
-            var result = CommandOutput.Done(Describe(report, [], next: null), ToJson(report, records: null, next: null));
-            return Task.FromResult(
-                report.Health == JournalHealth.Damaged ? result with { ExitCode = ExitCode.Failure } : result
-            );
+            var report = Open(parse.GetRequiredValue(directory)).Inspect();
+            var output = CommandOutput.Done(Describe(report, [], next: null), report);
+            return report.Health == JournalHealth.Damaged ? output with { ExitCode = ExitCode.Failure } : output;
         });
-        return command;
     }
 
-    private static Argument<DirectoryInfo> Folder() =>
-        new("directory") { Description = "The folder of one replica's journal, such as replica-0/journal/epoch-0." };
+    private static Argument<DirectoryInfo> AddDirectory(Command command) =>
+        command.AddArgument<DirectoryInfo>("directory", "One replica's journal, such as replica-0/journal/epoch-0.");
 
     /// <exception cref="FileNotFoundException">There is no journal.</exception>
-    private static JournalInspector Inspector(DirectoryInfo directory)
+    private static JournalInspector Open(DirectoryInfo directory)
     {
-        if (directory.Exists && directory.EnumerateFiles("*.segment").Any())
+        if (IsJournal(directory))
             return new(directory.FullName);
-        string[] inside = !directory.Exists
-            ? []
-            :
-            [
-                .. directory
-                    .EnumerateDirectories()
-                    .Where(static one => one.EnumerateFiles("*.segment").Any())
-                    .Select(static one => one.Name)
-                    .Order(),
-            ];
+        var inside = directory.Exists ? Array.FindAll(directory.GetDirectories(), IsJournal) : [];
+        var names = string.Join(", ", inside.Select(static one => one.Name).Order());
         throw new FileNotFoundException(
-            inside.Length == 0
+            inside is []
                 ? $"There is no journal in {directory.FullName}."
-                : $"{directory.FullName} is not a journal, but has some in it: {string.Join(", ", inside)}."
+                : $"{directory.FullName} is not a journal, but has some in it: {names}."
         );
+
+        static bool IsJournal(DirectoryInfo one) => one.Exists && one.EnumerateFiles("*.segment").Any();
     }
 
     private static IEnumerable<string> Describe(JournalReport report, List<InspectedRecord> records, long? next)
@@ -135,61 +118,4 @@ internal static class JournalCommand
             _ => $"DAMAGED: {report.Problem}",
         };
     }
-
-    private static JsonObject ToJson(JournalReport report, List<InspectedRecord>? records, long? next)
-    {
-        var json = new JsonObject
-        {
-            ["directory"] = report.Directory,
-            ["health"] = report.Health.ToString(),
-            ["problem"] = report.Problem,
-            ["cluster"] = report.Cluster?.ToString(),
-            ["replica"] = report.Replica?.Index,
-            ["fencingToken"] = report.FencingToken,
-            ["owner"] = report.Owner,
-            ["records"] = report.Records,
-            ["segments"] = new JsonArray([.. report.Segments.Select(static one => (JsonNode)ToJson(one))]),
-            ["snapshot"] = report.Snapshot is { } snapshot ? ToJson(snapshot) : null,
-            ["leftovers"] = new JsonArray([.. report.Leftovers.Select(static one => (JsonNode)one)]),
-        };
-        if (records is null)
-            return json;
-        json["shown"] = new JsonArray([.. records.Select(static one => (JsonNode)ToJson(one))]);
-        json["next"] = next;
-        return json;
-    }
-
-    private static JsonObject ToJson(InspectedSegment segment) =>
-        new JsonObject
-        {
-            ["file"] = segment.File,
-            ["fencingToken"] = segment.FencingToken,
-            ["firstRecord"] = segment.FirstRecord,
-            ["records"] = segment.Records,
-            ["bytes"] = segment.Bytes,
-            ["usedBytes"] = segment.UsedBytes,
-        };
-
-    private static JsonObject ToJson(InspectedSnapshot snapshot) =>
-        new JsonObject
-        {
-            ["sequence"] = snapshot.Sequence.Value,
-            ["digest"] = snapshot.Digest.ToHex(),
-            ["bytes"] = snapshot.Bytes,
-        };
-
-    private static JsonObject ToJson(InspectedRecord record) =>
-        new JsonObject
-        {
-            ["number"] = record.Number,
-            ["file"] = record.File,
-            ["offset"] = record.Offset,
-            ["kind"] = record.Kind,
-            ["repeated"] = record.IsRepeated,
-            ["view"] = record.View.Number,
-            ["sequence"] = record.Sequence.Value,
-            ["digest"] = record.Digest.ToHex(),
-            ["bytes"] = record.Bytes,
-            ["detail"] = record.Detail,
-        };
 }

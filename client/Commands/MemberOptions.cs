@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Text.Json;
 using Microsoft.Extensions.Configuration;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
@@ -8,22 +7,25 @@ using OrleansPbft.Cryptography;
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>The options of commands that act for a member, and what these commands have in common.</summary>
-internal sealed class MemberOptions(CommandContext context)
+/// <param name="signs">False for a command that does not need the administrator's key.</param>
+internal sealed class MemberOptions(CommandContext context, Command command, bool signs = true)
 {
-    // Silos say within a moment that they are ready, so the last approver usually sees the outcome.
-    private const int Looks = 25;
-    private static readonly TimeSpan LookAfter = TimeSpan.FromMilliseconds(200);
+    // After the last approval the silos usually report readiness at once. So poll for 5 s, to show the outcome.
+    private const int MaxPolls = 25;
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(200);
 
-    private readonly Option<string?> _folder = new("--folder")
-    {
-        Description = "Your member's folder. By default that of --config.",
-        HelpName = "folder",
-    };
-    private readonly Option<string?> _adminKey = new("--admin-key")
-    {
-        Description = $"Your administrator's key. By default {ConfigFolder.AdminKey} in that folder.",
-        HelpName = "file",
-    };
+    private readonly Option<string?> _folder = command.AddOption<string?>(
+        "--folder",
+        "folder",
+        "Your member's folder. By default that of --config."
+    );
+    private readonly Option<string?>? _adminKey = signs
+        ? command.AddOption<string?>(
+            "--admin-key",
+            "file",
+            $"Your administrator's key. By default {ConfigFolder.AdminKey} in your member's folder."
+        )
+        : null;
 
     /// <summary>Describes an open proposal.</summary>
     public static IEnumerable<string> LinesOf(ProposalDocument proposal) =>
@@ -51,12 +53,6 @@ internal sealed class MemberOptions(CommandContext context)
         return (service, client.Cluster.Configuration);
     }
 
-    public void AddTo(Command command)
-    {
-        command.Add(_folder);
-        command.Add(_adminKey);
-    }
-
     /// <exception cref="UsageException">No member's folder is named.</exception>
     public string FolderOf(ParseResult parse) =>
         (parse.GetValue(_folder) ?? context.Options.TargetOf(parse).Folder) is { } folder
@@ -67,15 +63,15 @@ internal sealed class MemberOptions(CommandContext context)
             );
 
     public string AdminKeyOf(ParseResult parse) =>
-        parse.GetValue(_adminKey) ?? Path.Combine(FolderOf(parse), ConfigFolder.AdminKey);
+        parse.GetValue(_adminKey!) ?? Path.Combine(FolderOf(parse), ConfigFolder.AdminKey);
 
     /// <summary>Finds the member that the command line acts for.</summary>
-    /// <exception cref="UsageException">It is no member in this epoch.</exception>
-    public Member SelfIn(ClusterConfiguration current, ParseResult parse) =>
-        MemberFile.Load(Path.Combine(FolderOf(parse), ConfigFolder.Member)).Name is var name
-        && current.Find(name) is { } self
-            ? self
-            : throw new UsageException($"{name} is no member in epoch {current.Epoch}.");
+    /// <exception cref="UsageException">It is not a member in this epoch.</exception>
+    private Member SelfIn(ClusterConfiguration current, ParseResult parse)
+    {
+        var name = MemberFile.Load(Path.Combine(FolderOf(parse), ConfigFolder.Member)).Name;
+        return current.Find(name) ?? throw new UsageException($"{name} is no member in epoch {current.Epoch}.");
+    }
 
     /// <summary>Gets the HTTP API of the member's own silo: that of --endpoint, or else the one in the folder's settings.</summary>
     public Uri SiloOf(ParseResult parse) =>
@@ -95,7 +91,7 @@ internal sealed class MemberOptions(CommandContext context)
     public string JournalDirectoryOf(ParseResult parse) =>
         Path.Combine(FolderOf(parse), SettingsIn(FolderOf(parse))["Pbft:JournalDirectory"] ?? ConfigFolder.Journals);
 
-    /// <summary>Has an epoch replace the member's voting key, on the word of its administrator.</summary>
+    /// <summary>Replaces the member's voting key in a new epoch, with the administrator's signature.</summary>
     /// <returns>The fingerprint of the new key.</returns>
     public async Task<string> RenewVotingKeyAsync(
         ParseResult parse,
@@ -119,7 +115,7 @@ internal sealed class MemberOptions(CommandContext context)
                 next is null
                     ? "No quorum of the members answers, and a new voting key needs one. Nothing was changed. 'pbft doctor' says who is missing."
                     : "The cluster did not answer in time, and the new key may still take effect when a quorum is back. "
-                        + "So delete neither the old journal nor the new one until the cluster works again. Then run this again.",
+                        + "So delete neither the old journal nor the new one until the cluster works again. Then 'pbft members' shows which key counts.",
                 mayHaveExecuted: next is not null
             );
         }
@@ -127,28 +123,25 @@ internal sealed class MemberOptions(CommandContext context)
         return PublicKey.TryParse(next!.Key, out var key) ? key.Fingerprint : next.Key;
     }
 
+    /// <summary>Sets <see cref="ProposeAsync"/> as the action of the command, and returns the command.</summary>
+    public Command WithProposal(Action<ProposalDraft, ParseResult> change) =>
+        context.WithAction(command, (parse, cancelled) => ProposeAsync(parse, change, cancelled));
+
     /// <summary>Opens a proposal, which its proposer thereby approves.</summary>
-    /// <param name="parse">The command line.</param>
     /// <param name="change">Changes the settings of the current configuration, and adds a proof for each new key.</param>
-    /// <param name="cancelled">Stops waiting.</param>
     public async Task<CommandOutput> ProposeAsync(
         ParseResult parse,
-        Action<ProposalDraft> change,
+        Action<ProposalDraft, ParseResult> change,
         CancellationToken cancelled
     )
     {
         var (service, current) = await ConnectAsync(context, parse, cancelled);
         var draft = new ProposalDraft(current, SelfIn(current, parse));
-        change(draft);
+        change(draft, parse);
         var changes = ConfigurationChanges.Between(current.Settings, draft.Settings);
         using var admin = KeyFile.LoadCurrent(AdminKeyOf(parse), draft.Proposer.AdminKey);
-        var propose = Propose.Of(
-            current,
-            await service.ReadAsync(draft.Proposer.Name, cancelled),
-            changes,
-            draft.Proofs,
-            admin
-        );
+        var record = await service.ReadAsync(draft.Proposer.Name, cancelled);
+        var propose = Propose.Of(current, record, changes, draft.Proofs, admin);
         return Describe(current, propose.Id, changes, await service.SubmitAsync(propose, cancelled));
     }
 
@@ -164,9 +157,9 @@ internal sealed class MemberOptions(CommandContext context)
         var (self, proposal) = (SelfIn(current, parse), await FindAsync(service, id, cancelled));
         using var admin = KeyFile.LoadCurrent(AdminKeyOf(parse), self.AdminKey);
         var record = await service.SubmitAsync(Respond.Of(current, self.Name, proposal, response, admin), cancelled);
-        for (var i = 0; i < Looks && record.Open?.Round is not null; i++)
+        for (var i = 0; i < MaxPolls && record.Open?.Round is not null; i++)
         {
-            await Task.Delay(LookAfter, context.Io.Time, cancelled);
+            await Task.Delay(PollInterval, context.Io.Time, cancelled);
             record = await service.ReadAsync(record.Name, cancelled);
         }
 
@@ -183,7 +176,7 @@ internal sealed class MemberOptions(CommandContext context)
             ? open
             : throw new PbftOperationException(
                 OperationStatus.Rejected,
-                $"{MemberRecord.WhyNotOpen(record, id)} 'proposals' lists the open ones."
+                $"{MemberRecord.WhyNotOpen(record, id)} 'members proposals' lists the open ones."
             );
     }
 
@@ -195,40 +188,26 @@ internal sealed class MemberOptions(CommandContext context)
     private static CommandOutput Describe(
         ClusterConfiguration current,
         string id,
-        ConfigurationChanges changes,
+        ConfigurationChanges proposed,
         MemberRecord record
     )
     {
         var open = record.Open?.Id == id ? ProposalDocument.Of(current, record.Open) : null;
-        return CommandOutput.Done(
-            open is null
-                ?
-                [
-                    $"proposal {id}",
-                    .. changes.Describe(current.Settings).Select(static line => $"  {line}"),
-                    $"  it {record.Outcome}",
-                ]
-                :
-                [
-                    .. LinesOf(open),
-                    .. open.Approvals.Length < current.Membership.Cluster.Quorum
-                        ? [$"The others check it with 'proposals show {id}', and run 'proposals approve {id}'."]
-                        : Array.Empty<string>(),
-                ],
-            new()
-            {
-                ["id"] = id,
-                ["changes"] = JsonSerializer.SerializeToNode(changes.Describe(current.Settings)),
-                ["needs"] = open?.Needs,
-                ["outcome"] = open is null ? record.Outcome : null,
-            }
-        );
+        var changes = proposed.Describe(current.Settings);
+        var json = new { id, changes, open?.Needs, outcome = open is null ? record.Outcome : null };
+        if (open is null)
+            return CommandOutput.Done(
+                [$"proposal {id}", .. changes.Select(static line => $"  {line}"), $"  it {record.Outcome}"],
+                json
+            );
+        var output = CommandOutput.Done(LinesOf(open), json);
+        return open.Approvals.Length < current.Membership.Cluster.Quorum
+            ? output.WithLine($"The others check it with 'members proposals {id}', and run 'members approve {id}'.")
+            : output;
     }
 }
 
 /// <summary>The configuration that a proposal is to lead to.</summary>
-/// <param name="current">The current one.</param>
-/// <param name="proposer">Who proposes.</param>
 internal sealed class ProposalDraft(ClusterConfiguration current, Member proposer)
 {
     public ClusterConfiguration Current => current;
@@ -240,7 +219,7 @@ internal sealed class ProposalDraft(ClusterConfiguration current, Member propose
     /// <summary>The proofs of the new keys, by their fingerprints.</summary>
     public Dictionary<string, byte[]> Proofs { get; } = [];
 
-    /// <summary>Adds a member behind the others. In a cluster of listed clients, its silo becomes one.</summary>
+    /// <summary>Appends a member. If the cluster serves only listed clients, this lists its silo too.</summary>
     public void Add(MemberFile file)
     {
         if (current.Find(file.Name) is not null || Settings.ContainsKey(Setting.Client + file.Name))

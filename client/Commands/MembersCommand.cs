@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Text.Json;
 using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Keys;
 using OrleansPbft.Core;
@@ -22,74 +21,89 @@ internal static class MembersCommand
 
     public static Command Create(CommandContext context)
     {
-        var member = new MemberOptions(context);
-        var file = new Argument<FileInfo>("file") { Description = $"The new member's {ConfigFolder.Member}." };
-        var name = new Argument<string>("member") { Description = "The member's name." };
-        var address = new Argument<string>("address") { Description = "Its new address, as host:port." };
-        var command = new Command("members", "Show the members of a cluster, and propose to change them.")
+        var command = new Command("members", "Show the members; propose and approve changes.")
         {
-            Proposing(new("add", "Propose a new member.") { file }, (draft, parse) => draft.Add(FileOf(parse))),
-            Proposing(new("remove", "Propose to remove a member.") { name }, (draft, parse) =>
-                draft.Remove(parse.GetRequiredValue(name))
-            ),
-            Proposing(new("replace", "Propose a new member in place of one.") { name, file }, (draft, parse) =>
-            {
-                draft.Add(FileOf(parse));
-                draft.Remove(parse.GetRequiredValue(name));
-            }),
-            Proposing(new("move", "Propose another address for a member.") { name, address }, (draft, parse) =>
-                draft.Set(
-                    (
-                        draft.Require(parse.GetRequiredValue(name)) with
-                        {
-                            Address = KeysCommand.AddressOf(parse.GetRequiredValue(address)),
-                        }
-                    ).Settings
-                )
-            ),
-            CreateRotate(context, member),
-            CreateDeclareLost(context, member),
+            CreateAdd(context),
+            CreateRemove(context),
+            CreateReplace(context),
+            CreateMove(context),
+            ProposalCommands.CreatePropose(context),
+            ProposalCommands.CreateList(context),
+            ProposalCommands.CreateApprove(context),
+            ProposalCommands.CreateWithdraw(context),
+            CreateRotate(context),
+            CreateDeclareLost(context),
             CreateHistory(context),
         };
-        context.SetAction(command, async (parse, cancelled) =>
+        return context.WithAction(command, async (parse, cancelled) =>
         {
             var (_, current) = await MemberOptions.ConnectAsync(context, parse, cancelled);
             var document = MembersDocument.Of(current, [], history: null);
-            var json = JsonSerializer.SerializeToNode(document, MembersJson.Default.MembersDocument)!.AsObject();
-            foreach (var unused in (string[])["proposals", "history", "self", "inactive"])
-                json.Remove(unused);
             return CommandOutput.Done(
                 [
                     $"cluster {document.ClusterId}, epoch {document.Epoch}: {document.Members.Length} members, of which {document.Quorum} must approve a change",
                     .. current.Members.SelectMany(KeyDescription.LinesOf),
                     .. document.Settings.Select(static one => $"{one.Key} = {one.Value}"),
                 ],
-                json
+                new { document.ClusterId, document.Epoch, document.Quorum, document.Members, document.Settings }
             );
         });
-        return command;
-
-        MemberFile FileOf(ParseResult parse) => MemberFile.Load(parse.GetRequiredValue(file).FullName);
-
-        Command Proposing(Command command, Action<ProposalDraft, ParseResult> change)
-        {
-            member.AddTo(command);
-            context.SetAction(command, (parse, cancelled) =>
-                member.ProposeAsync(parse, draft => change(draft, parse), cancelled)
-            );
-            return command;
-        }
     }
 
-    private static Command CreateRotate(CommandContext context, MemberOptions member)
+    private static Command CreateAdd(CommandContext context)
     {
-        var kind = new Argument<KeyKind>("key") { Description = "Which key. Only the voting key needs no approval." };
-        var command = new Command("rotate", "Replace a key of your member. Run it where that key is.") { kind };
-        member.AddTo(command);
-        context.SetAction(command, async (parse, cancelled) =>
+        var command = new Command("add", "Propose a new member.");
+        var file = AddFile(command);
+        return new MemberOptions(context, command).WithProposal(
+            (draft, parse) => draft.Add(MemberFile.Load(parse.GetRequiredValue(file).FullName))
+        );
+    }
+
+    private static Command CreateRemove(CommandContext context)
+    {
+        var command = new Command("remove", "Propose to remove a member.");
+        var name = AddName(command);
+        return new MemberOptions(context, command).WithProposal((draft, parse) => draft.Remove(parse.GetValue(name)!));
+    }
+
+    private static Command CreateReplace(CommandContext context)
+    {
+        var command = new Command("replace", "Propose a new member in place of one.");
+        var (name, file) = (AddName(command), AddFile(command));
+        return new MemberOptions(context, command).WithProposal((draft, parse) =>
+        {
+            draft.Add(MemberFile.Load(parse.GetRequiredValue(file).FullName));
+            draft.Remove(parse.GetRequiredValue(name));
+        });
+    }
+
+    private static Command CreateMove(CommandContext context)
+    {
+        var command = new Command("move", "Propose another address for a member.");
+        var name = AddName(command);
+        var address = command.AddArgument<string>("address", "Its new address, as host:port.");
+        return new MemberOptions(context, command).WithProposal((draft, parse) =>
+        {
+            var member = draft.Require(parse.GetRequiredValue(name));
+            draft.Set((member with { Address = KeysCommand.AddressOf(parse.GetRequiredValue(address)) }).Settings);
+        });
+    }
+
+    private static Argument<string> AddName(Command command) =>
+        command.AddArgument<string>("member", "The member's name.");
+
+    private static Argument<FileInfo> AddFile(Command command) =>
+        command.AddArgument<FileInfo>("file", $"The new member's {ConfigFolder.Member}.");
+
+    private static Command CreateRotate(CommandContext context)
+    {
+        var command = new Command("rotate", "Replace a key of your member. Run it where that key is.");
+        var kind = command.AddArgument<KeyKind>("key", "voting, identity or admin. Only the first needs no approval.");
+        var member = new MemberOptions(context, command);
+        return context.WithAction(command, async (parse, cancelled) =>
         {
             if (parse.GetValue(kind) != KeyKind.Voting)
-                return await member.ProposeAsync(parse, draft => Rotate(draft, parse), cancelled);
+                return await member.ProposeAsync(parse, Rotate, cancelled);
             var silo = member.SiloOf(parse);
             var key = await member.RenewVotingKeyAsync(
                 parse,
@@ -103,10 +117,9 @@ internal static class MembersCommand
             );
             return CommandOutput.Done(
                 [$"The voting key is {key} from the next epoch on, which begins now. The silo erases the old one."],
-                new() { ["votingKey"] = key }
+                new { votingKey = key }
             );
         });
-        return command;
 
         void Rotate(ProposalDraft draft, ParseResult parse)
         {
@@ -120,35 +133,31 @@ internal static class MembersCommand
         }
     }
 
-    private static Command CreateDeclareLost(CommandContext context, MemberOptions member)
+    private static Command CreateDeclareLost(CommandContext context)
     {
-        var journal = new Option<string?>("--journal")
-        {
-            Description = "Where to make the new journal directory. By default where your folder's settings say.",
-            HelpName = "directory",
-        };
         var command = new Command(
             "declare-lost",
             "Give up your member's journal for good, and make a new journal directory with a new voting key."
-        )
-        {
-            journal,
-        };
-        member.AddTo(command);
-        context.SetAction(command, async (parse, cancelled) =>
+        );
+        var journal = command.AddOption<string?>(
+            "--journal",
+            "directory",
+            "Where to make the new journal directory. By default where your folder's settings say."
+        );
+        var member = new MemberOptions(context, command);
+        return context.WithAction(command, async (parse, cancelled) =>
         {
             var storage = new DirectoryStorage(parse.GetValue(journal) ?? member.JournalDirectoryOf(parse));
-            MemberDirectory.RequireUnused(storage);
+            MemberDirectory.RequireEmpty(storage);
             var key = await member.RenewVotingKeyAsync(parse, CreateAsync, cancelled);
             return CommandOutput.Done(
                 [
                     $"The voting key is {key} from the next epoch on, which begins now. The old journal can never vote again.",
                     $"Start the silo with {storage.Name}, and it fetches the state. If it runs elsewhere, move that directory there, and keep no copy.",
                 ],
-                new() { ["votingKey"] = key, ["journal"] = storage.Name }
+                new { votingKey = key, journal = storage.Name }
             );
 
-            // Always a new key, because a copy of one that is there may have voted.
             async Task<ProvenKey> CreateAsync(Member self)
             {
                 await RequireStoppedAsync(context.Options.TargetOf(parse), self.Name, cancelled);
@@ -157,10 +166,9 @@ internal static class MembersCommand
                 return ProvenKey.Of(self.Name, created);
             }
         });
-        return command;
     }
 
-    /// <summary>Refuses to take the key from a replica that works. In a federation, nobody else can answer for it.</summary>
+    /// <summary>Refuses to replace the key of a running replica. In a federation, its status cannot be forged.</summary>
     private static async Task RequireStoppedAsync(ClusterTarget target, string member, CancellationToken cancelled)
     {
         StatusDocument status;
@@ -171,7 +179,7 @@ internal static class MembersCommand
         }
         catch (PbftRefusedException)
         {
-            return; // the silo of another member of an Orleans cluster need not tell
+            return; // in an Orleans cluster, another member's silo may refuse to show its status
         }
 
         var state = status.Replicas.FirstOrDefault(one => one.Member == member)?.State;
@@ -185,7 +193,7 @@ internal static class MembersCommand
     private static Command CreateHistory(CommandContext context)
     {
         var command = new Command("history", "Show what began each of the last epochs.");
-        context.SetAction(command, async (parse, cancelled) =>
+        return context.WithAction(command, async (parse, cancelled) =>
         {
             var target = context.Options.TargetOf(parse);
             var document = target.Endpoint is { } silo
@@ -206,10 +214,9 @@ internal static class MembersCommand
                             )
                     )
                     .DefaultIfEmpty("Nothing has changed since the cluster was founded."),
-                new() { ["epochs"] = JsonSerializer.SerializeToNode(history, MembersJson.Default.EpochDocumentArray) }
+                new { epochs = history }
             );
         });
-        return command;
 
         static MembersDocument Describe(ClusterFile file) => MembersDocument.Of(file.Current, [], file);
     }

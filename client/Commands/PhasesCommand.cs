@@ -7,21 +7,18 @@ using Spectre.Console.Rendering;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>phases: shows how long each phase takes at each replica now, so that a slow replica stands out.</summary>
+/// <summary>status phases: shows how long each phase takes at each replica, so that a slow one stands out.</summary>
 internal static class PhasesCommand
 {
     public static Command Create(CommandContext context)
     {
-        var once = new Option<bool>("--once")
-        {
-            Description = "Show it only once, instead of every second until Ctrl-C.",
-        };
-        var interval = CommandContext.IntervalOption("How many seconds to wait between updates.");
-        var command = new Command("phases", "Show how long each phase takes at each replica.") { once, interval };
-        context.SetAction(command, async (parse, cancelled) =>
+        var command = new Command("phases", "Show how long each phase took at each replica in the last ten seconds.");
+        var once = command.AddFlag("--once", "Show it only once, instead of updating it until Ctrl-C.");
+        var interval = command.AddInterval();
+        return context.WithAction(command, async (parse, cancelled) =>
         {
             var endpoint = context.Options.EndpointOf(parse);
-            var every = CommandContext.IntervalOf(parse, interval);
+            var every = parse.GetInterval(interval);
             if (parse.GetValue(once))
                 return Describe(await LiveDocument.FetchAsync(endpoint, cancelled), context.Io);
             var watching = new PollingView<LiveDocument>(
@@ -34,7 +31,6 @@ internal static class PhasesCommand
             );
             return await watching.RunAsync(cancelled);
         });
-        return command;
     }
 
     /// <summary>
@@ -42,11 +38,7 @@ internal static class PhasesCommand
     /// milliseconds.
     /// </summary>
     internal static CommandOutput Describe(LiveDocument live, ConsoleIo io) =>
-        CommandOutput.Drawn(
-            io,
-            Parts(live, io),
-            JsonSerializer.SerializeToNode(live, TraceJson.Default.LiveDocument)!.AsObject()
-        );
+        CommandOutput.Drawn(io, Parts(live, io), JsonSerializer.SerializeToElement(live, TraceJson.Default.LiveDocument));
 
     private static IEnumerable<IRenderable> Parts(LiveDocument live, ConsoleIo io)
     {

@@ -1,121 +1,76 @@
 using System.CommandLine;
-using System.Text.Json;
 using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Keys;
-using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>proposals: shows, makes, approves and withdraws proposals to change the configuration.</summary>
+/// <summary>The subcommands of 'members' that show, make, approve and withdraw proposals.</summary>
 internal static class ProposalCommands
 {
-    public static Command Create(CommandContext context)
+    public static Command CreateList(CommandContext context)
     {
-        var member = new MemberOptions(context);
-        var id = new Argument<string>("proposal") { Description = "Its id, such as alice-3." };
-        var show = new Command("show", "Show exactly what a proposal changes.") { id };
-        context.SetAction(show, async (parse, cancelled) =>
+        var command = new Command("proposals", "Show the open proposals, and exactly what they change.");
+        var id = command.AddOptionalArgument<string>("proposal", "Only this one, such as alice-3.");
+        return context.WithAction(command, async (parse, cancelled) =>
         {
             var (service, current) = await MemberOptions.ConnectAsync(context, parse, cancelled);
-            return Describe(current, [await MemberOptions.FindAsync(service, parse.GetRequiredValue(id), cancelled)]);
-        });
-        var command = new Command("proposals", "Show the open proposals to change the cluster, and decide on them.")
-        {
-            show,
-            CreateProposal(context, member),
-            Responding(
-                new("approve", "Approve a proposal. It takes effect once a quorum has.") { id },
-                ProposalResponse.Approve
-            ),
-            Responding(new("withdraw", "Take back your own proposal.") { id }, ProposalResponse.Withdraw),
-        };
-        context.SetAction(command, async (parse, cancelled) =>
-        {
-            var (service, current) = await MemberOptions.ConnectAsync(context, parse, cancelled);
-            return Describe(current, await service.ReadProposalsAsync(cancelled));
-        });
-        return command;
-
-        Command Responding(Command command, ProposalResponse response)
-        {
-            member.AddTo(command);
-            context.SetAction(command, (parse, cancelled) =>
-                member.RespondAsync(parse, parse.GetRequiredValue(id), response, cancelled)
+            Proposal[] open = parse.GetValue(id) is { } wanted
+                ? [await MemberOptions.FindAsync(service, wanted, cancelled)]
+                : [.. await service.ReadProposalsAsync(cancelled)];
+            var proposals = Array.ConvertAll(open, one => ProposalDocument.Of(current, one));
+            return CommandOutput.Done(
+                proposals.SelectMany(MemberOptions.LinesOf).DefaultIfEmpty("No proposal is open."),
+                new { current.Epoch, proposals }
             );
-            return command;
-        }
+        });
     }
 
-    private static Command CreateProposal(CommandContext context, MemberOptions member)
-    {
-        var options = FoundingOptions.SettingsOption();
-        var authentication = new Option<AuthenticationMode?>("--authentication")
-        {
-            Description = "How replicas authenticate votes and replies.",
-        };
-        var authority = FoundingOptions.RoleAuthorityOption();
-        var added = KeysCommand.ClientsOption(
-            "--add-client",
-            "A client that may always use the cluster and allow others, or the new key of one"
+    public static Command CreateApprove(CommandContext context) =>
+        WithResponse(
+            context,
+            new("approve", "Approve a proposal. It takes effect once a quorum has."),
+            ProposalResponse.Approve
         );
-        var removed = new Option<string[]>("--remove-client")
+
+    public static Command CreateWithdraw(CommandContext context) =>
+        WithResponse(context, new("withdraw", "Take back your own proposal."), ProposalResponse.Withdraw);
+
+    public static Command CreatePropose(CommandContext context)
+    {
+        var command = new Command("propose", "Propose other options, clients or a new role authority.");
+        var options = FoundingOptions.AddSettings(command);
+        var authority = FoundingOptions.AddRoleAuthority(command);
+        var added = KeysCommand.AddClients(command, "--add-client");
+        var removed = command.AddOption<string[]>(
+            "--remove-client",
+            "name",
+            "The name of such a client. Those that it has allowed go with it."
+        );
+        return new MemberOptions(context, command).WithProposal((draft, parse) =>
         {
-            Description = "The name of such a client. Those that it has allowed go with it.",
-            HelpName = "name",
-        };
-        var command = new Command("create", "Propose other options, clients or a new role authority.")
-        {
-            options,
-            authentication,
-            authority,
-            added,
-            removed,
-        };
-        member.AddTo(command);
-        context.SetAction(command, (parse, cancelled) => member.ProposeAsync(
-                parse,
-                draft =>
-                {
-                    var changed = FoundingOptions.Apply(draft.Current.Options, parse.GetValue(options));
-                    draft.Set(
-                        ClusterConfiguration.SettingsOf(
-                            changed with
-                            {
-                                Authentication = parse.GetValue(authentication) ?? changed.Authentication,
-                            }
-                        )
+            var changed = FoundingOptions.Apply(draft.Current.Options, parse.GetValue(options));
+            draft.Set(ClusterConfiguration.SettingsOf(changed));
+            draft.Set(FoundingOptions.RoleAuthorityOf(parse.GetValue(authority)));
+            foreach (var name in parse.GetValue(removed) ?? [])
+            {
+                if (!draft.Settings.Remove(Setting.Client + name))
+                    throw new UsageException(
+                        $"The configuration has no client {name}. 'keys remove' takes off one that was only allowed."
                     );
-                    draft.Set(FoundingOptions.RoleAuthorityOf(parse.GetValue(authority)));
-                    foreach (
-                        var name in (parse.GetValue(removed) ?? []).Where(name =>
-                            !draft.Settings.Remove(Setting.Client + name)
-                        )
-                    )
-                        throw new UsageException(
-                            $"The configuration has no client {name}. 'keys remove' takes off one that was only allowed."
-                        );
-                    draft.Set(
-                        KeysCommand
-                            .ClientsOf(parse, added)
-                            .Select(static one => KeyValuePair.Create(Setting.Client + one.Name, one.Key.ToString()))
-                    );
-                },
-                cancelled
-            ));
-        return command;
+            }
+
+            foreach (var client in KeysCommand.ClientsOf(parse, added))
+                draft.Settings[Setting.Client + client.Name] = client.Key.ToString();
+        });
     }
 
-    private static CommandOutput Describe(ClusterConfiguration current, IEnumerable<Proposal> proposals)
+    private static Command WithResponse(CommandContext context, Command command, ProposalResponse response)
     {
-        ProposalDocument[] documents = [.. proposals.Select(one => ProposalDocument.Of(current, one))];
-        return CommandOutput.Done(
-            documents.SelectMany(MemberOptions.LinesOf).DefaultIfEmpty("No proposal is open."),
-            new()
-            {
-                ["epoch"] = current.Epoch,
-                ["proposals"] = JsonSerializer.SerializeToNode(documents, MembersJson.Default.ProposalDocumentArray),
-            }
+        var id = command.AddArgument<string>("proposal", "Its id, such as alice-3.");
+        var member = new MemberOptions(context, command);
+        return context.WithAction(command, (parse, cancelled) =>
+            member.RespondAsync(parse, parse.GetRequiredValue(id), response, cancelled)
         );
     }
 }

@@ -6,7 +6,7 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>--receipt, which all commands that make one call have. It also tells where the ledger has that call.</summary>
+/// <summary>--receipt, of all commands that make one call. It also reports the call's ledger index.</summary>
 internal sealed class ReceiptOption
 {
     private ReceiptClient? _client; // of the command that runs
@@ -58,7 +58,7 @@ internal sealed class ReceiptOption
             when (failure is PbftException or IOException or UnauthorizedAccessException or OperationCanceledException)
         {
             var problem =
-                $"The call was executed, so do not repeat it. But its receipt was not saved. {failure.Message} To get it later: receipt {index}";
+                $"The call was executed, so do not repeat it. But its receipt was not saved. {failure.Message} To get it later: ledger receipt {index}";
             json["receiptProblem"] = problem;
             return result.WithLine(problem) with { ExitCode = ExitCode.Failure, Raw = null };
         }

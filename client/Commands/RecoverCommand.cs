@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Text.Json;
 using OrleansPbft.ClientConsole.Backups;
 using OrleansPbft.ClientConsole.Keys;
 using OrleansPbft.Core;
@@ -9,71 +8,36 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>recover: founds a new cluster with the data of one that cannot go on (ADR 0050).</summary>
+/// <summary>cluster recover: founds a new cluster with the data of one that cannot go on (ADR 0050).</summary>
 internal static class RecoverCommand
 {
-    /// <summary>An agreed time that is further ahead of this machine's clock is taken to be ruined.</summary>
+    /// <summary>An agreed time that is further ahead of this machine's clock counts as corrupt.</summary>
     private static readonly TimeSpan MaxAhead = TimeSpan.FromMinutes(5);
 
     public static Command Create(CommandContext context)
     {
-        var journals = new Option<DirectoryInfo[]>("--journal")
-        {
-            Description = "The journal directory of a stopped member. Give all that are left.",
-            HelpName = "folder",
-        };
-        var backup = new Option<FileInfo?>("--backup")
-        {
-            Description = "A backup. Journals continue it.",
-            HelpName = "file",
-        };
-        var members = new Option<FileInfo[]>("--member")
-        {
-            Description =
-                $"The {ConfigFolder.Member} of a founder of the new cluster, from a new 'keys member'. Give one for each.",
-            HelpName = "file",
-            Required = true,
-        };
-        var output = new Option<DirectoryInfo>("--out")
-        {
-            Description = "The new folder for the founding document and the state.",
-            HelpName = "folder",
-            Required = true,
-        };
-        var skipped = new Option<long[]>("--skip")
-        {
-            Description = "Leave out the batch with this sequence number, such as one that halts replicas.",
-            HelpName = "number",
-        };
-        var until = new Option<long?>("--until")
-        {
-            Description = "Leave out everything after this sequence number.",
-            HelpName = "number",
-        };
-        var resetsTime = new Option<DateTimeOffset?>("--reset-time")
-        {
-            Description = "Set the agreed time back to this one, such as 2030-01-31T12:00Z.",
-            HelpName = "time",
-        };
-        var command = SiloProgram.CommandArgument(
-            "the build that the cluster ran, if it had grains or services of its own",
-            ArgumentArity.ZeroOrMore
+        var command = new Command("recover", "Found a new cluster from a backup or journals. It changes neither.");
+        var build = SiloProgram.AddArgument(command, "the cluster's build, if it had grains", ArgumentArity.ZeroOrMore);
+        var journals = command.AddOption<DirectoryInfo[]>(
+            "--journal",
+            "folder",
+            "The journal directory of a stopped member. Give all that are left."
         );
-        var command = new Command(
-            "recover",
-            "Found a new cluster from a backup or from surviving journals. It changes neither."
-        )
-        {
-            command,
-            journals,
-            backup,
-            members,
-            output,
-            skipped,
-            until,
-            resetsTime,
-        };
-        context.SetAction(command, async (parse, cancelled) =>
+        var backup = command.AddOption<FileInfo?>("--backup", "file", "A backup. Journals continue it.");
+        var members = command.AddRequired<FileInfo[]>(
+            "--member",
+            "file",
+            $"The {ConfigFolder.Member} of a founder of the new cluster, from a new 'keys member'. Give one for each."
+        );
+        var output = command.AddRequired<DirectoryInfo>("--out", "folder", "The new folder for document and state.");
+        var skipped = command.AddOption<long[]>("--skip", "sequence", "Leave out a batch that halts replicas.");
+        var until = command.AddOption<long?>("--until", "sequence", "Leave out everything after this batch.");
+        var resetTime = command.AddOption<DateTimeOffset?>(
+            "--reset-time",
+            "time",
+            "Set the agreed time back to this one, such as 2030-01-31T12:00Z."
+        );
+        return context.WithAction(command, async (parse, cancelled) =>
         {
             var sources = new RecoverySources(
                 parse.GetValue(backup)?.FullName,
@@ -85,19 +49,11 @@ internal static class RecoverCommand
                 throw new UsageException("Give the data with --journal or --backup.");
             var folder = parse.GetRequiredValue(output);
             KeyFolder.RequireEmpty(folder);
-            MemberFile[] founders =
-            [
-                .. parse.GetRequiredValue(members).Select(static one => MemberFile.Load(one.FullName)),
-            ];
+            var founders = Array.ConvertAll(parse.GetValue(members)!, static one => MemberFile.Load(one.FullName));
             using var pages = new RecoveryPages();
-            var (old, state, report) = await StateRecoveryAsync(
-                sources,
-                pages,
-                parse.GetValue(command) ?? [],
-                context.Io,
-                cancelled
-            );
-            var time = TimeOf(state, context.Io.Time.GetUtcNow(), parse.GetValue(resetsTime));
+            var program = parse.GetValue(build) ?? [];
+            var (old, state, report) = await RecoverStateAsync(sources, pages, program, context.Io, cancelled);
+            var time = TimeOf(state, context.Io.Time.GetUtcNow(), parse.GetValue(resetTime));
             if (time != state.Header.Timestamp)
                 report =
                 [
@@ -108,12 +64,6 @@ internal static class RecoverCommand
             KeyFolder.Create(folder.FullName);
             BackupFile.Save(Path.Combine(folder.FullName, ConfigFolder.RecoveredState), file, start);
             file.Save(Path.Combine(folder.FullName, ConfigFolder.Cluster));
-            var json = KeyDescription.JsonOf(file);
-            (json["from"], json["sequence"], json["report"]) = (
-                old.Id.ToString(),
-                state.Sequence.Value,
-                JsonSerializer.SerializeToNode(report)
-            );
             return CommandOutput.Done(
                 [
                     .. report,
@@ -121,13 +71,13 @@ internal static class RecoverCommand
                     $"Send {folder} to the founders. Each checks it, and runs 'keys sign'. It has all data, so keep it from others.",
                     $"This is a new cluster. Each client needs the signed {ConfigFolder.Cluster}, and must not repeat a call whose outcome it does not know.",
                 ],
-                json
+                KeyDescription.JsonOf(file),
+                new { from = old.Id, state.Sequence, report }
             );
         });
-        return command;
     }
 
-    private static async Task<(ClusterFile Cluster, StateSnapshot State, string[] Report)> StateRecoveryAsync(
+    private static async Task<(ClusterFile Cluster, StateSnapshot State, string[] Report)> RecoverStateAsync(
         RecoverySources sources,
         RecoveryPages pages,
         string[] command,
@@ -220,11 +170,8 @@ internal static class RecoverCommand
         var (pages, sequence) = (new PageStore(state.Storage), state.Sequence.RoundUp(last.Options.CheckpointInterval));
         StateTree[] trees = [new SessionTable(last.Options).State, .. state.OpenTrees(pages)[1..^1], new()];
         // The old ledger may have gone further than this state, and receipts of that may exist.
-        if (
-            state.Header.Trees.Select(static tree => tree.Name).ToList().IndexOf(ILedger.TreeName)
-            is >= 0
-                and var ledger
-        )
+        var ledger = state.Header.Trees.Select(static tree => tree.Name).ToList().IndexOf(ILedger.TreeName);
+        if (ledger >= 0)
             trees[ledger] = new();
         if (last.Access == AccessMode.Listed)
         {
@@ -256,16 +203,8 @@ internal static class RecoverCommand
                 ? last.Program
                 : last.Program.Clear(),
         ];
-        return (
-            FoundingOptions.Found(
-                founders,
-                last.Service,
-                last.Options,
-                last.Access == AccessMode.Listed ? staying : null,
-                more
-            ),
-            start
-        );
+        var clients = last.Access == AccessMode.Listed ? staying : null;
+        return (FoundingOptions.Found(founders, last.Service, last.Options, clients, more), start);
     }
 
     private static ClientRegister RegisterOf(IEnumerable<ListedClient> clients) =>

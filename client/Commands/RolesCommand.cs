@@ -4,87 +4,68 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>roles: shows and changes the names and roles that replicated grains know clients by.</summary>
+/// <summary>grains roles: shows and changes the names and roles by which replicated grains know clients.</summary>
 internal static class RolesCommand
 {
-    public static Command Create(CommandContext context)
-    {
-        var client = new Argument<string>("client") { Description = "The client's id, as 'keys id' prints it." };
-        var name = new Argument<string>("name") { Description = "A name that no other client has." };
-        var roles = new Argument<string[]>("roles")
+    private const string ClientDescription = "The client's id, as 'keys id' prints it.";
+
+    public static Command Create(CommandContext context) =>
+        new("roles", "Give clients names and roles. All but 'show' need the role authority's key.")
         {
-            Description = "All its roles.",
-            Arity = ArgumentArity.ZeroOrMore,
-        };
-        return new("roles", "Give clients names and roles for grains.")
-        {
-            Command(
+            WithCall(
+                context,
                 new("show", "Show the name and roles of this console's key."),
-                "This key has no name and no roles.",
-                static (grains, _, cancelled) => OneAsync(grains, GrainCall.WhoAmI, isReadOnly: true, cancelled)
+                static _ => GrainCall.WhoAmI,
+                isReadOnly: true
             ),
-            Command(
-                new("list", "List all named clients. Needs the role authority's key."),
-                "No client has a name.",
-                static (grains, _, cancelled) => grains.ListClientsAsync(cancelled)
-            ),
-            Command(
-                new("set", "Replace a client's name and roles. Needs that key.") { client, name, roles },
-                "",
-                (grains, parse, cancelled) =>
-                    OneAsync(
-                        grains,
-                        GrainCall.SetRoles(
-                            parse.GetRequiredValue(client),
-                            parse.GetRequiredValue(name),
-                            parse.GetValue(roles) ?? []
-                        ),
-                        isReadOnly: false,
-                        cancelled
-                    )
-            ),
-            Command(
-                new("remove", "Take a client's name and roles away. Needs that key.") { client },
-                "The client has no name and no roles now.",
-                (grains, parse, cancelled) =>
-                    OneAsync(
-                        grains,
-                        GrainCall.RemoveRoles(parse.GetRequiredValue(client)),
-                        isReadOnly: false,
-                        cancelled
-                    )
-            ),
+            context.WithAction(new("list", "List all named clients."), async (parse, cancelled) =>
+            {
+                var grains = await context.ConnectToGrainsAsync(parse, cancelled);
+                return Describe(await grains.ListClientsAsync(cancelled), "No client has a name.");
+            }),
+            CreateSet(context),
+            CreateRemove(context),
         };
 
-        Command Command(
-            Command command,
-            string ifNone,
-            Func<GrainClient, ParseResult, CancellationToken, Task<IReadOnlyList<ClientInfo>>> ask
-        )
-        {
-            context.SetAction(command, async (parse, cancelled) =>
-            {
-                var clients = await ask(await context.ConnectToGrainsAsync(parse, cancelled), parse, cancelled);
-                var lines = clients.Select(static one =>
-                    $"{one.Id}  {one.Name}  {(one.Roles.Count == 0 ? "no roles" : string.Join(", ", one.Roles))}"
-                );
-                return CommandOutput.Done(
-                    lines.DefaultIfEmpty(ifNone),
-                    new() { ["clients"] = JsonSerializer.SerializeToNode(clients, GrainClient.Json) }
-                );
-            });
-            return command;
-        }
+    private static Command CreateSet(CommandContext context)
+    {
+        var command = new Command("set", "Replace a client's name and roles.");
+        var client = command.AddArgument<string>("client", ClientDescription);
+        var name = command.AddArgument<string>("name", "A name that no other client has.");
+        var roles = command.AddArgument<string[]>("roles", "All its roles.");
+        return WithCall(context, command, CallOf, isReadOnly: false);
+
+        GrainCall CallOf(ParseResult parse) =>
+            GrainCall.SetRoles(parse.GetValue(client)!, parse.GetValue(name)!, parse.GetValue(roles) ?? []);
     }
 
-    private static async Task<IReadOnlyList<ClientInfo>> OneAsync(
-        GrainClient grains,
-        GrainCall call,
-        bool isReadOnly,
-        CancellationToken cancelled
+    private static Command CreateRemove(CommandContext context)
+    {
+        var command = new Command("remove", "Take a client's name and roles away.");
+        var client = command.AddArgument<string>("client", ClientDescription);
+        return WithCall(context, command, parse => GrainCall.RemoveRoles(parse.GetValue(client)!), isReadOnly: false);
+    }
+
+    /// <summary>Makes a command send one call, whose result is a client or null.</summary>
+    private static Command WithCall(
+        CommandContext context,
+        Command command,
+        Func<ParseResult, GrainCall> callOf,
+        bool isReadOnly
     ) =>
-        (await grains.AskAsync(call, isReadOnly, cancelled)).Value.Deserialize<ClientInfo>(GrainClient.Json)
-            is { } known
-            ? [known]
-            : [];
+        context.WithAction(command, async (parse, cancelled) =>
+        {
+            var grains = await context.ConnectToGrainsAsync(parse, cancelled);
+            var answer = await grains.AskAsync(callOf(parse), isReadOnly, cancelled);
+            var client = answer.Value.Deserialize<ClientInfo>(GrainClient.Json);
+            return Describe(client is null ? [] : [client], "This client has no name and no roles.");
+        });
+
+    private static CommandOutput Describe(IReadOnlyList<ClientInfo> clients, string ifNone)
+    {
+        var lines = clients.Select(static one =>
+            $"{one.Id}  {one.Name}  {(one.Roles.Count == 0 ? "no roles" : string.Join(", ", one.Roles))}"
+        );
+        return CommandOutput.Done(lines.DefaultIfEmpty(ifNone), new { clients });
+    }
 }

@@ -8,15 +8,16 @@ internal static class StatusCommand
 {
     public static Command Create(CommandContext context)
     {
-        var watch = new Option<bool>("--watch")
+        var command = new Command("status", "Show the status of every replica, its events or its phases.")
         {
-            Description = "Keep the status up to date until Ctrl-C. Without a terminal, print it whenever it changes.",
+            EventsCommand.Create(context),
+            PhasesCommand.Create(context),
         };
-        var interval = CommandContext.IntervalOption("With --watch: how many seconds to wait between updates.");
-        var command = new Command("status", "Show the status of every replica.") { watch, interval };
-        context.SetAction(command, async (parse, cancelled) =>
+        var watch = command.AddFlag("--watch", "Update it until Ctrl-C. Without a terminal, print each change.");
+        var interval = command.AddInterval();
+        return context.WithAction(command, async (parse, cancelled) =>
         {
-            var every = CommandContext.IntervalOf(parse, interval);
+            var every = parse.GetInterval(interval);
             var target = context.Options.TargetOf(parse);
             if (parse.GetValue(watch))
             {
@@ -35,6 +36,5 @@ internal static class StatusCommand
             context.Seen.Replicas = now.N;
             return StatusView.Describe(now, context.Io);
         });
-        return command;
     }
 }

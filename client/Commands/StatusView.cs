@@ -1,5 +1,4 @@
 using System.Text.Json;
-using System.Text.Json.Nodes;
 using OrleansPbft.Client;
 using Spectre.Console;
 using Spectre.Console.Rendering;
@@ -19,7 +18,7 @@ internal static class StatusView
         var json = JsonSerializer.SerializeToNode(status, StatusJson.Default.StatusDocument)!.AsObject();
         var contradiction = status.FindContradiction();
         if (contradiction is not null)
-            json["error"] = new JsonObject { ["code"] = "diverged", ["message"] = contradiction };
+            json["error"] = ConsoleJson.Merge(new { code = "diverged", message = contradiction });
         return CommandOutput.Drawn(io, Parts(status, io), json) with
         {
             ExitCode = contradiction is null ? ExitCode.Done : ExitCode.Failure,
@@ -67,17 +66,12 @@ internal static class StatusView
     {
         var known = status.Replicas.Where(static one => one.Health?.Storage is not null).ToArray();
         // The median, so that neither a liar nor a replica that is behind decides.
-        if (
-            known
-                .Select(static one => one.Health!.Storage!)
-                .OrderBy(static one => one.SizeBytes)
-                .ElementAtOrDefault(known.Length / 2) is
-            { } usual
-        )
+        var states = known.Select(static one => one.Health!.Storage!).ToArray();
+        if (states.OrderBy(static one => one.SizeBytes).ElementAtOrDefault(states.Length / 2) is { } median)
             yield return FormattableString.Invariant(
-                $"The state takes {usual.SizeBytes / 1048576.0:N1} of {usual.QuotaBytes >> 20:N0} MiB."
+                $"The state takes {median.SizeBytes / 1048576.0:N1} of {median.QuotaBytes >> 20:N0} MiB."
             );
-        var ledgers = known.Select(static one => one.Health!.Storage!.Ledger).OfType<LedgerDocument>().ToArray();
+        var ledgers = states.Select(static one => one.Ledger).OfType<LedgerDocument>().ToArray();
         if (ledgers.OrderBy(static one => one.Count).ElementAtOrDefault(ledgers.Length / 2) is { } ledger)
             yield return FormattableString.Invariant(
                 $"The ledger retains {ledger.Count - ledger.First:N0} of its {ledger.Count:N0} entries, in {ledger.SizeBytes / 1048576.0:N1} of {ledger.RetentionBytes >> 20:N0} MiB."

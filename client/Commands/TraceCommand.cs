@@ -13,51 +13,41 @@ internal static class TraceCommand
 
     public static Command Create(CommandContext context)
     {
-        var id = new Argument<string>("id")
-        {
-            Description =
-                "n17, v3 (the change to view 3), c128 (the checkpoint at 128), last (the newest request), or list to see all ids.",
-            HelpName = "id",
-            DefaultValueFactory = static _ => TraceDocument.Last,
-        };
-        id.CompletionSources.Add(static _ => [TraceDocument.Last, List]);
-        var all = new Option<bool>("--all") { Description = "Show a row for each message, however many there are." };
-        var silos = new Option<string[]>("--silo")
-        {
-            Description =
-                "The HTTP address of a silo in a federation. Give it once for each silo, and their reports are joined.",
-            HelpName = "url",
-            Arity = ArgumentArity.ZeroOrMore,
-        };
-        var limit = new Option<int>("--limit")
-        {
-            Description = "How many traces to list.",
-            HelpName = "number",
-            DefaultValueFactory = static _ => TraceListDocument.LimitDefault,
-        };
-        var command = new Command("trace", "Draw the messages of a request.") { id, all, silos, limit };
-        context.SetAction(command, async (parse, cancelled) =>
+        var command = new Command("trace", "Draw the messages of a request.");
+        var id = command.AddArgument(
+            "id",
+            "n17, v3 (the change to view 3), c128 (the checkpoint at 128), last (the newest request), or list to see all ids.",
+            TraceDocument.Last
+        );
+        var all = command.AddFlag("--all", "Show a row for each message, however many there are.");
+        var silos = command.AddOption<string[]>(
+            "--silo",
+            "url",
+            "The HTTP address of a silo in a federation. Give it once for each silo, and their reports are joined."
+        );
+        var limit = command.AddOption("--limit", "number", "How many traces to list.", TraceListDocument.LimitDefault);
+        id.CompletionSources.Add(TraceDocument.Last, List);
+        return context.WithAction(command, async (parse, cancelled) =>
         {
             var endpoints = EndpointsOf(context, parse, parse.GetValue(silos) ?? []);
             var wanted = parse.GetRequiredValue(id);
             if (wanted == List)
                 return Describe(await TraceListDocument.FetchAsync(endpoints[0], parse.GetValue(limit), cancelled));
             var trace = await FetchAsync(endpoints, wanted, cancelled);
-            return CanBe(trace)
+            return IsWellFormed(trace)
                 ? Describe(trace, parse.GetValue(all), context.Io)
                 : throw new PbftConnectionException(
                     "A silo reports messages between replicas that do not exist. It is faulty, or not a silo.",
-                    false
+                    mayHaveExecuted: false
                 );
         });
-        return command;
     }
 
     /// <summary>Draws a trace.</summary>
     internal static CommandOutput Describe(TraceDocument trace, bool eachMessage, ConsoleIo io) =>
         CommandOutput.Done(
             TraceText.Draw(trace, eachMessage, io.Columns),
-            JsonSerializer.SerializeToNode(trace, TraceJson.Default.TraceDocument)!.AsObject()
+            JsonSerializer.SerializeToElement(trace, TraceJson.Default.TraceDocument)
         );
 
     /// <summary>Describes each trace in a line.</summary>
@@ -73,7 +63,7 @@ internal static class TraceCommand
         });
         return CommandOutput.Done(
             traces.Items.Length == 0 ? ["Nothing has been ordered yet."] : lines,
-            JsonSerializer.SerializeToNode(traces, TraceJson.Default.TraceListDocument)!.AsObject()
+            JsonSerializer.SerializeToElement(traces, TraceJson.Default.TraceListDocument)
         );
     }
 
@@ -81,7 +71,7 @@ internal static class TraceCommand
     /// True if every message is between existing replicas. A false number of replicas could otherwise use up all
     /// memory.
     /// </summary>
-    private static bool CanBe(TraceDocument trace)
+    private static bool IsWellFormed(TraceDocument trace)
     {
         return trace.Replicas is > 0 and <= ClusterSize.MaxReplicas
             && trace.Messages.All(message => message.From != message.To && IsEnd(message.From) && IsEnd(message.To));
@@ -108,13 +98,13 @@ internal static class TraceCommand
         if (endpoints.Length == 1)
             return await TraceDocument.FetchAsync(endpoints[0], id, cancelled);
         PbftException? problem = null;
-        var told = new List<TraceDocument>();
+        var reports = new List<TraceDocument>();
         foreach (var endpoint in endpoints)
         {
             try
             {
                 var trace = await TraceDocument.FetchAsync(endpoint, id, cancelled);
-                told.Add(trace);
+                reports.Add(trace);
                 id = trace.Id;
             }
             catch (PbftException e) when (e is PbftConnectionException or PbftRefusedException { Status: 404 })
@@ -123,6 +113,6 @@ internal static class TraceCommand
             }
         }
 
-        return told.Count > 0 ? TraceMerge.Join(told) : throw problem!;
+        return reports.Count > 0 ? TraceMerge.Join(reports) : throw problem!;
     }
 }

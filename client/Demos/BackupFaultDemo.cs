@@ -24,18 +24,18 @@ internal abstract class BackupFaultDemo : LiveDemo
         var client = stage.OpenClient();
         var other = stage.OpenClient();
         await other.AskAsync("find the primary", KeyValueOperation.Get(stage.Key), cancellationToken);
-        var first = await AddAsync(stage, client, cancellationToken);
+        var first = await stage.IncrementAsync(client, cancellationToken);
         await narrator.CheckAsync(first.Number == 1, "the answer is 1");
         var before = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
         var victim = before.Replicas.Last(replica => replica.Id != before.Primary).Id;
 
         await narrator.StepAsync($"Now replica {victim}, a backup, {Does}.", cancellationToken);
-        await stage.BreakAsync(victim, Mode, cancellationToken);
+        await stage.InjectFaultAsync(victim, Mode, cancellationToken);
 
         await narrator.StepAsync("The client goes on as if nothing had happened.", cancellationToken);
         var asked = new List<ObservedRequest>();
         for (var i = 0; i < Additions; i++)
-            asked.Add(await AddAsync(stage, client, cancellationToken));
+            asked.Add(await stage.IncrementAsync(client, cancellationToken));
         await narrator.CheckAsync(
             asked
                 .Select(static one => one.Number)
@@ -46,40 +46,39 @@ internal abstract class BackupFaultDemo : LiveDemo
             asked.All(one => one.Outcome?.Replicas.Count >= stage.Cluster.WeakQuorum),
             $"each was final at f + 1 = {stage.Cluster.WeakQuorum} equal replies"
         );
-        await JudgeAsync(stage, victim, asked);
-        await GoOnAsync(stage, victim, client, other, cancellationToken);
+        await CheckFaultAsync(stage, victim, asked);
+        await ShowMoreAsync(stage, victim, client, other, cancellationToken);
         await stage.ShowStatusAsync(await stage.StatusAsync(cancellationToken));
 
         await narrator.StepAsync($"Replica {victim} is healed.", cancellationToken);
         var acts = await stage.HealAsync(cancellationToken);
         await narrator.CheckAsync(acts[victim] > 0, "it did something wrong, so the fault was real");
-        var last = await AddAsync(stage, client, cancellationToken);
+        var last = await stage.IncrementAsync(client, cancellationToken);
         await narrator.CheckAsync(
             last.Number == Additions + 2,
             $"the answer is {Additions + 2}, so nothing was lost or executed twice"
         );
         var settled = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
         await narrator.CheckAsync(DemoStage.IsSettled(settled), "all replicas have the same state");
-        await stage.TidyAsync(client, cancellationToken);
+        await stage.CleanUpAsync(client, cancellationToken);
     }
 
-    /// <summary>Checks that the faulty replica did what the demo says.</summary>
-    protected abstract Task JudgeAsync(DemoStage stage, int victim, IReadOnlyList<ObservedRequest> asked);
+    /// <summary>Checks that the replica did what the demo says. By default that is to give wrong answers.</summary>
+    protected virtual Task CheckFaultAsync(DemoStage stage, int victim, IReadOnlyList<ObservedRequest> asked) =>
+        stage.Narrator.CheckAsync(
+            asked.All(one => one.VerdictOn(victim) != Verdict.Equal)
+                && asked.Any(one => one.VerdictOn(victim) == Verdict.Different),
+            $"all answers of replica {victim} were different, and no client accepted them"
+        );
 
     /// <summary>Shows more while the replica is faulty. Does nothing by default.</summary>
-    protected virtual Task GoOnAsync(
+    protected virtual Task ShowMoreAsync(
         DemoStage stage,
         int victim,
         DemoClient client,
         DemoClient other,
         CancellationToken cancellationToken
     ) => Task.CompletedTask;
-
-    private static Task<ObservedRequest> AddAsync(
-        DemoStage stage,
-        DemoClient client,
-        CancellationToken cancellationToken
-    ) => stage.AskAsync(client, $"add 1 to {stage.Key}", KeyValueOperation.Increment(stage.Key), cancellationToken);
 }
 
 /// <summary>Shows a silent backup.</summary>
@@ -94,7 +93,7 @@ internal sealed class SilentDemo : BackupFaultDemo
 
     protected override string Does => "sends nothing";
 
-    protected override Task JudgeAsync(DemoStage stage, int victim, IReadOnlyList<ObservedRequest> asked) =>
+    protected override Task CheckFaultAsync(DemoStage stage, int victim, IReadOnlyList<ObservedRequest> asked) =>
         stage.Narrator.CheckAsync(
             asked.All(one => one.VerdictOn(victim) == Verdict.None),
             $"replica {victim} answered none of the requests"
@@ -112,13 +111,6 @@ internal sealed class WrongDemo : BackupFaultDemo
     protected override string Mode => "wrong";
 
     protected override string Does => "gives invalid and incorrect answers";
-
-    protected override Task JudgeAsync(DemoStage stage, int victim, IReadOnlyList<ObservedRequest> asked) =>
-        stage.Narrator.CheckAsync(
-            asked.All(one => one.VerdictOn(victim) != Verdict.Equal)
-                && asked.Any(one => one.VerdictOn(victim) == Verdict.Different),
-            $"all answers of replica {victim} were different, and no client accepted them"
-        );
 }
 
 /// <summary>Shows a backup that repeats its first answer.</summary>
@@ -133,7 +125,7 @@ internal sealed class StuckDemo : BackupFaultDemo
 
     protected override string Does => "repeats its first answer to every request";
 
-    protected override async Task JudgeAsync(DemoStage stage, int victim, IReadOnlyList<ObservedRequest> asked)
+    protected override async Task CheckFaultAsync(DemoStage stage, int victim, IReadOnlyList<ObservedRequest> asked)
     {
         var said = asked
             .Select(one => one.Exchange.TryGetReplyOf(victim, out var reply, out _) ? reply : null)

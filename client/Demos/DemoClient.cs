@@ -19,9 +19,6 @@ internal sealed class DemoClient : IClientObserver, IAsyncDisposable
     private readonly Dictionary<RequestId, Exchange> _exchanges = []; // guarded by _gate
     private Exchange? _current; // guarded by _gate
 
-    /// <param name="connection">The connection to the cluster, which all clients share.</param>
-    /// <param name="timeout">How long it waits for an answer.</param>
-    /// <param name="time">The clock.</param>
     public DemoClient(ClusterConnection connection, TimeSpan timeout, TimeProvider time)
     {
         _time = time;
@@ -51,7 +48,7 @@ internal sealed class DemoClient : IClientObserver, IAsyncDisposable
     private int Replicas => _client.Cluster.Cluster.Replicas;
 
     /// <summary>
-    /// Has an operation of the key-value store ordered, and then waits a little for the replies that were not needed.
+    /// Submits an operation of the key-value store, and then waits up to 1 s for the replies that were not needed.
     /// </summary>
     /// <exception cref="PbftException">The request failed. A time-out is a result here, not an exception.</exception>
     public async Task<ObservedRequest> AskAsync(string what, byte[] operation, CancellationToken cancellationToken)

@@ -11,13 +11,8 @@ internal static class DemoRun
     private static readonly TimeSpan MinTimeout = TimeSpan.FromSeconds(30);
 
     /// <summary>Plays a scenario on the cluster at an endpoint.</summary>
-    /// <param name="demo">The scenario.</param>
-    /// <param name="endpoint">The silo's address.</param>
-    /// <param name="timeout">The time-out that the user has chosen.</param>
-    /// <param name="narrator">Tells the scenario.</param>
-    /// <param name="cancellationToken">Ends it early. The replicas are healed in this case too.</param>
     /// <exception cref="PbftException">
-    /// No cluster answers there, or its silo does not allow faults on purpose.
+    /// No cluster answers there, or its silo has fault injection disabled.
     /// </exception>
     public static async Task<CommandOutput> PlayAsync(
         LiveDemo demo,
@@ -38,8 +33,8 @@ internal static class DemoRun
             timeout > MinTimeout ? timeout : MinTimeout,
             TimeProvider.System
         );
-        if (await stage.FindObstacleAsync(cancellationToken) is { } obstacle)
-            return CommandOutput.Error(ExitCode.Failure, "not-ready", obstacle);
+        if (await stage.FindProblemAsync(cancellationToken) is { } problem)
+            return CommandOutput.Error(ExitCode.Failure, "not-ready", problem);
         // Fails here if the silo does not allow faults, before anything is shown.
         if (demo.BreaksReplicas)
             await FaultsDocument.FetchAsync(endpoint, cancellationToken);
@@ -63,17 +58,5 @@ internal static class DemoRun
         if (unhealed is not null)
             failure = CommandOutput.Error(ExitCode.Failure, "not-healed", unhealed);
         return narrator.Conclude(demo, failure);
-    }
-
-    /// <summary>Plays the generals in a cluster that is simulated in this process.</summary>
-    public static async Task<CommandOutput> PlayAsync(
-        SimulatedGeneralsDemo demo,
-        Narrator narrator,
-        CancellationToken cancellationToken
-    )
-    {
-        await narrator.OpenAsync(demo);
-        await demo.PlayAsync(narrator, cancellationToken);
-        return narrator.Conclude(demo, failure: null);
     }
 }

@@ -1,4 +1,3 @@
-using System.Text.Json.Nodes;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
@@ -18,7 +17,7 @@ internal sealed class DemoStage(
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
     private readonly List<DemoClient> _clients = [];
-    private readonly SortedSet<int> _broken = [];
+    private readonly SortedSet<int> _faulty = [];
     private readonly HashSet<(int Replica, string Sentence)> _knownEvidence = [];
 
     public Uri Endpoint => endpoint;
@@ -33,9 +32,9 @@ internal sealed class DemoStage(
     public string Key { get; private set; } = "demo";
 
     /// <summary>Makes a client with a key of its own.</summary>
-    public DemoClient OpenClient(TimeSpan? waits = null)
+    public DemoClient OpenClient(TimeSpan? timeout = null)
     {
-        var client = new DemoClient(connection, waits ?? requestTimeout, time);
+        var client = new DemoClient(connection, timeout ?? requestTimeout, time);
         if (_clients.Count == 0)
             Key = $"demo/{client.Id.ToString()[..8]}";
         _clients.Add(client);
@@ -46,7 +45,7 @@ internal sealed class DemoStage(
         StatusDocument.FetchAsync(endpoint, cancellationToken);
 
     /// <summary>Says why no scenario can be played now, and what to do; null if one can.</summary>
-    public async Task<string?> FindObstacleAsync(CancellationToken cancellationToken)
+    public async Task<string?> FindProblemAsync(CancellationToken cancellationToken)
     {
         if (!connection.Cluster.Services.Contains(nameof(KeyValueStore)))
         {
@@ -59,13 +58,13 @@ internal sealed class DemoStage(
         var status = await StatusAsync(cancellationToken);
         if (Array.Find(status.Replicas, static replica => replica.Fault is not null) is { } faulty)
         {
-            return $"Replica {faulty.Id} is already faulty on purpose ({faulty.Fault}). Heal it first: client fault {faulty.Id} heal";
+            return $"Replica {faulty.Id} already has an injected fault ({faulty.Fault}). Heal it first: {LaunchCommands.Console} fault {faulty.Id} heal";
         }
 
         status = await SettleAsync(cancellationToken);
         LearnEvidence(status); // so that only new evidence is shown
-        return Array.Find(status.Replicas, static replica => replica.State != "Normal") is { } unsound
-            ? $"Replica {unsound.Id} is {unsound.State}, so the cluster is already broken. 'status' shows details. Restart the silo for a working cluster."
+        return Array.Find(status.Replicas, static replica => replica.State != "Normal") is { } abnormal
+            ? $"Replica {abnormal.Id} is {abnormal.State}, so the cluster is already broken. 'status' shows details. Restart the silo for a working cluster."
             : null;
     }
 
@@ -98,12 +97,8 @@ internal sealed class DemoStage(
         await narrator.ObserveAsync(Wording.Of(status), Wording.JsonOf(status));
         foreach (var (replica, sentence) in LearnEvidence(status))
         {
-            await ObserveAsync(
-                $"replica {replica} has evidence: {sentence}",
-                "evidence",
-                ("replica", replica),
-                ("says", sentence)
-            );
+            var json = new { kind = "evidence", replica, says = sentence };
+            await narrator.ObserveAsync([$"replica {replica} has evidence: {sentence}"], json);
         }
 
         return status;
@@ -116,13 +111,13 @@ internal sealed class DemoStage(
                 .Where(_knownEvidence.Add),
         ];
 
-    /// <summary>Sends a request, and shows the answer and the reply of each replica.</summary>
-    public async Task<ObservedRequest> AskAsync(
-        DemoClient client,
-        string what,
-        byte[] operation,
-        CancellationToken cancellationToken
-    ) => await ShowAsync(await client.AskAsync(what, operation, cancellationToken));
+    /// <summary>Adds 1 to the scenario's entry, and shows the replies.</summary>
+    public async Task<ObservedRequest> IncrementAsync(DemoClient client, CancellationToken cancellationToken) =>
+        await ShowAsync(await client.AskAsync($"add 1 to {Key}", KeyValueOperation.Increment(Key), cancellationToken));
+
+    /// <summary>Reads the scenario's entry, and shows the replies.</summary>
+    public async Task<ObservedRequest> ReadAsync(DemoClient client, string what, CancellationToken cancellationToken) =>
+        await ShowAsync(await client.AskAsync($"{what} {Key}", KeyValueOperation.Get(Key), cancellationToken));
 
     public async Task<ObservedRequest> ShowAsync(ObservedRequest asked)
     {
@@ -131,10 +126,10 @@ internal sealed class DemoStage(
     }
 
     /// <summary>Makes a replica faulty.</summary>
-    public async Task BreakAsync(int replica, string mode, CancellationToken cancellationToken)
+    public async Task InjectFaultAsync(int replica, string mode, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        _broken.Add(replica);
+        _faulty.Add(replica);
         // Not cancelled, because it could then take effect after the healing.
         var answer = await FaultAnswer.SetAsync(endpoint, replica, mode, CancellationToken.None);
         string[] warning = answer.Warning is null ? [] : [answer.Warning];
@@ -143,14 +138,7 @@ internal sealed class DemoStage(
                 $"replica {replica} is now faulty: {answer.Mode} ({answer.Faulty} faulty, {answer.Tolerated} tolerated)",
                 .. warning,
             ],
-            new()
-            {
-                ["kind"] = "fault",
-                ["replica"] = replica,
-                ["mode"] = answer.Mode,
-                ["faulty"] = answer.Faulty,
-                ["tolerated"] = answer.Tolerated,
-            }
+            new { kind = "fault", replica, answer.Mode, answer.Faulty, answer.Tolerated }
         );
     }
 
@@ -159,19 +147,14 @@ internal sealed class DemoStage(
     {
         var faults = await FaultsDocument.FetchAsync(endpoint, cancellationToken);
         var acts = new SortedDictionary<int, long>();
-        foreach (var replica in _broken.ToArray())
+        foreach (var replica in _faulty.ToArray())
         {
             acts[replica] = faults.Replicas[replica].Acts;
             await FaultAnswer.SetAsync(endpoint, replica, null, CancellationToken.None);
-            _broken.Remove(replica);
+            _faulty.Remove(replica);
             await narrator.ObserveAsync(
                 [$"replica {replica} is healed. It did something wrong {acts[replica]} times"],
-                new()
-                {
-                    ["kind"] = "healed",
-                    ["replica"] = replica,
-                    ["acts"] = acts[replica],
-                }
+                new { kind = "healed", replica, acts = acts[replica] }
             );
         }
 
@@ -184,19 +167,13 @@ internal sealed class DemoStage(
     /// <returns>What failed and what to do, in a sentence; null if all are healed.</returns>
     public async Task<string?> HealAnywayAsync()
     {
-        if (_broken.Count == 0)
+        if (_faulty.Count == 0)
             return null;
         // All at once, because a process that was told to end has little time.
-        string?[] failures = await Task.WhenAll(_broken.Select(HealAsync));
-        foreach (var replica in _broken)
-        {
-            await narrator.ObserveAsync(
-                [$"healing replica {replica}"],
-                new() { ["kind"] = "healed", ["replica"] = replica }
-            );
-        }
-
-        _broken.Clear();
+        string?[] failures = await Task.WhenAll(_faulty.Select(HealAsync));
+        foreach (var replica in _faulty)
+            await narrator.ObserveAsync([$"healing replica {replica}"], new { kind = "healed", replica });
+        _faulty.Clear();
         return Array.Find(failures, static failure => failure is not null);
 
         async Task<string?> HealAsync(int replica)
@@ -208,27 +185,18 @@ internal sealed class DemoStage(
             }
             catch (PbftException failure)
             {
-                return $"Replica {replica} could not be healed: {failure.Message} If the silo still runs: client fault {replica} heal";
+                return $"Replica {replica} could not be healed: {failure.Message} If the silo still runs: {LaunchCommands.Console} fault {replica} heal";
             }
         }
     }
 
     /// <summary>Deletes the scenario's entry from the store.</summary>
-    public Task TidyAsync(DemoClient client, CancellationToken cancellationToken) =>
+    public Task CleanUpAsync(DemoClient client, CancellationToken cancellationToken) =>
         client.AskAsync("tidy up", KeyValueOperation.Delete(Key), cancellationToken);
 
     public async ValueTask DisposeAsync()
     {
         foreach (var client in _clients)
             await client.DisposeAsync();
-    }
-
-    /// <summary>Shows something that happened, with its values in JSON.</summary>
-    public Task ObserveAsync(string text, string kind, params ReadOnlySpan<(string Name, JsonNode? Value)> values)
-    {
-        var json = new JsonObject { ["kind"] = kind };
-        foreach (var (name, value) in values)
-            json[name] = value;
-        return narrator.ObserveAsync([text], json);
     }
 }

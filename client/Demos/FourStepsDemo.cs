@@ -1,4 +1,3 @@
-using System.Text.Json.Nodes;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Demos;
@@ -31,12 +30,7 @@ internal sealed class FourStepsDemo : LiveDemo
             "A client signs a request, sends it, and collects the replies of all replicas.",
             cancellationToken
         );
-        var asked = await stage.AskAsync(
-            client,
-            $"add 1 to {stage.Key}",
-            KeyValueOperation.Increment(stage.Key),
-            cancellationToken
-        );
+        var asked = await stage.IncrementAsync(client, cancellationToken);
         await narrator.CheckAsync(asked.Number == 1, "the answer is 1");
         var after = await stage.SettleAsync(cancellationToken);
 
@@ -49,16 +43,15 @@ internal sealed class FourStepsDemo : LiveDemo
             .Where(replica => asked.VerdictOn(replica) == Verdict.Equal)
             .ToArray();
         var wentTo = asked.Exchange.Sent[0].To;
-        await stage.ObserveAsync(
-            $"request: the client sent request {asked.Exchange.Request.Number} to replica {Wording.Of(wentTo)}. The primary of view {before.View} is replica {before.Primary}",
-            "request-step",
-            ("to", Wording.Ids(wentTo.ToIndexes())),
-            ("primary", before.Primary)
+        await narrator.ObserveAsync(
+            [
+                $"request: the client sent request {asked.Exchange.Request.Number} to replica {Wording.Of(wentTo)}. The primary of view {before.View} is replica {before.Primary}",
+            ],
+            new { kind = "request-step", to = wentTo, before.Primary }
         );
-        await stage.ObserveAsync(
-            $"order: the request got sequence number {outcome.Sequence.Value} in view {outcome.View.Number}",
-            "order-step",
-            ("sequence", outcome.Sequence.Value)
+        await narrator.ObserveAsync(
+            [$"order: the request got sequence number {outcome.Sequence.Value} in view {outcome.View.Number}"],
+            new { kind = "order-step", outcome.Sequence }
         );
         await narrator.ObserveAsync(
             [
@@ -67,20 +60,14 @@ internal sealed class FourStepsDemo : LiveDemo
                     $"  replica {replica.Id}   {before.Replicas[replica.Id].LastExecuted} -> {replica.LastExecuted}   state {Wording.ShortDigest(replica.StateDigest)}"
                 ),
             ],
-            new()
-            {
-                ["kind"] = "broadcast-step",
-                ["lastExecuted"] = new JsonArray([
-                    .. after.Replicas.Select(static replica => JsonValue.Create(replica.LastExecuted)),
-                ]),
-            }
+            new { kind = "broadcast-step", lastExecuted = after.Replicas.Select(static one => one.LastExecuted) }
         );
-        await stage.ObserveAsync(
-            $"execute and reply: replicas {string.Join(", ", equal)} gave equal answers. The client accepted the answer of {Wording.Of(outcome.Replicas)} "
-                + $"after {Wording.Of(asked.Elapsed)}. The last reply came after {Wording.Of(replies[^1].At)}",
-            "reply-step",
-            ("equal", Wording.Ids(equal)),
-            ("agreed", Wording.Ids(outcome.Replicas.ToIndexes()))
+        await narrator.ObserveAsync(
+            [
+                $"execute and reply: replicas {string.Join(", ", equal)} gave equal answers. The client accepted the answer of {Wording.Of(outcome.Replicas)} "
+                    + $"after {Wording.Of(asked.Elapsed)}. The last reply came after {Wording.Of(replies[^1].At)}",
+            ],
+            new { kind = "reply-step", equal, agreed = outcome.Replicas }
         );
         // A planned rotation may have followed the first request.
         var known = size.PrimaryOf(first.Outcome?.View ?? outcome.View).Index;
@@ -100,6 +87,6 @@ internal sealed class FourStepsDemo : LiveDemo
             DemoStage.IsSettled(after) && after.Replicas[0].LastExecuted >= outcome.Sequence.Value,
             "all replicas have executed it and have the same state"
         );
-        await stage.TidyAsync(client, cancellationToken);
+        await stage.CleanUpAsync(client, cancellationToken);
     }
 }

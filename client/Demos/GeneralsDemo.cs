@@ -46,7 +46,7 @@ internal sealed class GeneralsDemo(int? traitors) : LiveDemo
         var loyal = Enumerable.Range(0, size.Replicas).Where(id => !disloyal.Contains(id)).ToArray();
         var clients = loyal.ToDictionary(static id => id, _ => stage.OpenClient());
         foreach (var traitor in disloyal)
-            await stage.BreakAsync(traitor, "lie", cancellationToken);
+            await stage.InjectFaultAsync(traitor, "lie", cancellationToken);
 
         await narrator.StepAsync(
             "All loyal generals propose at once: write my order if there is none yet. The first order in the log is the decision.",
@@ -108,6 +108,6 @@ internal sealed class GeneralsDemo(int? traitors) : LiveDemo
         await stage.HealAsync(cancellationToken);
         var settled = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
         await narrator.CheckAsync(DemoStage.IsSettled(settled), "all replicas have the same state");
-        await stage.TidyAsync(clients[loyal[0]], cancellationToken);
+        await stage.CleanUpAsync(clients[loyal[0]], cancellationToken);
     }
 }

@@ -1,5 +1,3 @@
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ClientConsole.Demos;
 
 /// <summary>Shows a backup that tells everybody a different lie.</summary>
@@ -15,14 +13,7 @@ internal sealed class LieDemo : BackupFaultDemo
 
     protected override string Does => "tells each replica and each client a different lie";
 
-    protected override Task JudgeAsync(DemoStage stage, int victim, IReadOnlyList<ObservedRequest> asked) =>
-        stage.Narrator.CheckAsync(
-            asked.All(one => one.VerdictOn(victim) != Verdict.Equal)
-                && asked.Any(one => one.VerdictOn(victim) == Verdict.Different),
-            $"all answers of replica {victim} were different, and no client accepted them"
-        );
-
-    protected override async Task GoOnAsync(
+    protected override async Task ShowMoreAsync(
         DemoStage stage,
         int victim,
         DemoClient client,
@@ -31,18 +22,8 @@ internal sealed class LieDemo : BackupFaultDemo
     )
     {
         await stage.Narrator.StepAsync("Two clients read the counter. What do they get?", cancellationToken);
-        var one = await stage.AskAsync(
-            client,
-            $"one client reads {stage.Key}",
-            KeyValueOperation.Get(stage.Key),
-            cancellationToken
-        );
-        var another = await stage.AskAsync(
-            other,
-            $"another client reads {stage.Key}",
-            KeyValueOperation.Get(stage.Key),
-            cancellationToken
-        );
+        var one = await stage.ReadAsync(client, "one client reads", cancellationToken);
+        var another = await stage.ReadAsync(other, "another client reads", cancellationToken);
         await stage.Narrator.CheckAsync(
             one.Number is not null && one.Number == another.Number,
             "both clients accept the same answer"
@@ -52,11 +33,10 @@ internal sealed class LieDemo : BackupFaultDemo
             || !another.Exchange.TryGetReplyOf(victim, out var toAnother, out _)
         )
             return;
-        await stage.ObserveAsync(
-            $"replica {victim} told one client '{Wording.Of(toOne)}' and another '{Wording.Of(toAnother)}'",
-            "lies",
-            ("toOne", Wording.Of(toOne)),
-            ("toAnother", Wording.Of(toAnother))
+        var lies = new { kind = "lies", toOne = Wording.Of(toOne), toAnother = Wording.Of(toAnother) };
+        await stage.Narrator.ObserveAsync(
+            [$"replica {victim} told one client '{lies.toOne}' and another '{lies.toAnother}'"],
+            lies
         );
     }
 }

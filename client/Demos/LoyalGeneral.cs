@@ -1,10 +1,6 @@
-using System.Text.Json.Nodes;
-
 namespace OrleansPbft.ClientConsole.Demos;
 
 /// <summary>What one loyal general heard from each replica, and what it decided.</summary>
-/// <param name="General">The general's number.</param>
-/// <param name="Order">The order that it proposed.</param>
 /// <param name="Decision">The decision that it accepted; null if there was none.</param>
 /// <param name="Heard">
 /// The answer of each replica when the general asked for the decision; null if there was none.
@@ -27,23 +23,12 @@ internal sealed record LoyalGeneral(int General, string Order, string? Decision,
             return $"general {general.General}   proposed {general.Order}, decides {general.Decision ?? "nothing"}, heard {string.Join(", ", heard)}";
         });
 
-    public static JsonObject ToJson(IEnumerable<LoyalGeneral> loyal, IReadOnlySet<int> traitors) =>
-        new()
+    public static object ToJson(IEnumerable<LoyalGeneral> loyal, IReadOnlySet<int> traitors) =>
+        new
         {
-            ["kind"] = "decisions",
-            ["traitors"] = Wording.Ids(traitors.Order()),
-            ["loyal"] = new JsonArray([
-                .. loyal.Select(static general =>
-                    (JsonNode)
-                        new JsonObject
-                        {
-                            ["general"] = general.General,
-                            ["proposed"] = general.Order,
-                            ["decides"] = general.Decision,
-                            ["heard"] = new JsonArray([.. general.Heard.Select(static said => JsonValue.Create(said))]),
-                        }
-                ),
-            ]),
+            kind = "decisions",
+            traitors = traitors.Order(),
+            loyal = loyal.Select(static one => new { one.General, proposed = one.Order, decides = one.Decision, one.Heard }),
         };
 
     /// <summary>True if all loyal generals made the same decision, and it is one of the two orders.</summary>

@@ -1,23 +1,19 @@
-using System.Text.Json.Nodes;
+using System.Text.Json.Serialization;
 using OrleansPbft.Exporters;
 
 namespace OrleansPbft.ClientConsole.Demos;
 
 /// <summary>
-/// Tells a scenario while it happens, or at the end as one JSON document. It also remembers which checks failed.
+/// Prints a scenario while it happens, or at the end as one JSON document. It also remembers which checks failed.
 /// </summary>
-/// <param name="io">The console.</param>
-/// <param name="isJson">Whether to write one JSON document at the end.</param>
 /// <param name="pauses">Whether each step waits for Enter.</param>
 internal sealed class Narrator(ConsoleIo io, bool isJson, bool pauses)
 {
-    private readonly JsonArray _steps = [];
-    private readonly JsonArray _checks = [];
-    private readonly List<string> _unmet = [];
-    private JsonArray _observations = [];
+    private readonly List<Step> _steps = [];
+    private readonly List<Check> _checks = [];
 
     /// <summary>Shows the title of the scenario.</summary>
-    public Task OpenAsync(Demo demo) => TellAsync([$"demo {demo.Name}: {demo.Summary}"], indent: "");
+    public Task OpenAsync(Demo demo) => WriteAsync([$"demo {demo.Name}: {demo.Summary}"], indent: "");
 
     /// <summary>Begins a step, and says what it will do.</summary>
     public async Task StepAsync(string what, CancellationToken cancellationToken)
@@ -30,28 +26,25 @@ internal sealed class Narrator(ConsoleIo io, bool isJson, bool pauses)
         }
 
         cancellationToken.ThrowIfCancellationRequested();
-        _observations = [];
-        _steps.Add((JsonNode)new JsonObject { ["step"] = what, ["observations"] = _observations });
-        await TellAsync(["", $"{_steps.Count}. {what}"], indent: "");
+        _steps.Add(new(what, []));
+        await WriteAsync(["", $"{_steps.Count}. {what}"], indent: "");
     }
 
     /// <summary>Explains something.</summary>
-    public Task SayAsync(string sentence) => TellAsync([sentence], indent: "   ");
+    public Task SayAsync(string sentence) => WriteAsync([sentence], indent: "   ");
 
     /// <summary>Shows something that happened. Text from replicas cannot add lines.</summary>
-    public Task ObserveAsync(IEnumerable<string> lines, JsonObject json)
+    public Task ObserveAsync(IEnumerable<string> lines, object json)
     {
-        _observations.Add((JsonNode)json);
-        return TellAsync(lines, indent: "   ");
+        _steps[^1].Observations.Add(ConsoleJson.Merge(json));
+        return WriteAsync(lines, indent: "   ");
     }
 
     /// <summary>Shows whether an expectation holds, and remembers it if not.</summary>
     public Task CheckAsync(bool holds, string expectation)
     {
-        _checks.Add((JsonNode)new JsonObject { ["expected"] = expectation, ["observed"] = holds });
-        if (!holds)
-            _unmet.Add(expectation);
-        return TellAsync([$"{(holds ? "[ok] " : "[NOT AS EXPECTED] ")}{expectation}"], indent: "   ");
+        _checks.Add(new(expectation, holds));
+        return WriteAsync([$"{(holds ? "[ok] " : "[NOT AS EXPECTED] ")}{expectation}"], indent: "   ");
     }
 
     /// <summary>
@@ -59,30 +52,23 @@ internal sealed class Narrator(ConsoleIo io, bool isJson, bool pauses)
     /// </summary>
     public CommandOutput Conclude(Demo demo, CommandOutput? failure)
     {
-        if (failure is null && _unmet.Count > 0)
+        var unmet = _checks.Where(static check => !check.Observed).Select(static check => check.Expected).ToList();
+        if (failure is null && unmet.Count > 0)
         {
             failure = CommandOutput.Error(
                 ExitCode.Failure,
                 "not-as-expected",
-                $"This was expected but did not happen: {string.Join("; ", _unmet)}."
+                $"This was expected but did not happen: {string.Join("; ", unmet)}."
             );
         }
 
-        var json = new JsonObject
-        {
-            ["demo"] = demo.Name,
-            ["point"] = demo.Point,
-            ["asExpected"] = failure is null,
-            ["checks"] = _checks.DeepClone(),
-            ["steps"] = _steps.DeepClone(),
-        };
+        var json = new { demo = demo.Name, demo.Point, asExpected = failure is null, checks = _checks, steps = _steps };
         if (failure is null)
             return CommandOutput.Done(["", .. Screen.Wrap($"The point: {demo.Point}", io.Columns).Split('\n')], json);
-        json["error"] = failure.Json["error"]!.DeepClone();
-        return failure with { Json = json };
+        return failure with { Json = ConsoleJson.Merge(json, failure.Json) };
     }
 
-    private async Task TellAsync(IEnumerable<string> lines, string indent)
+    private async Task WriteAsync(IEnumerable<string> lines, string indent)
     {
         if (isJson)
             return;
@@ -92,4 +78,8 @@ internal sealed class Narrator(ConsoleIo io, bool isJson, bool pauses)
             );
         await io.Output.FlushAsync();
     }
+
+    private sealed record Step([property: JsonPropertyName("step")] string What, List<object> Observations);
+
+    private sealed record Check(string Expected, bool Observed);
 }

@@ -1,5 +1,3 @@
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ClientConsole.Demos;
 
 /// <summary>Shows how the next primary takes over when the primary is silent.</summary>
@@ -21,22 +19,22 @@ internal sealed class NewLeaderDemo : LiveDemo
         var narrator = stage.Narrator;
         await narrator.StepAsync("Before: a client adds 1 to a counter.", cancellationToken);
         var client = stage.OpenClient();
-        var first = await AddAsync(stage, client, cancellationToken);
+        var first = await stage.IncrementAsync(client, cancellationToken);
         await narrator.CheckAsync(first.Number == 1, "the answer is 1");
         var before = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
-        var deposed = before.Primary;
+        var oldPrimary = before.Primary;
 
         await narrator.StepAsync(
-            $"Replica {deposed}, the primary of view {before.View}, falls silent. The client keeps asking.",
+            $"Replica {oldPrimary}, the primary of view {before.View}, falls silent. The client keeps asking.",
             cancellationToken
         );
-        await stage.BreakAsync(deposed, "silent", cancellationToken);
+        await stage.InjectFaultAsync(oldPrimary, "silent", cancellationToken);
         var numbers = new List<long?>();
         await using (
             var watch = ViewWatch.Start(stage.Endpoint, await stage.StatusAsync(cancellationToken), stage.Time)
         )
         {
-            var asked = await AddAsync(stage, client, cancellationToken);
+            var asked = await stage.IncrementAsync(client, cancellationToken);
             numbers.Add(asked.Number);
             await narrator.StepAsync("What the replicas did in the meantime, as they report it.", cancellationToken);
             await ShowChangesAsync(stage, watch, before, asked);
@@ -47,25 +45,25 @@ internal sealed class NewLeaderDemo : LiveDemo
             cancellationToken
         );
         for (var i = 1; i < Additions; i++)
-            numbers.Add((await AddAsync(stage, client, cancellationToken)).Number);
+            numbers.Add((await stage.IncrementAsync(client, cancellationToken)).Number);
         await narrator.CheckAsync(
             numbers.SequenceEqual(Enumerable.Range(2, Additions).Select(static number => (long?)number)),
             $"{Additions} additions, and the counter went from 1 to {Additions + 1}, so nothing was lost or executed twice"
         );
         var during = await stage.ShowStatusAsync(await stage.StatusAsync(cancellationToken));
         await narrator.CheckAsync(during.View > before.View, $"the view is higher than {before.View}");
-        await narrator.CheckAsync(during.Primary != deposed, $"the primary is no longer replica {deposed}");
+        await narrator.CheckAsync(during.Primary != oldPrimary, $"the primary is no longer replica {oldPrimary}");
 
-        await narrator.StepAsync($"Replica {deposed} is healed. It is now a backup.", cancellationToken);
+        await narrator.StepAsync($"Replica {oldPrimary} is healed. It is now a backup.", cancellationToken);
         await stage.HealAsync(cancellationToken);
-        var last = await AddAsync(stage, client, cancellationToken);
+        var last = await stage.IncrementAsync(client, cancellationToken);
         await narrator.CheckAsync(last.Number == Additions + 2, $"the answer is {Additions + 2}");
         var settled = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
         await narrator.CheckAsync(
             DemoStage.IsSettled(settled),
             "all replicas are in the same view and have the same state, without a restart"
         );
-        await stage.TidyAsync(client, cancellationToken);
+        await stage.CleanUpAsync(client, cancellationToken);
     }
 
     private static async Task ShowChangesAsync(
@@ -81,19 +79,18 @@ internal sealed class NewLeaderDemo : LiveDemo
             $"A replica gives up a view when f + 1 = {stage.Cluster.WeakQuorum} suspect its primary, and leaves it when q = {stage.Cluster.Quorum} have given it up. "
                 + "The next primary begins its view with a NEW-VIEW that has q signed VIEW-CHANGEs. They prove what may have been decided."
         );
-        await stage.ObserveAsync(
-            $"The answer came after {Wording.Of(asked.Elapsed)}. A replica waits {before.RequestTimeoutSeconds:0.###} s for progress before it suspects the primary, "
-                + $"and less if the primary is silent. It then waits {before.ViewChangeTimeoutSeconds:0.###} s for the new view, at first, before it tries the next one.",
-            "new-view",
-            ("milliseconds", Wording.Milliseconds(asked.Elapsed)),
-            ("requestTimeoutSeconds", before.RequestTimeoutSeconds),
-            ("viewChangeTimeoutSeconds", before.ViewChangeTimeoutSeconds)
+        await stage.Narrator.ObserveAsync(
+            [
+                $"The answer came after {Wording.Of(asked.Elapsed)}. A replica waits {before.RequestTimeoutSeconds:0.###} s for progress before it suspects the primary, "
+                    + $"and less if the primary is silent. It then waits {before.ViewChangeTimeoutSeconds:0.###} s for the new view, at first, before it tries the next one.",
+            ],
+            new
+            {
+                kind = "new-view",
+                milliseconds = Wording.Milliseconds(asked.Elapsed),
+                before.RequestTimeoutSeconds,
+                before.ViewChangeTimeoutSeconds,
+            }
         );
     }
-
-    private static Task<ObservedRequest> AddAsync(
-        DemoStage stage,
-        DemoClient client,
-        CancellationToken cancellationToken
-    ) => stage.AskAsync(client, $"add 1 to {stage.Key}", KeyValueOperation.Increment(stage.Key), cancellationToken);
 }

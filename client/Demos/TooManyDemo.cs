@@ -6,7 +6,7 @@ namespace OrleansPbft.ClientConsole.Demos;
 internal sealed class TooManyDemo : LiveDemo
 {
     private static readonly TimeSpan ShortTimeout = TimeSpan.FromSeconds(4);
-    private static readonly TimeSpan Endurance = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan LongTimeout = TimeSpan.FromMinutes(2);
 
     public override string Name => "too-many";
 
@@ -21,14 +21,9 @@ internal sealed class TooManyDemo : LiveDemo
         var narrator = stage.Narrator;
         var silent = stage.Cluster.WeakQuorum;
         await narrator.StepAsync("Before: a client adds 1 to a counter.", cancellationToken);
-        var patient = stage.OpenClient(Endurance);
+        var patient = stage.OpenClient(LongTimeout);
         var impatient = stage.OpenClient(ShortTimeout);
-        var first = await stage.AskAsync(
-            patient,
-            $"add 1 to {stage.Key}",
-            KeyValueOperation.Increment(stage.Key),
-            cancellationToken
-        );
+        var first = await stage.IncrementAsync(patient, cancellationToken);
         await narrator.CheckAsync(first.Number == 1, "the answer is 1");
         var before = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
 
@@ -37,7 +32,7 @@ internal sealed class TooManyDemo : LiveDemo
             cancellationToken
         );
         foreach (var replica in before.Replicas.Where(replica => replica.Id != before.Primary).TakeLast(silent))
-            await stage.BreakAsync(replica.Id, "silent", cancellationToken);
+            await stage.InjectFaultAsync(replica.Id, "silent", cancellationToken);
 
         await narrator.StepAsync(
             $"A patient client adds 1 and waits. An impatient one reads, and gives up after {Wording.Of(ShortTimeout)}.",
@@ -48,24 +43,17 @@ internal sealed class TooManyDemo : LiveDemo
             KeyValueOperation.Increment(stage.Key),
             cancellationToken
         );
-        var read = await stage.AskAsync(
-            impatient,
-            $"read {stage.Key}",
-            KeyValueOperation.Get(stage.Key),
-            cancellationToken
-        );
+        var read = await stage.ReadAsync(impatient, "read", cancellationToken);
         await narrator.CheckAsync(read.Timeout is not null, "the impatient client's request timed out");
         await narrator.CheckAsync(
             read.Outcome is null && !pending.IsCompleted,
             "no client accepted an answer, so none accepted a wrong one"
         );
         var number = patient.Current!.Request.Number;
-        await stage.ObserveAsync(
-            $"the patient client is still waiting: request {number} was sent {patient.Current.Sent.Length} times, and {patient.Current.Replies.Length} replies came",
-            "waiting",
-            ("number", number),
-            ("sent", patient.Current.Sent.Length),
-            ("replies", patient.Current.Replies.Length)
+        var (sent, replies) = (patient.Current.Sent.Length, patient.Current.Replies.Length);
+        await narrator.ObserveAsync(
+            [$"the patient client is still waiting: request {number} was sent {sent} times, and {replies} replies came"],
+            new { kind = "waiting", number, sent, replies }
         );
         var during = await stage.ShowStatusAsync(await stage.StatusAsync(cancellationToken));
         await narrator.CheckAsync(
@@ -80,18 +68,13 @@ internal sealed class TooManyDemo : LiveDemo
             done.Number == 2 && done.Exchange.Request.Number == number,
             $"the same request, number {number}, is now answered: 2"
         );
-        var next = await stage.AskAsync(
-            patient,
-            $"add 1 to {stage.Key}",
-            KeyValueOperation.Increment(stage.Key),
-            cancellationToken
-        );
+        var next = await stage.IncrementAsync(patient, cancellationToken);
         await narrator.CheckAsync(
             next.Number == 3,
             "the next answer is 3, so the request was executed only once, although it was sent several times"
         );
         var settled = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
         await narrator.CheckAsync(DemoStage.IsSettled(settled), "all replicas have the same view and state");
-        await stage.TidyAsync(patient, cancellationToken);
+        await stage.CleanUpAsync(patient, cancellationToken);
     }
 }

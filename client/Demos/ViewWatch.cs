@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using System.Text.Json.Nodes;
 using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole.Demos;
@@ -9,7 +8,7 @@ internal sealed class ViewWatch : IAsyncDisposable
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(50);
 
-    private readonly CancellationTokenSource _over = new();
+    private readonly CancellationTokenSource _stop = new();
     private readonly Uri _endpoint;
     private readonly TimeProvider _time;
     private readonly long _began;
@@ -45,38 +44,33 @@ internal sealed class ViewWatch : IAsyncDisposable
                 )
             );
 
-    public static JsonObject ToJson(IEnumerable<Change> changes) =>
-        new()
+    public static object ToJson(IEnumerable<Change> changes) =>
+        new
         {
-            ["kind"] = "views",
-            ["changes"] = new JsonArray([
-                .. changes.Select(static change =>
-                    (JsonNode)
-                        new JsonObject
-                        {
-                            ["milliseconds"] = Wording.Milliseconds(change.At),
-                            ["replica"] = change.Replica,
-                            ["state"] = change.State,
-                            ["view"] = change.View,
-                        }
-                ),
-            ]),
+            kind = "views",
+            changes = changes.Select(static change => new
+            {
+                milliseconds = Wording.Milliseconds(change.At),
+                change.Replica,
+                change.State,
+                change.View,
+            }),
         };
 
     public async ValueTask DisposeAsync()
     {
-        await _over.CancelAsync();
+        await _stop.CancelAsync();
         await _watching;
-        _over.Dispose();
+        _stop.Dispose();
     }
 
     private async Task WatchAsync(StatusDocument last)
     {
-        while (!_over.IsCancellationRequested)
+        while (!_stop.IsCancellationRequested)
         {
             try
             {
-                var now = await StatusDocument.FetchAsync(_endpoint, _over.Token);
+                var now = await StatusDocument.FetchAsync(_endpoint, _stop.Token);
                 foreach (var (before, after) in last.Replicas.Zip(now.Replicas))
                 {
                     if (before.State == after.State && before.View == after.View)
@@ -87,11 +81,11 @@ internal sealed class ViewWatch : IAsyncDisposable
                 }
 
                 last = now;
-                await Task.Delay(Interval, _time, _over.Token);
+                await Task.Delay(Interval, _time, _stop.Token);
             }
             catch (OperationCanceledException)
             {
-                return; // it is over
+                return; // disposed
             }
             catch (PbftException)
             {

@@ -1,8 +1,8 @@
 using System.Globalization;
 using System.Text;
-using System.Text.Json.Nodes;
 using System.Text.Unicode;
 using OrleansPbft.Client;
+using OrleansPbft.ClientConsole.Commands;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 
@@ -59,8 +59,8 @@ internal static class Wording
             ? string.Create(CultureInfo.InvariantCulture, $"{duration.TotalMilliseconds:0.0} ms")
             : string.Create(CultureInfo.InvariantCulture, $"{duration.TotalSeconds:0.00} s");
 
-    /// <summary>Makes the JSON of a duration, in milliseconds.</summary>
-    public static JsonNode Milliseconds(TimeSpan duration) => Math.Round(duration.TotalMilliseconds, 3);
+    /// <summary>Rounds a duration for JSON.</summary>
+    public static double Milliseconds(TimeSpan duration) => Math.Round(duration.TotalMilliseconds, 3);
 
     /// <summary>The start of a digest.</summary>
     public static string ShortDigest(string digest) => digest.Length > DigestShown ? digest[..DigestShown] : digest;
@@ -69,8 +69,6 @@ internal static class Wording
     public static string StateOf(ReplicaStatusDocument replica) =>
         replica.Fault is { } fault ? $"{replica.State}, {fault}" : replica.State;
 
-    public static JsonArray Ids(IEnumerable<int> ids) => new([.. ids.Select(static id => JsonValue.Create(id))]);
-
     /// <summary>Describes the status of each replica in a line.</summary>
     public static IEnumerable<string> Of(StatusDocument status) =>
         status.Replicas.Select(replica =>
@@ -78,30 +76,23 @@ internal static class Wording
             + $"state {ShortDigest(replica.StateDigest), -8}{(replica.Id == status.Primary ? "   primary" : "")}"
         );
 
-    public static JsonObject JsonOf(StatusDocument status) =>
-        new()
+    public static object JsonOf(StatusDocument status) =>
+        new
         {
-            ["kind"] = "status",
-            ["view"] = status.View,
-            ["primary"] = status.Primary,
-            ["replicas"] = new JsonArray([
-                .. status.Replicas.Select(static replica =>
-                    (JsonNode)
-                        new JsonObject
-                        {
-                            ["id"] = replica.Id,
-                            ["state"] = replica.State,
-                            ["fault"] = replica.Fault,
-                            ["view"] = replica.View,
-                            ["lastExecuted"] = replica.LastExecuted,
-                            ["stateDigest"] = replica.StateDigest,
-                            ["accusations"] = replica.Accusations,
-                            ["evidence"] = new JsonArray([
-                                .. replica.Evidence.Select(static sentence => JsonValue.Create(sentence)),
-                            ]),
-                        }
-                ),
-            ]),
+            kind = "status",
+            status.View,
+            status.Primary,
+            replicas = status.Replicas.Select(static replica => new
+            {
+                replica.Id,
+                replica.State,
+                replica.Fault,
+                replica.View,
+                replica.LastExecuted,
+                replica.StateDigest,
+                replica.Accusations,
+                replica.Evidence,
+            }),
         };
 
     /// <summary>Describes one request: how it was sent, the accepted answer, and the reply of each replica.</summary>
@@ -126,36 +117,23 @@ internal static class Wording
             yield return $"  {asked.Exchange.Rejected} replies did not prove their sender";
     }
 
-    public static JsonObject JsonOf(ObservedRequest asked)
-    {
-        var json = new JsonObject
+    public static object JsonOf(ObservedRequest asked) =>
+        new
         {
-            ["kind"] = "request",
-            ["what"] = asked.What,
-            ["number"] = asked.Exchange.Request.Number,
-            ["sent"] = new JsonArray([
-                .. asked.Exchange.Sent.Select(static entry =>
-                    (JsonNode)
-                        new JsonObject { ["to"] = Ids(entry.To.ToIndexes()), ["milliseconds"] = Milliseconds(entry.At) }
-                ),
-            ]),
-            ["milliseconds"] = Milliseconds(asked.Elapsed),
-            ["accepted"] = asked.Outcome is { } outcome
-                ? Commands.Agreement.AddTo(
-                    new() { ["says"] = Of(asked.Answer!.Value.Result) },
-                    outcome.View,
-                    outcome.Sequence,
-                    outcome.Replicas
+            kind = "request",
+            asked.What,
+            asked.Exchange.Request.Number,
+            sent = asked.Exchange.Sent.Select(static one => new { one.To, milliseconds = Milliseconds(one.At) }),
+            milliseconds = Milliseconds(asked.Elapsed),
+            accepted = asked.Outcome is { } outcome
+                ? ConsoleJson.Merge(
+                    new { says = Of(asked.Answer!.Value.Result) },
+                    new ReplyQuorum(outcome.View, outcome.Sequence, outcome.Replicas)
                 )
                 : null,
+            replies = Enumerable.Range(0, asked.Replicas).Select(replica => JsonOf(asked, replica)),
+            unproven = asked.Exchange.Rejected,
         };
-        var replies = new JsonArray();
-        for (var replica = 0; replica < asked.Replicas; replica++)
-            replies.Add((JsonNode)ReplyJson(asked, replica));
-        json["replies"] = replies;
-        json["unproven"] = asked.Exchange.Rejected;
-        return json;
-    }
 
     private static string LineOf(ObservedRequest asked, int replica)
     {
@@ -174,17 +152,21 @@ internal static class Wording
             .TrimEnd();
     }
 
-    private static JsonObject ReplyJson(ObservedRequest asked, int replica)
+    private static object JsonOf(ObservedRequest asked, int replica)
     {
-        var json = new JsonObject { ["replica"] = replica, ["verdict"] = asked.VerdictOn(replica).ToString() };
+        var verdict = asked.VerdictOn(replica);
         if (!asked.Exchange.TryGetReplyOf(replica, out var reply, out var at))
-            return json;
-        json["says"] = Of(reply);
-        json["status"] = reply.Status.ToString();
-        json["sequence"] = reply.Sequence.Value;
-        json["view"] = reply.View.Number;
-        json["session"] = reply.Request.Session.Value;
-        json["milliseconds"] = Milliseconds(at);
-        return json;
+            return new { replica, verdict };
+        return new
+        {
+            replica,
+            verdict,
+            says = Of(reply),
+            reply.Status,
+            reply.Sequence,
+            reply.View,
+            session = reply.Request.Session.Value,
+            milliseconds = Milliseconds(at),
+        };
     }
 }

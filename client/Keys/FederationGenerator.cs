@@ -1,4 +1,3 @@
-using System.Text.Json.Nodes;
 using OrleansPbft.Client;
 using OrleansPbft.Cryptography;
 
@@ -8,11 +7,7 @@ namespace OrleansPbft.ClientConsole.Keys;
 internal static class FederationGenerator
 {
     /// <summary>Makes a whole federation at once, for a trial: all keys, the signed founding document, and a first client.</summary>
-    /// <param name="root">The new folder for everything.</param>
-    /// <param name="addresses">Where each replica listens.</param>
     /// <param name="httpPort">The port of the first silo's HTTP API. The others get the next ports.</param>
-    /// <param name="client">The name of the first client.</param>
-    /// <param name="found">Makes the founding document.</param>
     /// <exception cref="UsageException">There are not enough ports.</exception>
     /// <exception cref="IOException">The folder is not empty, or cannot be written.</exception>
     public static CommandOutput MakeAll(
@@ -45,8 +40,6 @@ internal static class FederationGenerator
             }
 
             WriteClient(Path.Combine(root.FullName, client), clientKey, file);
-            var json = KeyDescription.JsonOf(file);
-            (json["folder"], json["client"]) = (root.FullName, client);
             return CommandOutput.Done(
                 [
                     .. KeyDescription.LinesOf(file),
@@ -57,7 +50,8 @@ internal static class FederationGenerator
                     $"To start all on this machine: {LaunchCommands.Console} cluster start {root}",
                     $"A client connects with: {LaunchCommands.Console} --config {root}/{client} status",
                 ],
-                json
+                KeyDescription.JsonOf(file),
+                new { folder = root.FullName, client }
             );
         }
         finally
@@ -68,10 +62,6 @@ internal static class FederationGenerator
     }
 
     /// <summary>Makes the folder of one organisation.</summary>
-    /// <param name="folder">The new folder.</param>
-    /// <param name="name">The member's name.</param>
-    /// <param name="address">Where its silo will listen.</param>
-    /// <param name="httpPort">The port of its HTTP API.</param>
     /// <param name="cluster">The cluster that it will join; null if it founds one.</param>
     /// <exception cref="IOException">The folder is not empty, or cannot be written.</exception>
     public static CommandOutput MakeMember(
@@ -89,40 +79,33 @@ internal static class FederationGenerator
         keys.Save(folder.FullName, httpPort);
         if (cluster is not null)
             KeyFolder.WritePublic(Path.Combine(folder.FullName, ConfigFolder.Cluster), cluster.ToJson());
-        var path = Path.Combine(folder.ToString(), ConfigFolder.Member);
+        var (path, member) = (Path.Combine(folder.ToString(), ConfigFolder.Member), keys.File.ToMember());
         return CommandOutput.Done(
             [
-                .. KeyDescription.LinesOf(keys.File.ToMember()),
+                .. KeyDescription.LinesOf(member),
                 $"Publish {path}, and tell the others these fingerprints in another way. All other files in {folder} are private.",
                 cluster is null
                     ? "Anybody can then put the founders' files together with 'keys assemble'."
                     : "A member can then propose this one with 'members add' or 'members replace'.",
             ],
-            new()
-            {
-                ["folder"] = folder.FullName,
-                ["file"] = Path.GetFullPath(path),
-                ["member"] = KeyDescription.JsonOf(keys.File.ToMember()),
-            }
+            new { folder = folder.FullName, file = Path.GetFullPath(path), member = KeyDescription.JsonOf(member) }
         );
     }
 
     /// <summary>Checks and signs a founding document. Once all founders have, it goes into the member's folder.</summary>
     /// <param name="copies">The document, and copies that others have signed. The first one gets all signatures.</param>
-    /// <param name="folder">The member's folder.</param>
-    /// <param name="adminKey">The file of its administrator's key.</param>
     /// <exception cref="InvalidDataException">The document does not have the member as its own file describes it.</exception>
     public static CommandOutput Sign(FileInfo[] copies, string folder, string adminKey)
     {
         var own = MemberFile.Load(Path.Combine(folder, ConfigFolder.Member));
-        var file = copies
-            .Select(static copy => ClusterFile.Load(copy.FullName, allowsUnsigned: true))
-            .Aggregate(
-                static (all, copy) =>
-                    copy.Signatures.Aggregate(all.Newest(copy), static (all, one) =>
-                        all.WithSignature(one.Key, one.Value)
-                    )
-            );
+        var file = ClusterFile.Load(copies[0].FullName, allowsUnsigned: true);
+        foreach (var copy in copies.Skip(1).Select(static one => ClusterFile.Load(one.FullName, allowsUnsigned: true)))
+        {
+            file = file.Newest(copy); // refuses another document
+            foreach (var (signer, signature) in copy.Signatures)
+                file = file.WithSignature(signer, signature);
+        }
+
         if (
             file.Founding.Find(own.Name) != own.ToMember()
             || (file.Founding.Access == AccessMode.Listed && !file.Founding.Clients.Contains(own.ToClient()))
@@ -152,8 +135,6 @@ internal static class FederationGenerator
     }
 
     /// <summary>Makes a client's folder with a new key.</summary>
-    /// <param name="folder">The folder, which is made if it does not exist.</param>
-    /// <param name="name">The name of the client.</param>
     /// <param name="cluster">The file of the cluster; null if the client gets it in another way.</param>
     /// <exception cref="IOException">The folder already has a key.</exception>
     public static CommandOutput MakeClient(DirectoryInfo folder, string name, ClusterFile? cluster)
@@ -161,14 +142,7 @@ internal static class FederationGenerator
         using var key = KeyPair.Create();
         WriteClient(folder.FullName, key, cluster);
         var line = new ListedClient(key.PublicKey, name).ToString();
-        var json = new JsonObject
-        {
-            ["folder"] = folder.FullName,
-            ["name"] = name,
-            ["publicKey"] = key.PublicKey.ToString(),
-            ["client"] = key.PublicKey.ClientId.ToString(),
-            ["line"] = line,
-        };
+        var (publicKey, client) = (key.PublicKey.ToString(), key.ClientId);
         string[] needed = cluster is null ? [$"The folder also needs the cluster's {ConfigFolder.Cluster}."] : [];
         return CommandOutput.Done(
             [
@@ -177,7 +151,7 @@ internal static class FederationGenerator
                 line,
                 .. needed,
             ],
-            json
+            new { folder = folder.FullName, name, publicKey, client, line }
         );
     }
 
@@ -188,10 +162,8 @@ internal static class FederationGenerator
             ClusterFile.Load(path).Newest(file); // refuses the folder of another cluster
         else
             KeyFolder.WritePublic(path, file.ToJson());
-        var (state, copy) = (
-            Path.Combine(from, ConfigFolder.RecoveredState),
-            Path.Combine(folder, ConfigFolder.Journals, ConfigFolder.RecoveredState)
-        );
+        var state = Path.Combine(from, ConfigFolder.RecoveredState);
+        var copy = Path.Combine(folder, ConfigFolder.Journals, ConfigFolder.RecoveredState);
         // It has all data, so it stays out of the copies that people keep of their keys.
         if (
             file.Founding.Recovered != default

@@ -1,51 +1,42 @@
 using System.CommandLine;
 using System.Globalization;
+using OrleansPbft.ClientConsole.Clusters;
+using OrleansPbft.ClientConsole.Commands;
 using OrleansPbft.Core;
 using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.ClientConsole.Keys;
 
 /// <summary>The options with which the founders of a cluster choose everything but its members.</summary>
-/// <param name="defaultServices">Says what the command does without --service; null if it takes the built-in ones.</param>
-internal sealed class FoundingOptions(string? defaultServices = null)
+internal sealed class FoundingOptions(Command command)
 {
     private const string BuiltInServices = "KeyValueStore,Counter";
 
-    private readonly Option<string?> _service = new("--service")
-    {
-        Description =
-            "The services to replicate, with commas, as the silos' program has them. "
-            + (defaultServices ?? $"By default {BuiltInServices} of the program 'silo'."),
-        HelpName = "names",
-    };
-    private readonly Option<AccessMode> _access = new("--access")
-    {
-        Description = "Whether only listed clients are served.",
-        DefaultValueFactory = static _ => AccessMode.Listed,
-    };
-    private readonly Option<AuthenticationMode> _authentication = new("--authentication")
-    {
-        Description = "How replicas authenticate votes and replies.",
-        DefaultValueFactory = static _ => AuthenticationMode.Macs,
-    };
-    private readonly Option<string[]> _authority = RoleAuthorityOption();
-    private readonly Option<string[]> _settings = SettingsOption();
+    private readonly Option<string?> _service = command.AddOption<string?>(
+        "--service",
+        "names",
+        $"The services to replicate, with commas: Grains for your own silo, which 'cluster start' assumes. By default {BuiltInServices}."
+    );
+    private readonly Option<AccessMode> _access = command.AddOption(
+        "--access",
+        "Listed|Open",
+        "Whether only listed clients are served.",
+        AccessMode.Listed
+    );
+    private readonly Option<string[]> _authority = AddRoleAuthority(command);
+    private readonly Option<string[]> _settings = AddSettings(command);
 
-    public Option[] Options => [_service, _access, _authentication, _authority, _settings];
+    public Option[] Options => [_service, _access, _authority, _settings];
 
-    public static Option<string[]> RoleAuthorityOption() =>
-        new("--role-authority")
-        {
-            Description = "The id of a client that may give clients names and roles, or several with commas.",
-            HelpName = "id",
-        };
+    public static Option<string[]> AddRoleAuthority(Command command) =>
+        command.AddOption<string[]>(
+            "--role-authority",
+            "id",
+            "The id of a client that may give clients names and roles, or several with commas."
+        );
 
-    public static Option<string[]> SettingsOption() =>
-        new("--option")
-        {
-            Description = "An option that all replicas share, such as LogWindow=512.",
-            HelpName = "name=value",
-        };
+    public static Option<string[]> AddSettings(Command command) =>
+        command.AddOption<string[]>("--option", "name=value", "An option that all replicas share: LogWindow=512.");
 
     /// <summary>Reads the ids of a role authority as a setting; none if there are no values.</summary>
     /// <exception cref="UsageException">A value is empty, or no client id.</exception>
@@ -117,39 +108,41 @@ internal sealed class FoundingOptions(string? defaultServices = null)
         }
     }
 
-    public void AddTo(Command command)
-    {
-        foreach (var option in Options)
-            command.Add(option);
-    }
-
     /// <summary>Makes the founding document that the command line describes.</summary>
-    /// <param name="parse">The command line.</param>
-    /// <param name="members">The founders.</param>
-    /// <param name="clients">The first clients besides the members' silos, if only listed ones are served. Null for an Orleans cluster, which serves all.</param>
+    /// <param name="clients">The first listed clients besides the members' silos; null for an Orleans cluster.</param>
     /// <param name="services">The services unless the command line names some; null for the built-in ones.</param>
-    public ClusterFile Found(ParseResult parse, MemberFile[] members, ListedClient[]? clients, string? services = null)
+    public ClusterFile Found(
+        ParseResult parse,
+        MemberFile[] members,
+        ListedClient[]? clients,
+        string? services = null,
+        ProjectDefaults? defaults = null
+    )
     {
+        var access = parse.GetValue(_access);
+        if (clients is null && parse.Has(_access) && access == AccessMode.Listed)
+            throw new UsageException(
+                "Only a federation can serve listed clients. Leave out --access, or give --orleans false."
+            );
+        var options = Apply(
+            new() { Cluster = new(1), Authentication = AuthenticationMode.Macs },
+            [.. defaults?.Options ?? [], .. parse.GetValue(_settings) ?? []]
+        );
+        var authority = parse.GetValue(_authority);
+        if (!parse.Has(_authority) && defaults?.RoleAuthorityKey is { } file)
+        {
+            using var key = KeyFile.LoadOrCreate(file);
+            authority = [key.ClientId.ToString()];
+        }
+
         services = parse.GetValue(_service) ?? services;
-        if (
-            clients is null
-            && parse.GetResult(_access) is { Implicit: false }
-            && parse.GetValue(_access) == AccessMode.Listed
-        )
-            throw new UsageException("Only a federation can serve listed clients. Leave out --access or --orleans.");
         return Found(
             members,
             services ?? BuiltInServices,
-            Apply(
-                new() { Cluster = new(1), Authentication = parse.GetValue(_authentication) },
-                parse.GetValue(_settings)
-            ),
-            parse.GetValue(_access) == AccessMode.Open ? null : clients,
+            options,
+            access == AccessMode.Open ? null : clients,
             // Only the silos know the program of other services, and a quorum of them declares it.
-            [
-                .. RoleAuthorityOf(parse.GetValue(_authority)),
-                .. services is null ? ClusterConfiguration.BuiltInProgram.ToArray() : [],
-            ]
+            [.. RoleAuthorityOf(authority), .. services is null ? ClusterConfiguration.BuiltInProgram.ToArray() : []]
         );
     }
 }

@@ -1,4 +1,3 @@
-using System.Text.Json.Nodes;
 using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.ClientConsole.Keys;
@@ -32,20 +31,18 @@ internal static class KeyDescription
         }
 
         var lines = new List<string>();
-        var json = new JsonArray();
+        var described = new List<object>();
         foreach (var file in files)
         {
             var (what, details) = DescribeFile(file);
             lines.AddRange([$"{file}: {what[0]}", .. what[1..]]);
-            details["file"] = file;
-            details["is"] = string.Join('\n', what);
-            json.Add((JsonNode)details);
+            described.Add(ConsoleJson.Merge(details, new { file, @is = string.Join('\n', what) }));
         }
 
-        return CommandOutput.Done(lines, new() { ["files"] = json });
+        return CommandOutput.Done(lines, new { files = described });
     }
 
-    /// <summary>Says everything that a founder signs, or that applies in the file's last epoch.</summary>
+    /// <summary>Describes everything that a founder signs, or that applies in the file's last epoch.</summary>
     public static string[] LinesOf(ClusterFile file)
     {
         var current = file.Current;
@@ -78,37 +75,35 @@ internal static class KeyDescription
             $"  voting key   {member.VotingKey.Fingerprint}",
         ];
 
-    public static JsonObject JsonOf(ClusterFile file) =>
-        new()
+    public static object JsonOf(ClusterFile file) =>
+        new
         {
-            ["cluster"] = file.Id.ToString(),
-            ["epoch"] = file.Current.Epoch,
-            ["n"] = file.Current.Members.Length,
-            ["members"] = new JsonArray([.. file.Current.Members.Select(JsonOf)]),
-            ["roleAuthority"] = new JsonArray([
-                .. file.Current.RoleAuthority.Select(static id => (JsonNode)id.ToString()),
-            ]),
-            ["unsigned"] = new JsonArray([.. file.Unsigned.Select(static name => (JsonNode)name)]),
+            cluster = file.Id,
+            file.Current.Epoch,
+            n = file.Current.Members.Length,
+            members = file.Current.Members.Select(JsonOf),
+            file.Current.RoleAuthority,
+            file.Unsigned,
         };
 
-    public static JsonObject JsonOf(Member member) =>
-        new()
+    public static object JsonOf(Member member) =>
+        new
         {
-            ["name"] = member.Name,
-            ["address"] = member.Address.ToString(),
-            ["adminKey"] = member.AdminKey.Fingerprint,
-            ["identityKey"] = member.IdentityKey.Fingerprint,
-            ["votingKey"] = member.VotingKey.Fingerprint,
+            member.Name,
+            address = member.Address.ToString(),
+            adminKey = member.AdminKey.Fingerprint,
+            identityKey = member.IdentityKey.Fingerprint,
+            votingKey = member.VotingKey.Fingerprint,
         };
 
-    private static (string[] What, JsonObject Details) DescribeFile(string path)
+    private static (string[] What, object Details) DescribeFile(string path)
     {
         if (!path.EndsWith(".json", StringComparison.OrdinalIgnoreCase))
         {
             var key = KeyFile.PublicKeyIn(path)!.Value;
             return (
                 [$"a private key; only its owner can read it. Fingerprint {key.Fingerprint}, public key {key}"],
-                new() { ["fingerprint"] = key.Fingerprint, ["publicKey"] = key.ToString() }
+                new { key.Fingerprint, publicKey = key.ToString() }
             );
         }
 

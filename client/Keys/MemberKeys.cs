@@ -1,6 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
-using System.Text.Json.Nodes;
+using System.Text.Json;
 using OrleansPbft.Cryptography;
 using OrleansPbft.Journal;
 using OrleansPbft.Journal.Storage;
@@ -10,6 +10,8 @@ namespace OrleansPbft.ClientConsole.Keys;
 /// <summary>The new keys of one member, until they are in its folder.</summary>
 internal sealed class MemberKeys : IDisposable
 {
+    private static readonly JsonSerializerOptions SettingsFormat = new() { WriteIndented = true };
+
     private readonly KeyPair _identity = KeyPair.Create();
     private readonly KeyPair _voting = KeyPair.Create();
     private readonly KeyPair _client = KeyPair.Create();
@@ -24,8 +26,6 @@ internal sealed class MemberKeys : IDisposable
     public MemberFile File { get; }
 
     /// <summary>Makes the member's folder.</summary>
-    /// <param name="folder">A new or empty folder.</param>
-    /// <param name="httpPort">The port of the silo's HTTP API, on loopback.</param>
     public void Save(string folder, int httpPort)
     {
         KeyFolder.Create(folder);
@@ -34,19 +34,13 @@ internal sealed class MemberKeys : IDisposable
         KeyFile.Save(Path.Combine(folder, ConfigFolder.ClientKey), _client);
         MemberDirectory.Create(new DirectoryStorage(Path.Combine(folder, ConfigFolder.Journals)), _voting);
         KeyFolder.WritePublic(Path.Combine(folder, ConfigFolder.Member), File.ToJson());
-        var settings = new JsonObject
+        var settings = new
         {
-            ["Urls"] = $"http://127.0.0.1:{httpPort}",
-            ["Pbft"] = new JsonObject
-            {
-                ["JournalDirectory"] = ConfigFolder.Journals,
-                ["Links"] = new JsonObject { ["Listen"] = ListenOn(_address).ToString() },
-            },
+            Urls = $"http://127.0.0.1:{httpPort}",
+            Pbft = new { JournalDirectory = ConfigFolder.Journals, Links = new { Listen = $"{ListenOn(_address)}" } },
         };
-        KeyFolder.WritePublic(
-            Path.Combine(folder, ConfigFolder.Settings),
-            settings.ToJsonString(CommandOutput.Indented) + "\n"
-        );
+        var text = JsonSerializer.Serialize(settings, SettingsFormat) + "\n";
+        KeyFolder.WritePublic(Path.Combine(folder, ConfigFolder.Settings), text);
     }
 
     public void Dispose()
@@ -67,12 +61,9 @@ internal sealed class MemberKeys : IDisposable
             return address with { Host = "127.0.0.1" };
         if (!IPAddress.TryParse(address.Host, out var ip))
             return address with { Host = "0.0.0.0" };
-        return IPAddress.IsLoopback(ip)
-            ? address
-            : address with
-            {
-                Host = ip.AddressFamily == AddressFamily.InterNetworkV6 ? "::" : "0.0.0.0",
-            };
+        if (IPAddress.IsLoopback(ip))
+            return address;
+        return address with { Host = ip.AddressFamily == AddressFamily.InterNetworkV6 ? "::" : "0.0.0.0" };
     }
 }
 
@@ -105,10 +96,7 @@ internal static class KeyFolder
 
     public static void WritePublic(string path, string text)
     {
-        using var writer = new StreamWriter(
-            path,
-            new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write }
-        );
+        using var writer = new StreamWriter(File.Open(path, FileMode.CreateNew, FileAccess.Write));
         writer.Write(text);
     }
 }

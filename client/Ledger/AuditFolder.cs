@@ -16,6 +16,8 @@ internal sealed class AuditFolder : MerkleLog
 {
     private const string Entries = "entries";
     private const string Bodies = "bodies";
+    private const string CheckpointFile = "checkpoint";
+    private const string FirstFile = "first";
     private const int MaxCachedTiles = 64;
 
     private readonly string _root;
@@ -38,27 +40,25 @@ internal sealed class AuditFolder : MerkleLog
     /// <summary>How many entries the log has, with those that are not saved yet.</summary>
     public long Size { get; private set; }
 
-    public string CheckpointPath => Path.Combine(_root, "checkpoint");
+    public string CheckpointPath => Path.Combine(_root, CheckpointFile);
 
-    private string FirstPath => Path.Combine(_root, "first");
+    private string FirstPath => Path.Combine(_root, FirstFile);
 
     private string ArchivedCountPath => Path.Combine(_root, Bodies, "count");
 
     /// <summary>Opens the folder of an audit, and verifies its checkpoint.</summary>
-    /// <param name="root">The folder.</param>
     /// <param name="cluster">The cluster to trust if the audit is new; null if it must exist.</param>
-    /// <param name="cancelled">Stops reading.</param>
     /// <exception cref="InvalidDataException">It is no such folder.</exception>
     /// <exception cref="IOException">It is damaged.</exception>
     public static async Task<AuditFolder> OpenAsync(string root, ClusterInfo? cluster, CancellationToken cancelled)
     {
-        var (trusted, checkpoint) = (Path.Combine(root, "trusted.json"), Path.Combine(root, "checkpoint"));
+        var (trusted, checkpoint) = (Path.Combine(root, "trusted.json"), Path.Combine(root, CheckpointFile));
         if (!File.Exists(checkpoint))
         {
-            if (File.Exists(Path.Combine(root, "first")))
+            if (File.Exists(Path.Combine(root, FirstFile)))
                 throw Damaged(root, $"{checkpoint} is missing.", ", or delete it to begin a new audit");
             if (cluster is null)
-                throw new InvalidDataException($"{root} has no checkpoint. 'audit' makes such a folder.");
+                throw new InvalidDataException($"{root} has no checkpoint. 'ledger audit' makes such a folder.");
             Write(trusted, Encoding.UTF8.GetBytes(cluster.ToJson()));
             return new(root, cluster, pinned: null);
         }
@@ -261,8 +261,8 @@ internal sealed class AuditFolder : MerkleLog
         FileSync.Replace(path, file => file.Write(bytes.Span));
     }
 
-    /// <summary>Spells a number as groups of three digits, all but the last with an x: x001/x234/067.</summary>
-    private static string Spell(long number)
+    /// <summary>Writes a number as groups of three digits, all but the last with an x: x001/x234/067.</summary>
+    private static string PathOfNumber(long number)
     {
         var path = (number % 1000).ToString("000", CultureInfo.InvariantCulture);
         for (number /= 1000; number > 0; number /= 1000)
@@ -310,11 +310,13 @@ internal sealed class AuditFolder : MerkleLog
             : throw Damaged(_root, $"{path} is not the call of entry {index}.", ", or delete that file");
     }
 
-    private string BodyPathOf(long index) => Path.Combine(_root, Bodies, Spell(index));
+    private string BodyPathOf(long index) => Path.Combine(_root, Bodies, PathOfNumber(index));
 
-    private string PathOf(string level, long number, long size) =>
-        Path.Combine(_root, "tile", level, Spell(number))
-        + (WidthOf(level, number, size) is < TileWidth and var width ? $".p{Path.DirectorySeparatorChar}{width}" : "");
+    private string PathOf(string level, long number, long size)
+    {
+        var (path, width) = (Path.Combine(_root, "tile", level, PathOfNumber(number)), WidthOf(level, number, size));
+        return width < TileWidth ? Path.Combine($"{path}.p", $"{width}") : path;
+    }
 
     private ArrayBufferWriter<byte> Edit(string level, long number)
     {

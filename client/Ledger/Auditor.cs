@@ -104,7 +104,7 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
         io.ShowProgress("");
     }
 
-    /// <summary>A busy cluster drops its oldest entries while they are read. Then this begins later.</summary>
+    /// <summary>Copies the first entries. If the cluster drops them meanwhile, it skips half of the range and retries.</summary>
     private async Task BeginAsync(LedgerRange range, CancellationToken cancelled)
     {
         for (var first = range.First; ; )
@@ -153,7 +153,7 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
         throw new AuditFailedException(problem);
     }
 
-    /// <summary>Has the cluster sign the pinned size again.</summary>
+    /// <summary>Asks for a new signature of the pinned size, and compares the roots.</summary>
     private async Task CompareAsync(CancellationToken cancelled)
     {
         if (folder.Pinned is not { } pinned)

@@ -3,7 +3,6 @@ namespace OrleansPbft.ClientConsole.Prompt;
 /// <summary>
 /// Reads lines and runs each as a command with its arguments. On a terminal there are history, editing and completion.
 /// </summary>
-/// <param name="io">The console.</param>
 /// <param name="cluster">The name of the cluster, to show before each line.</param>
 /// <param name="run">Runs one line's words, and returns its exit code.</param>
 /// <param name="complete">Finds completions for the last word of a text.</param>

@@ -5,7 +5,6 @@ namespace OrleansPbft.ClientConsole.Prompt;
 /// notice and keeps nothing.
 /// </summary>
 /// <param name="path">The path of the file; null for none.</param>
-/// <param name="notices">Receives the notice.</param>
 internal sealed class HistoryFile(string? path, TextWriter notices)
 {
     /// <summary>The longest line that is kept.</summary>
@@ -18,7 +17,6 @@ internal sealed class HistoryFile(string? path, TextWriter notices)
     /// <summary>
     /// The path of the user's file in the system's folder for state; null if there is no such folder.
     /// </summary>
-    /// <param name="environment">Gets a variable of the environment.</param>
     public static string? DefaultPath(Func<string, string?> environment)
     {
         var folder =

@@ -6,13 +6,12 @@ namespace OrleansPbft.ClientConsole.Prompt;
 /// One line while it is typed. Keys edit it, or replace it with a line from the history. It does not use the terminal
 /// itself.
 /// </summary>
-/// <param name="history">Earlier lines.</param>
 /// <param name="complete">Finds completions for the last word of a text.</param>
 internal sealed class LineBuffer(LineHistory history, Func<string, Completions> complete)
 {
     private readonly StringBuilder _text = new();
     private string _draft = "";
-    private int _place = history.Count; // the place in the history; Count for the new line
+    private int _historyIndex = history.Count; // Count for the new line
 
     /// <summary>The line so far.</summary>
     public string Text => _text.ToString();
@@ -41,12 +40,8 @@ internal sealed class LineBuffer(LineHistory history, Func<string, Completions> 
             case ConsoleKey.Backspace when Cursor > 0:
                 _text.Remove(--Cursor, 1);
                 break;
-            case ConsoleKey.Backspace:
-                break;
             case ConsoleKey.Delete when Cursor < _text.Length:
                 _text.Remove(Cursor, 1);
-                break;
-            case ConsoleKey.Delete:
                 break;
             case ConsoleKey.LeftArrow:
                 Cursor = Math.Max(0, Cursor - 1);
@@ -61,10 +56,10 @@ internal sealed class LineBuffer(LineHistory history, Func<string, Completions> 
                 Cursor = _text.Length;
                 break;
             case ConsoleKey.UpArrow:
-                Recall(_place - 1);
+                Recall(_historyIndex - 1);
                 break;
             case ConsoleKey.DownArrow:
-                Recall(_place + 1);
+                Recall(_historyIndex + 1);
                 break;
             case ConsoleKey.Tab:
                 Complete();
@@ -109,10 +104,10 @@ internal sealed class LineBuffer(LineHistory history, Func<string, Completions> 
                 RemoveWord();
                 break;
             case ConsoleKey.P:
-                Recall(_place - 1);
+                Recall(_historyIndex - 1);
                 break;
             case ConsoleKey.N:
-                Recall(_place + 1);
+                Recall(_historyIndex + 1);
                 break;
             case ConsoleKey.R:
                 Search = new(history);
@@ -154,10 +149,10 @@ internal sealed class LineBuffer(LineHistory history, Func<string, Completions> 
         else
         {
             Search = null;
-            var isGivenUp = key.Key == ConsoleKey.Escape || (hasControl && key.Key is ConsoleKey.C or ConsoleKey.G);
-            if (!isGivenUp && search.Found is { } found)
+            var isCancelled = key.Key == ConsoleKey.Escape || (hasControl && key.Key is ConsoleKey.C or ConsoleKey.G);
+            if (!isCancelled && search.Found is { } found)
                 Replace(found);
-            return isGivenUp ? LineState.Editing : null;
+            return isCancelled ? LineState.Editing : null;
         }
 
         return LineState.Editing;
@@ -174,14 +169,14 @@ internal sealed class LineBuffer(LineHistory history, Func<string, Completions> 
         Cursor = start;
     }
 
-    private void Recall(int place)
+    private void Recall(int index)
     {
-        if (place < 0 || place > history.Count)
+        if (index < 0 || index > history.Count)
             return;
-        if (_place == history.Count)
+        if (_historyIndex == history.Count)
             _draft = Text;
-        _place = place;
-        Replace(place == history.Count ? _draft : history[place]);
+        _historyIndex = index;
+        Replace(index == history.Count ? _draft : history[index]);
     }
 
     /// <summary>
@@ -228,8 +223,8 @@ internal enum LineState
     /// <summary>The line is being edited.</summary>
     Editing,
 
-    /// <summary>The line is being edited, and should be the only one on the screen.</summary>
-    EditingAlone,
+    /// <summary>The line is being edited, and the screen is to be cleared first.</summary>
+    ClearScreen,
 
     /// <summary>The line is complete.</summary>
     Complete,

@@ -4,7 +4,6 @@ using System.CommandLine.Completions;
 namespace OrleansPbft.ClientConsole.Prompt;
 
 /// <summary>Completes commands, options, and the known values of arguments and options.</summary>
-/// <param name="root">The console's command, with all commands.</param>
 /// <param name="promptWords">The words that work only at the prompt.</param>
 internal sealed class LineCompleter(Command root, IReadOnlyList<string> promptWords)
 {
@@ -23,28 +22,20 @@ internal sealed class LineCompleter(Command root, IReadOnlyList<string> promptWo
     public static bool TakesValue(Option option) =>
         option.Arity.MaximumNumberOfValues > 0 && option.ValueType != typeof(bool);
 
-    /// <summary>Lists the visible options of a command, its own first.</summary>
+    /// <summary>Lists the options of a command, its own first.</summary>
     public static IEnumerable<Option> OptionsOf(Command root, Command command) =>
-        command
-            .Options.Concat(command == root ? [] : root.Options.Where(static option => option.Recursive))
-            .Where(static option => !option.Hidden);
+        command.Options.Union(root.Options.Where(static option => option.Recursive));
 
     /// <summary>Lists the values that are currently known for an argument or option.</summary>
-    public static IEnumerable<string> ValuesOf(Symbol symbol, CompletionContext? line = null) =>
-        symbol switch
-        {
-            Option option when !TakesValue(option) => [],
-            _ => symbol
-                .GetCompletions(line ?? CompletionContext.Empty)
-                .Select(static item => item.InsertText ?? item.Label),
-        };
+    private static IEnumerable<string> ValuesOf(Symbol symbol, CompletionContext? line = null) =>
+        symbol is Option option && !TakesValue(option)
+            ? []
+            : symbol.GetCompletions(line ?? CompletionContext.Empty).Select(static item => item.Label);
 
     private IEnumerable<string> Candidates(IReadOnlyList<string> words, string typed)
     {
         if (words is [Help, ..])
-            return CommandAt(words.Skip(1))
-                .Subcommands.Where(static command => !command.Hidden)
-                .Select(static command => command.Name);
+            return Walk([.. words.Skip(1)]).Command.Subcommands.Select(static command => command.Name);
         var place = Walk(words);
         if (place.Awaiting is { } awaiting)
             return ValuesOf(awaiting);
@@ -59,19 +50,13 @@ internal sealed class LineCompleter(Command root, IReadOnlyList<string> promptWo
             return named is null ? [] : ValuesOf(named).Select(value => $"{typed[..equals]}={value}");
         }
 
-        var commands =
-            place.Arguments == 0
-                ? place.Command.Subcommands.Where(static command => !command.Hidden).Select(static command => command.Name)
-                : [];
+        var commands = place.Arguments == 0 ? place.Command.Subcommands.Select(static command => command.Name) : [];
         if (words.Count == 0)
             commands = commands.Concat(promptWords);
         if (place.Command.Arguments.ElementAtOrDefault(place.Arguments) is not { } argument)
             return commands;
         return commands.Concat(ValuesOf(argument, root.Parse(words, ConsoleProgram.Parser).GetCompletionContext()));
     }
-
-    private Command CommandAt(IEnumerable<string> words) =>
-        words.Aggregate(root, static (command, word) => command.Subcommands.FirstOrDefault(sub => sub.Name == word) ?? command);
 
     private Place Walk(IReadOnlyList<string> words)
     {
@@ -135,20 +120,11 @@ internal sealed class LineCompleter(Command root, IReadOnlyList<string> promptWo
 
 /// <summary>The completions for the word that is being typed.</summary>
 /// <param name="Start">Where in the line that word begins.</param>
-/// <param name="Words">The complete words, in order.</param>
 internal sealed record Completions(int Start, IReadOnlyList<string> Words)
 {
     /// <summary>The common beginning of all completions.</summary>
     public string CommonBeginning =>
         Words.Count == 0
             ? ""
-            : Words.Aggregate(
-                static (common, word) =>
-                {
-                    var length = 0;
-                    while (length < common.Length && length < word.Length && common[length] == word[length])
-                        length++;
-                    return common[..length];
-                }
-            );
+            : Words.Aggregate(static (common, word) => common[..common.AsSpan().CommonPrefixLength(word)]);
 }

@@ -1,16 +1,15 @@
 namespace OrleansPbft.ClientConsole.Prompt;
 
 /// <summary>Searches earlier lines, from the newest back, while the user types the pattern.</summary>
-/// <param name="history">The lines.</param>
 internal sealed class LineSearch(LineHistory history)
 {
-    private int _place = history.Count; // the place of the found line; Count if there is none
+    private int _index = history.Count; // of the found line; Count if there is none
 
     /// <summary>The text to search for.</summary>
     public string Pattern { get; private set; } = "";
 
     /// <summary>The found line; null if there is none yet.</summary>
-    public string? Found => _place < history.Count ? history[_place] : null;
+    public string? Found => _index < history.Count ? history[_index] : null;
 
     /// <summary>True if the last search found no line, or no older one.</summary>
     public bool Fails { get; private set; }
@@ -19,7 +18,7 @@ internal sealed class LineSearch(LineHistory history)
     public void Type(char letter)
     {
         Pattern += letter;
-        Seek(Math.Min(_place, history.Count - 1));
+        Seek(Math.Min(_index, history.Count - 1));
     }
 
     /// <summary>Removes a letter from the pattern, and searches from the newest line again.</summary>
@@ -28,7 +27,7 @@ internal sealed class LineSearch(LineHistory history)
         if (Pattern.Length > 0)
             Pattern = Pattern[..^1];
         Fails = false;
-        _place = history.Count;
+        _index = history.Count;
         if (Pattern.Length > 0)
             Seek(history.Count - 1);
     }
@@ -37,7 +36,7 @@ internal sealed class LineSearch(LineHistory history)
     public void Older()
     {
         if (Pattern.Length > 0)
-            Seek(_place - 1);
+            Seek(_index - 1);
     }
 
     private void Seek(int from)
@@ -46,7 +45,7 @@ internal sealed class LineSearch(LineHistory history)
         {
             if (!history[i].Contains(Pattern, StringComparison.OrdinalIgnoreCase))
                 continue;
-            _place = i;
+            _index = i;
             Fails = false;
             return;
         }

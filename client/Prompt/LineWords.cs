@@ -10,27 +10,24 @@ internal static class LineWords
     /// Splits a line at white space. "..." and '...' keep white space, and an empty pair is an empty word. Within "..."
     /// a backslash escapes a quote or a backslash. Elsewhere it is an ordinary character.
     /// </summary>
-    /// <param name="line">The line.</param>
-    /// <param name="words">The words.</param>
     /// <param name="problem">
     /// A sentence if a quote is not closed. The line must not run then, because it is incomplete.
     /// </param>
     public static bool TrySplit(string line, out IReadOnlyList<string> words, [NotNullWhen(false)] out string? problem)
     {
-        var found = Cut(line, out var quote);
+        var found = Tokenize(line, out var quote);
         words = quote == '\0' ? [.. found.Select(static word => word.Text)] : [];
         problem = quote == '\0' ? null : $"A quote ({quote}) is not closed. Nothing was sent.";
         return problem is null;
     }
 
     /// <summary>Splits the text before the cursor while a line is typed.</summary>
-    /// <param name="line">The text before the cursor.</param>
     /// <param name="typed">The beginning of the word at the cursor; empty if there is none.</param>
     /// <param name="start">Where in the line that word begins.</param>
     /// <returns>The words before it.</returns>
     public static IReadOnlyList<string> Before(string line, out string typed, out int start)
     {
-        var found = Cut(line, out var quote);
+        var found = Tokenize(line, out var quote);
         var isInWord =
             found.Count > 0 && (quote != '\0' || !char.IsWhiteSpace(line[^1]) || found[^1].End == line.Length);
         (typed, start) = isInWord ? (found[^1].Text, found[^1].Start) : ("", line.Length);
@@ -43,7 +40,7 @@ internal static class LineWords
             ? word
             : $"\"{word.Replace("\\", "\\\\", StringComparison.Ordinal).Replace("\"", "\\\"", StringComparison.Ordinal)}\"";
 
-    private static List<(string Text, int Start, int End)> Cut(string line, out char quote)
+    private static List<(string Text, int Start, int End)> Tokenize(string line, out char quote)
     {
         var found = new List<(string Text, int Start, int End)>();
         var word = new StringBuilder();

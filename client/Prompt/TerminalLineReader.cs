@@ -6,13 +6,9 @@ namespace OrleansPbft.ClientConsole.Prompt;
 /// Reads a line from the terminal, and shows it while it is typed. The line is escaped, because completion can insert
 /// keys that others wrote.
 /// </summary>
-/// <param name="output">The terminal.</param>
-/// <param name="sign">The text before the line.</param>
-/// <param name="file">Keeps the lines.</param>
-/// <param name="complete">Finds completions for the last word of a text.</param>
 internal sealed class TerminalLineReader(
     TerminalWriter output,
-    string sign,
+    string prompt,
     HistoryFile file,
     Func<string, Completions> complete
 )
@@ -72,22 +68,19 @@ internal sealed class TerminalLineReader(
             return;
         }
 
-        Show(sign, line.Text, line.Cursor);
+        Show(prompt, line.Text, line.Cursor);
     }
 
-    private void Show(string sign, string text, int cursor)
+    private void Show(string prompt, string text, int cursor)
     {
         // Escaped text can be longer than the typed text. A long line scrolls sideways, so that it always takes one
         // row.
-        (sign, var shown, var at) = (
-            TerminalWriter.EscapeLine(sign),
-            TerminalWriter.EscapeLine(text),
-            TerminalWriter.EscapeLine(text[..cursor]).Length
-        );
-        var width = Math.Max(10, Console.WindowWidth - sign.Length - 1);
+        prompt = TerminalWriter.EscapeLine(prompt);
+        var (shown, at) = (TerminalWriter.EscapeLine(text), TerminalWriter.EscapeLine(text[..cursor]).Length);
+        var width = Math.Max(10, Console.WindowWidth - prompt.Length - 1);
         var start = Math.Max(0, at - width);
         output.Unescaped.Write(
-            $"\r{sign}{shown[start..Math.Min(shown.Length, start + width)]}{ClearToEnd}\r\e[{sign.Length + at - start}C"
+            $"\r{prompt}{shown[start..Math.Min(shown.Length, start + width)]}{ClearToEnd}\r\e[{prompt.Length + at - start}C"
         );
     }
 

@@ -36,7 +36,7 @@ internal sealed class TraceText
         _hasClient = trace.Messages.Any(static message =>
             message.From == TraceMessageDocument.Client || message.To == TraceMessageDocument.Client
         );
-        var gaps = Math.Max(1, PlaceOf(trace.Replicas - 1, 1));
+        var gaps = Math.Max(1, ColumnOf(trace.Replicas - 1, 1));
         var room = columns - TimeWidth - DurationWidth;
         var widest = eachMessage ? WideLane : NarrowLane;
         _lane = Math.Min(widest, room / gaps);
@@ -50,9 +50,7 @@ internal sealed class TraceText
     private bool HasLabels => _lane >= LabelledLane;
 
     /// <summary>Draws a trace, line by line.</summary>
-    /// <param name="trace">The trace.</param>
     /// <param name="eachMessage">Whether every message gets a row, however many there are.</param>
-    /// <param name="columns">How long a line may be.</param>
     public static IEnumerable<string> Draw(TraceDocument trace, bool eachMessage, int columns) =>
         new TraceText(trace, eachMessage || trace.Messages.Length <= MaxRows, columns).Draw();
 
@@ -105,9 +103,9 @@ internal sealed class TraceText
         foreach (var group in _trace.Messages.GroupBy(static message => (message.Kind, message.From)))
         {
             var row = Lanes();
-            row[PlaceOf(group.Key.From, _lane)] = 'o';
+            row[ColumnOf(group.Key.From, _lane)] = 'o';
             foreach (var message in group)
-                row[PlaceOf(message.To, _lane)] = HeadOf(message);
+                row[ColumnOf(message.To, _lane)] = HeadOf(message);
             WriteRow(
                 group.First(),
                 row,
@@ -138,16 +136,11 @@ internal sealed class TraceText
         var names = new StringBuilder(new string(' ', TimeWidth + (HasLabels ? 0 : KindWidth)));
         for (var lane = _hasClient ? TraceMessageDocument.Client : 0; lane < _trace.Replicas; lane++)
         {
-            var name =
-                lane == TraceMessageDocument.Client
-                    ? HasLabels
-                        ? "client"
-                        : "c"
-                    : lane != _trace.Primary
-                        ? $"{lane}"
-                        : HasLabels
-                            ? $"{lane} primary"
-                            : $"{lane}*";
+            var name = $"{lane}";
+            if (lane == TraceMessageDocument.Client)
+                name = HasLabels ? "client" : "c";
+            else if (lane == _trace.Primary)
+                name += HasLabels ? " primary" : "*";
             names.Append(name.PadRight(_lane));
         }
 
@@ -156,17 +149,17 @@ internal sealed class TraceText
 
     private char[] Lanes()
     {
-        var row = new string(' ', PlaceOf(_trace.Replicas - 1, _lane) + 1).ToCharArray();
+        var row = new string(' ', ColumnOf(_trace.Replicas - 1, _lane) + 1).ToCharArray();
         for (var lane = _hasClient ? TraceMessageDocument.Client : 0; lane < _trace.Replicas; lane++)
-            row[PlaceOf(lane, _lane)] = '|';
+            row[ColumnOf(lane, _lane)] = '|';
         return row;
     }
 
-    private int PlaceOf(int lane, int width) => (lane + (_hasClient ? 1 : 0)) * width;
+    private int ColumnOf(int lane, int width) => (lane + (_hasClient ? 1 : 0)) * width;
 
     private void DrawArrow(char[] row, TraceMessageDocument message)
     {
-        var (from, to) = (PlaceOf(message.From, _lane), PlaceOf(message.To, _lane));
+        var (from, to) = (ColumnOf(message.From, _lane), ColumnOf(message.To, _lane));
         var (left, right) = (Math.Min(from, to) + 1, Math.Max(from, to) - 1);
         Array.Fill(row, message.Mark == TraceMessageDocument.Missing ? '.' : '-', left, right - left + 1);
         var label = message.Kind.AsSpan(0, HasLabels ? Math.Min(message.Kind.Length, right - left - 1) : 0);
@@ -214,7 +207,7 @@ internal sealed class TraceText
             foreach (var replica in _trace.Phases.GroupBy(static phase => phase.Replica))
             {
                 Line(
-                    $"replica {replica.Key, 2}{string.Concat(names.Select(name => $"{Took(replica.FirstOrDefault(phase => phase.Phase == name)), PhaseWidth}"))}"
+                    $"replica {replica.Key, 2}{string.Concat(names.Select(name => $"{DurationOf(replica.FirstOrDefault(phase => phase.Phase == name)), PhaseWidth}"))}"
                 );
             }
         }
@@ -223,7 +216,7 @@ internal sealed class TraceText
             Line("");
     }
 
-    private static string Took(TracePhaseDocument? phase) =>
+    private static string DurationOf(TracePhaseDocument? phase) =>
         phase is null ? ""
         : phase.EndedUs is { } ended ? Milliseconds(ended - phase.BeganUs)
         : "...";

@@ -115,9 +115,11 @@ internal sealed class MemberDirectory : IDisposable
         storage.WriteText(ConfigFolder.VotingKey, votingKey.ToPem());
     }
 
-    /// <summary>Checks that a directory can take the place of a lost one: it is empty, or its key has never signed.</summary>
-    /// <exception cref="JournalException">It is in use, or has what is left of a journal.</exception>
-    public static void RequireUnused(DirectoryStorage storage)
+    /// <summary>Checks that a directory can take the place of a lost one: it has neither a journal nor a key.</summary>
+    /// <remarks>An unused key must not be replaced, because the cluster may have installed it, or may still do so. It
+    /// must not be used again either, because a copy of it may have voted.</remarks>
+    /// <exception cref="JournalMismatchException">It has a key, or what is left of a journal.</exception>
+    public static void RequireEmpty(IJournalStorage storage)
     {
         var files = storage.List().Except([FileNames.Lock, FileNames.Owner]).ToArray();
         if (files.Contains(RetiredFile) || (files.Length > 0 && !new BootstrapMarker(storage).Exists))
@@ -125,7 +127,13 @@ internal sealed class MemberDirectory : IDisposable
                 $"{storage.Name} has a journal, or a part of one. Nothing was changed. Only if that is damaged or out of date, stop its silo, rename the directory, "
                     + "and keep it until the replica works again. Then run this again."
             );
-        LockForReading(storage)?.Dispose();
+        if (storage.ReadText(ConfigFolder.VotingKey) is null)
+            return;
+        throw new JournalMismatchException(
+            $"{storage.Name} has a voting key that has not voted here, probably from an earlier attempt. Nothing was changed. "
+                + $"If 'pbft members' lists the key that 'pbft keys show {Path.Combine(storage.Name, ConfigFolder.VotingKey)}' shows, and no copy of it has ever run, start the silo with this directory. "
+                + "Otherwise stop its silo, rename the directory, and keep it until the replica works again. Then run this again."
+        );
     }
 
     /// <summary>Takes ownership of the directory, and finishes what a crash has interrupted.</summary>

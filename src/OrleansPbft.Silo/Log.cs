@@ -220,7 +220,7 @@ internal static partial class Log
     [LoggerMessage(
         1313,
         LogLevel.Error,
-        "The program of epoch {Epoch} cannot read all that was stored after 'upgrade check'. Upgrade to one that can. {Loss}"
+        "The program of epoch {Epoch} cannot read all that was stored after 'cluster upgrade check'. Upgrade to one that can. {Loss}"
     )]
     public static partial void UpgradeCannotRead(this ILogger log, long epoch, string loss);
 

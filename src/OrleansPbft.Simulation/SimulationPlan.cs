@@ -105,7 +105,7 @@ internal sealed record SimulationPlan
     public string Argument => Changes == PlanChanges.None ? $"seed={Seed}" : $"seed={Seed},{Changes}";
 
     /// <summary>The command that runs this plan again.</summary>
-    public string Replay => $"{Client.Commands.Console} simulate --plan {Argument}";
+    public string Replay => $"{Client.LaunchCommands.Console} simulate --plan {Argument}";
 
     /// <summary>Draws the plan of a seed.</summary>
     /// <param name="seed">The seed from which everything is drawn.</param>

@@ -55,7 +55,7 @@ public sealed class AlertTests
         await prometheus.FiresAsync("PbftSiloInactive", "pbft_member='replica-2'");
 
         await StartAsync(1);
-        await federation.KillAsync(2);
+        await federation.LoseDiskAsync(2);
         await federation.AdministerAsync(2, "members", "declare-lost");
         await StartAsync(2);
         await prometheus.SeesAsync("count(pbft_replica_state{pbft_state='Normal'}) == 4");

@@ -90,8 +90,8 @@ public sealed class ClusterCommandTests : IAsyncDisposable
         );
         await RunAsync($"{Pbft} cluster stop {Folder} --member erin");
         await RunAsync($"{Pbft} --config {Folder}/replica-0 members replace replica-3 {Folder}/erin/member.json");
-        await RunAsync($"{Pbft} --config {Folder}/replica-1 proposals approve replica-0-1");
-        await RunAsync($"{Pbft} --config {Folder}/replica-2 proposals approve replica-0-1");
+        await RunAsync($"{Pbft} --config {Folder}/replica-1 members approve replica-0-1");
+        await RunAsync($"{Pbft} --config {Folder}/replica-2 members approve replica-0-1");
         await RunAsync($"until {Pbft} cluster list {Folder} | grep -q 'replica-3 .* not a member'; do sleep 0.5; done");
         await RunAsync($"{Pbft} cluster stop {Folder} --member replica-3");
 

@@ -24,8 +24,8 @@ public sealed class ConsoleTests(SiloFixture fixture) : IClassFixture<SiloFixtur
     public async Task Every_command_returns_the_exit_code_of_its_outcome()
     {
         Assert.Equal(3, (await RunAsync("get", "console/commands")).ExitCode);
-        Assert.Equal(0, (await RunAsync("cas", "console/commands", "0", "7")).ExitCode);
-        Assert.Equal(4, (await RunAsync("cas", "console/commands", "0", "8")).ExitCode);
+        Assert.Equal(0, (await RunAsync("put", "console/commands", "7", "--if-version", "0")).ExitCode);
+        Assert.Equal(4, (await RunAsync("put", "console/commands", "8", "--if-version", "0")).ExitCode);
         Assert.Equal(0, (await RunAsync("incr", "console/commands", "-9")).ExitCode);
         Assert.Contains(
             "console/commands = -2",
@@ -37,7 +37,6 @@ public sealed class ConsoleTests(SiloFixture fixture) : IClassFixture<SiloFixtur
         Assert.Equal(0, (await RunAsync("delete", "console/commands")).ExitCode);
         Assert.Equal(3, (await RunAsync("delete", "console/commands")).ExitCode);
         Assert.Equal(1, (await RunAsync("put", "control\ncharacter", "x")).ExitCode);
-        Assert.Equal(1, (await RunAsync("submit", "zw==")).ExitCode);
         Assert.Equal(0, (await RunAsync("status")).ExitCode);
         Assert.Equal(2, (await RunAsync("put", "console/commands")).ExitCode);
         Assert.Equal(2, (await RunAsync("put", "console/commands", new string('v', 70_000))).ExitCode);

@@ -174,7 +174,7 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture)
 
     private static async Task ExpectVerifiedAsync(JournalCopy journal, int exitCode, string said)
     {
-        var verified = await Federation.RunAsync("journal", "verify", journal.Path);
+        var verified = await Federation.RunAsync("cluster", "journal", "verify", journal.Path);
         Assert.Equal(exitCode, verified.ExitCode);
         Assert.Contains(said, verified.Output, StringComparison.Ordinal);
     }

@@ -44,7 +44,7 @@ public sealed class DurabilityTests : IDisposable
 
         await using var verified = ProgramProcess.Start(
             "Client",
-            ["journal", "verify", Path.Combine(_directory.FullName, "replica-3")]
+            ["cluster", "journal", "verify", Path.Combine(_directory.FullName, "replica-3")]
         );
         Assert.Equal(0, await verified.ExitAsync());
     }

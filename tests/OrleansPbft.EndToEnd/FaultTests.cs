@@ -156,7 +156,7 @@ public sealed class FaultTests(FaultySiloFixture fixture) : IClassFixture<Faulty
 
         Assert.Equal((0, 0, 0), (set.ExitCode, list.ExitCode, json.ExitCode));
         Assert.Contains("replica 2 is now faulty: wrong", set.Output, StringComparison.Ordinal);
-        Assert.Contains("1 faulty on purpose, 1 tolerated", set.Output, StringComparison.Ordinal);
+        Assert.Contains("1 faulty, 1 tolerated", set.Output, StringComparison.Ordinal);
         Assert.Contains("replica 2   wrong", list.Output, StringComparison.Ordinal);
         Assert.Contains("Normal, wrong", status.Output, StringComparison.Ordinal);
         Assert.Equal(JsonValueKind.Null, JsonDocument.Parse(json.Output).RootElement.GetProperty("mode").ValueKind);

@@ -23,7 +23,7 @@ public sealed class LedgerTests
         var (founding, copy) = (cluster.PathOf(ConfigFolder.Cluster), cluster.PathOf("audit"));
         await using var audit = ProgramProcess.Start(
             "Client",
-            ["audit", copy, "--follow", "--bodies", "--config", cluster.PathOf("client")]
+            ["ledger", "audit", copy, "--follow", "--bodies", "--config", cluster.PathOf("client")]
         );
         var bolt = await IssueAsync("Bolt");
 
@@ -78,7 +78,7 @@ public sealed class LedgerTests
         await cluster.SettledAsync();
         await cluster.AdministerAsync(7, "backup", "--out", cluster.PathOf("backup.pbft"));
         await cluster.KillAllAsync();
-        await RunAsync("receipt", $"{nut}", "--audit", copy, "--out", cluster.PathOf("archived"));
+        await RunAsync("ledger", "receipt", $"{nut}", "--audit", copy, "--out", cluster.PathOf("archived"));
         await VerifyAsync(cluster.PathOf("archived"), "Nut", "--cluster", founding);
 
         await using var successor = await RecoverAsync(cluster, "successor");
@@ -86,16 +86,16 @@ public sealed class LedgerTests
         TrustClusterOf("successor");
         var recovered = cluster.PathOf("successor", ConfigFolder.Cluster);
         await AskAsync("call", "Certificate", "Bolt", "Revoke", "Rusty", "--receipt", cluster.PathOf("revoked"));
-        var revoked = await RunAsync("verify", cluster.PathOf("revoked"), "--cluster", recovered);
+        var revoked = await RunAsync("ledger", "verify", cluster.PathOf("revoked"), "--cluster", recovered);
         Assert.Equal([revoked.GetProperty("index").GetInt64()], await HistoryAsync("Bolt"));
         Assert.True(revoked.GetProperty("index").GetInt64() < PinnedSize() - 40);
         Assert.Contains(
             "Give it a new folder.",
-            (await cluster.AskAsync("audit", copy)).Output,
+            (await cluster.AskAsync("ledger", "audit", copy)).Output,
             StringComparison.Ordinal
         );
-        await AskAsync("audit", cluster.PathOf("new-audit"));
-        var foreign = await Federation.RunAsync("verify", cluster.PathOf("Bolt"), "--cluster", recovered);
+        await AskAsync("ledger", "audit", cluster.PathOf("new-audit"));
+        var foreign = await Federation.RunAsync("ledger", "verify", cluster.PathOf("Bolt"), "--cluster", recovered);
         Assert.Contains("It is from the log", foreign.Output, StringComparison.Ordinal);
 
         async Task<JsonElement> AskAsync(params string[] arguments) =>
@@ -125,14 +125,14 @@ public sealed class LedgerTests
         async Task<string[]> ProveAgainAsync(long index, string part)
         {
             var file = cluster.PathOf(Path.GetRandomFileName());
-            await AskAsync("receipt", $"{index}", "--out", file);
+            await AskAsync("ledger", "receipt", $"{index}", "--out", file);
             return (await VerifyAsync(file, part, "--cluster", founding))
                 .GetProperty("signers")
                 .Deserialize<string[]>()!;
         }
 
         async Task<IEnumerable<long>> HistoryAsync(string part) =>
-            (await AskAsync("history", "Certificate", part))
+            (await AskAsync("ledger", "history", "Certificate", part))
                 .GetProperty("entries")
                 .EnumerateArray()
                 .Select(static one => one.GetProperty("index").GetInt64());
@@ -177,6 +177,7 @@ public sealed class LedgerTests
             folder
         );
         var (exitCode, output) = await Federation.RunAsync(
+            "cluster",
             "recover",
             "--backup",
             old.PathOf("backup.pbft"),
@@ -197,7 +198,7 @@ public sealed class LedgerTests
 
     private static async Task<JsonElement> VerifyAsync(string receipt, string part, string trust, string trusted)
     {
-        var proven = await RunAsync("verify", receipt, trust, trusted);
+        var proven = await RunAsync("ledger", "verify", receipt, trust, trusted);
         Assert.Equal(
             $"Certificate[\"{part}\"].Issue(\"{part}\", \"2030-12-31\")",
             proven.GetProperty("call").GetString()

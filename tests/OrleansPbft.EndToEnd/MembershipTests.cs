@@ -70,8 +70,8 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
         await federation.AdministerAsync(0, "members", "add", await federation.PrepareMemberAsync(4));
         await federation.KillAsync(3);
 
-        await federation.AdministerAsync(1, "proposals", "approve", "replica-0-1");
-        var approved = await federation.AdministerAsync(2, "proposals", "approve", "replica-0-1");
+        await federation.AdministerAsync(1, "members", "approve", "replica-0-1");
+        var approved = await federation.AdministerAsync(2, "members", "approve", "replica-0-1");
 
         Assert.EndsWith("replica-3", approved.GetProperty("needs").GetString(), StringComparison.Ordinal);
         Assert.Equal(0, (await federation.AskAsync("put", "a", "1")).ExitCode);
@@ -112,7 +112,7 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
         File.Delete(federation.PathOf("replica-3", ConfigFolder.IdentityKey));
         await federation.AdministerAsync(3, "members", "rotate", "identity");
         foreach (var member in new[] { 0, 1 })
-            await federation.AdministerAsync(member, "proposals", "approve", "replica-3-1");
+            await federation.AdministerAsync(member, "members", "approve", "replica-3-1");
 
         await federation.StartAsync(3);
 
@@ -129,8 +129,8 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
 
         await federation.DecideAsync(
             [0, 1, 2],
-            "proposals",
-            "create",
+            "members",
+            "propose",
             "--option",
             "MaxResultBytes=3000000",
             "--option",
@@ -192,7 +192,7 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
         }
 
         Assert.Empty(KeysOf(cluster, 7).Intersect(before));
-        await ChangeAsync(members[0], "proposals", "create", "--option", "MaxResultBytes=200000");
+        await ChangeAsync(members[0], "members", "propose", "--option", "MaxResultBytes=200000");
         await UpgradeAsync(cluster, members, second);
         await ReportAsync("upgrade");
 
@@ -265,7 +265,7 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
     private static async Task UpgradeAsync(Federation cluster, List<int> members, string program)
     {
         foreach (var member in members)
-            await cluster.AdministerAsync(member, "upgrade", "check", "--", "dotnet", program);
+            await cluster.AdministerAsync(member, "cluster", "upgrade", "check", "--", "dotnet", program);
         cluster.Program = program;
         await cluster.KillAsync(members[^1]); // this one restarts with the new build too early
         await cluster.StartAsync(members[^1]);
@@ -278,9 +278,9 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
                     await cluster.StartAsync(member);
                 })
         );
-        var id = (await cluster.AdministerAsync(members[0], "upgrade", "propose")).GetProperty("id").GetString()!;
+        var id = (await cluster.AdministerAsync(members[0], "cluster", "upgrade", "propose")).GetProperty("id").GetString()!;
         foreach (var member in members[1..3])
-            await cluster.AdministerAsync(member, "proposals", "approve", id);
+            await cluster.AdministerAsync(member, "members", "approve", id);
         await supervisors;
     }
 }

@@ -21,7 +21,7 @@ public sealed class RecoveryTests
         await old.KillAllAsync();
 
         await RunAsync("backup", "verify", backup, "--cluster", old.PathOf(ConfigFolder.Cluster));
-        await RunAsync("export", backup, "--out", lines);
+        await RunAsync("backup", "export", backup, "--out", lines);
         Assert.Contains(File.ReadLines(lines), static line =>
             line.Contains("\"part\":\"Bolt\"", StringComparison.Ordinal)
         );
@@ -47,6 +47,7 @@ public sealed class RecoveryTests
         );
         var input = Digests(old.JournalOf(2));
         await RunAsync([
+            "cluster",
             "recover",
             "--backup",
             backup,

@@ -80,7 +80,7 @@ public sealed class StorageTests
         await using var values = new Values(federation);
         await values.AddAsync(mebibytes: 4);
         // A new epoch saves the state, so no start makes these pages again from its log.
-        await federation.DecideAsync([0, 1, 2], "proposals", "create", "--option", "MaxStateMiB=100");
+        await federation.DecideAsync([0, 1, 2], "members", "propose", "--option", "MaxStateMiB=100");
         await federation.SettledAsync();
 
         await federation.KillAsync(2);
@@ -127,7 +127,7 @@ public sealed class StorageTests
             StringComparison.Ordinal
         );
 
-        await federation.DecideAsync([0, 1, 2], "proposals", "create", "--option", "MaxStateMiB=2");
+        await federation.DecideAsync([0, 1, 2], "members", "propose", "--option", "MaxStateMiB=2");
 
         Assert.Equal(0, (await federation.AskAsync("put", "deed", "mine")).ExitCode);
         await federation.SettledAsync();

@@ -86,7 +86,7 @@ public sealed class EpochTests : IAsyncDisposable
         await UpgradeAsync("a");
         var program = Get<MemberHost>("a").OwnProgram;
         foreach (var member in Founders[1..])
-            NextProgram.Save(FolderOf(member), program); // as 'upgrade check' does
+            NextProgram.Save(FolderOf(member), program); // as 'cluster upgrade check' does
         await Get<IGrainFactory>("b").GetGrain<IKettle>("kitchen").Fill(1);
         await DecideAsync(ConfigurationChanges.Between(Current.Program, program));
         await Task.WhenAll(Founders[1..].Select(member => _logs[member].LineAsync("Epoch 2 has another program")));

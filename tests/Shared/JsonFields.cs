@@ -7,8 +7,8 @@ namespace OrleansPbft.Tests;
 /// The members of each command's JSON: those that docs/reference/console.md lists, and those that a document really has.
 /// </summary>
 /// <remarks>
-/// A row: | `put`, `cas` | `key`, `items[].{key,version?}`, `errors.*` |. A question mark: may be missing. A star:
-/// names that are not known in advance.
+/// A row: | `put`, `delete` | `key`, `items[].{key,version?}`, `errors.*` |. A question mark: may be missing. A star:
+/// names that are not known in advance. A command has the members of all rows that name it.
 /// </remarks>
 internal static partial class JsonFields
 {
@@ -95,7 +95,10 @@ internal static partial class JsonFields
                 continue;
             string[] paths = [.. Code().Matches(members).SelectMany(static match => Expand(match.Groups[1].Value))];
             foreach (Match command in Code().Matches(commands))
-                documented.Add(command.Groups[1].Value, paths);
+            {
+                var name = command.Groups[1].Value;
+                documented[name] = [.. documented.GetValueOrDefault(name, []), .. paths];
+            }
         }
 
         return documented;

@@ -93,7 +93,7 @@ internal static class Doctor
                 "agreed-time",
                 replica,
                 $"Replica {replica} says that the agreed time is {Duration(ahead)} ahead of the clocks, because they were once wrong together. It never goes back, so time stands still for grains until then.",
-                "If the other replicas say so too: wait, or found the cluster again with 'pbft recover' and its option --reset-time, as docs/guides/backups.md shows."
+                "If the other replicas say so too: wait, or found the cluster again with 'pbft cluster recover' and its option --reset-time, as docs/guides/backups.md shows."
             );
         }
 

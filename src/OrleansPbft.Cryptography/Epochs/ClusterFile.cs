@@ -215,7 +215,7 @@ internal sealed class ClusterFile
         if (content.Version != Version || file.Id.ToString() != content.Id)
             throw new InvalidDataException(
                 $"The cluster file says that it describes the cluster {content.Id}, but its founding document is that of {file.Id}. "
-                    + "Do not edit it: 'pbft proposals' changes a cluster."
+                    + "Do not edit it: 'pbft members propose' changes a cluster."
             );
         file = content.Signatures.Aggregate(file, static (file, one) => file.WithSignature(one.Key, one.Value));
         if (file.Unsigned is [_, ..] unsigned && !(allowsUnsigned && content.Epochs.Length == 0))

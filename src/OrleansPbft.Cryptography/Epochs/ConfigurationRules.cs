@@ -74,7 +74,7 @@ internal static class ConfigurationRules
                 ? "This cluster serves all clients, so it has no list."
                 : "The last client cannot be removed.";
         if (!next.Program.ContainsKey(Setting.Program + "protocol"))
-            return "A program names its version of the protocol. 'pbft upgrade propose' makes such a proposal.";
+            return "A program names its version of the protocol. 'pbft cluster upgrade propose' makes such a proposal.";
 
         // At least q - f correct replicas have the last state, and one of them must stay to pass it on. Those that stay
         // must also be a quorum, so that the cluster works whether or not the others ever start.

@@ -279,7 +279,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
 
     private ClusterConfiguration? Declare(Member member, DeclareProgram declare)
     {
-        Require(!IsProgramAgreed, "The program is agreed already. 'pbft upgrade' changes it.");
+        Require(!IsProgramAgreed, "The program is agreed already. 'pbft cluster upgrade' changes it.");
         var record = Load(member.Name);
         Require(
             IsSigned(

@@ -21,7 +21,7 @@ internal static class NextProgram
         }
         catch (JsonException wrong)
         {
-            throw new InvalidDataException($"{path} is damaged. Run 'pbft upgrade check' again.", wrong);
+            throw new InvalidDataException($"{path} is damaged. Run 'pbft cluster upgrade check' again.", wrong);
         }
     }
 

@@ -210,7 +210,7 @@ internal sealed class LedgerService(
         Existing(index) >= _store.First
             ? index
             : throw new OperationRejectedException(
-                $"The replicas no longer retain the entry {index}. A folder that 'pbft audit' keeps may have it."
+                $"The replicas no longer retain the entry {index}. A folder that 'pbft ledger audit' keeps may have it."
             );
 
     private void Read(LedgerCommand command, ClientId? reader, IBufferWriter<byte> result)

@@ -141,7 +141,7 @@ internal sealed class MemberAgent(
             next.DescribeDifference(host.OwnProgram) is not null
             && next.DescribeDifference(NextProgram.Load(folder.Path) ?? host.OwnProgram) is { } difference
         )
-            return $"The proposed program is not installed here: {difference}. Install it, and run 'pbft upgrade check'. "
+            return $"The proposed program is not installed here: {difference}. Install it, and run 'pbft cluster upgrade check'. "
                 + $"That writes {ConfigFolder.NextProgram}, which must be in {folder.Path}.";
         if (!_built.TryGetValue(next.Digest, out var problem))
             problem = _built[next.Digest] = host.TryBuild(next, identity);

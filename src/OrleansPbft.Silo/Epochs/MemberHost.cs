@@ -318,7 +318,7 @@ internal sealed class MemberHost(
                 $"The identity key of {folder.Member} is {configuration.Find(folder.Member)!.IdentityKey.Fingerprint}, which is not in {folder.Path}. "
                     + "Put it there and restart, or have it replaced: pbft members rotate identity",
             MemberStanding.Renewing =>
-                $"It waits for the epoch that has its new voting key. If 'declare-lost' has failed, stop this silo, and run it again: {DeclareLost}",
+                $"It waits for the epoch that has its new voting key. If 'declare-lost' has failed, stop this silo, rename its journal directory, and run it again: {DeclareLost}",
             _ when configuration.DescribeDifference(OwnProgram) is { } difference =>
                 $"It has another program than the agreed one: {difference}. Start the agreed build. If an upgrade to this one is under way, it joins by itself.",
             _ => FindProblemWithOptions(configuration),

@@ -271,7 +271,7 @@ public static class PbftSiloBuilderExtensions
             .Validate(
                 options => RoleAuthorityList.Matches(options.RoleAuthority, folder.File.Current.RoleAuthority),
                 $"RoleAuthority must be the same for all replicas, and the cluster file has '{RoleAuthorityList.Format(folder.File.Current.RoleAuthority.AsSpan())}'. "
-                    + "Do not set it for a replica with a folder. 'keys init --role-authority' and 'proposals create' set it."
+                    + "Do not set it for a replica with a folder. 'keys init --role-authority' and 'members propose' set it."
             )
             .Validate(
                 static options => options.Durability == Durability.Sync,

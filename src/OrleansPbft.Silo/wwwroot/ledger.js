@@ -112,7 +112,7 @@ async function showReceipt(index, button) {
     const file = `${index}.tlog-proof`;
     setText(byId('receipt-title'), `The receipt of entry ${index}`);
     setText(byId('receipt-text'), receipt);
-    setText(byId('receipt-command'), `pbft verify ${file} --cluster cluster.json`);
+    setText(byId('receipt-command'), `pbft ledger verify ${file} --cluster cluster.json`);
     byId('receipt-download').onclick = () => save(file, receipt, 'application/octet-stream'); // as text, browsers would add .txt
     byId('receipt-dialog').showModal();
   } catch (error) {

@@ -17,7 +17,7 @@ public sealed class MemberTests(BrowserFixture browser)
         await Expect(page.Locator("#member-rows th"))
             .ToHaveTextAsync(["0 replica-0", "1 replica-1 (this silo)", "2 replica-2", "3 replica-3"]);
 
-        await federation.AdministerAsync(0, "proposals", "create", "--option", "MaxBatchSize=600");
+        await federation.AdministerAsync(0, "members", "propose", "--option", "MaxBatchSize=600");
         await federation.AdministerAsync(1, "members", "rotate", "voting");
 
         await Expect(page.Locator("#member-facts")).ToContainTextAsync("Epoch 1. 3 of 4");

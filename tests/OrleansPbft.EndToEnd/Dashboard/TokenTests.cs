@@ -156,7 +156,7 @@ public sealed class TokenTests(BrowserFixture browser)
         Assert.Contains("Pbft__Client__Token", refused.Errors, StringComparison.Ordinal);
         Assert.Equal((0, ""), await RunAsync(Token, "status"));
         Assert.Equal((0, ""), await RunAsync(Token, "trace"));
-        await using var following = Start(Token, "events", "--follow", "--limit", "0");
+        await using var following = Start(Token, "status", "events", "--follow", "--limit", "0");
         await Poll.UntilNoneAsync(async () =>
         {
             Assert.Equal((0, ""), await RunAsync(Token, "fault", "3", "silent"));

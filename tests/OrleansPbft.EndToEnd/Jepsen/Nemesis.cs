@@ -171,7 +171,7 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
         await Poll.UntilNoneAsync(
             async () =>
             {
-                var (exitCode, output) = await AdministerAsync(staying[0], "proposals");
+                var (exitCode, output) = await AdministerAsync(staying[0], "members", "proposals");
                 if (exitCode != 0)
                     return $"Recovery: {change} cannot read the proposals: {output}";
                 var listed = JsonElement.Parse(output);
@@ -181,7 +181,7 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
                     return $"Recovery: {change} is not proposed: {await AdministerAsync(staying[0], ["members", command, .. leaving, .. joining])}";
                 var approvals = proposal.GetProperty("approvals").Deserialize<string[]>()!;
                 foreach (var member in staying.Except(approvals).Take(round.Quorum - approvals.Length))
-                    await AdministerAsync(member, "proposals", "approve", proposal.GetProperty("id").GetString()!);
+                    await AdministerAsync(member, "members", "approve", proposal.GetProperty("id").GetString()!);
                 await SleepAsync(TimeSpan.FromSeconds(1));
                 return $"Recovery: {change} is not decided: {proposal}";
             },
@@ -200,9 +200,13 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
     {
         await Poll.UntilNoneAsync(
             async () =>
-                await AdministerAsync($"replica-{node.Member}", "members", "declare-lost") is (not 0, var output)
-                    ? $"Recovery: the journal of {node.Member} cannot be declared lost: {output}"
-                    : null,
+            {
+                var (exitCode, output) = await AdministerAsync($"replica-{node.Member}", "members", "declare-lost");
+                if (exitCode == 0)
+                    return null;
+                await node.Disk.ReplaceAsync(); // the attempt may have left a key, which the next one does not replace
+                return $"Recovery: the journal of {node.Member} cannot be declared lost: {output}";
+            },
             Testbed.RecoveryLimit
         );
         await node.StartAsync();

@@ -258,7 +258,7 @@ internal sealed class Federation : IAsyncDisposable
         var epoch = (await StatusAsync()).Epoch;
         var id = (await AdministerAsync(quorum[0], proposal)).GetProperty("id").GetString()!;
         foreach (var member in quorum[1..])
-            await AdministerAsync(member, "proposals", "approve", id);
+            await AdministerAsync(member, "members", "approve", id);
         await this[quorum[^1]].SaidAsync($"epoch {epoch + 1}");
         await Poll.UntilNoneAsync(async () => Newest().Current.Epoch > epoch ? null : "no folder has the new epoch");
     }

@@ -270,10 +270,63 @@ public sealed class ClusterCommandTests : IAsyncDisposable
     [InlineData("cluster start bank -- dotnet a.dll", "bank")]
     public void The_first_word_of_a_command_is_not_taken_for_the_folder(string line, string folder)
     {
-        var (options, start) = (new StartOptions(), new System.CommandLine.Command("start"));
-        options.AddTo(start);
+        var start = new System.CommandLine.Command("start");
+        var options = new StartOptions(start);
 
         Assert.Equal(folder, options.FolderOf(start.Parse(line.Split(' ')[2..])).Root.ToString());
+    }
+
+    [Theory]
+    [InlineData("", true, 256, true)]
+    [InlineData("--orleans false --option LedgerMiB=64 --role-authority 0123456789abcdef0123456789abcdef", false, 64, false)]
+    public async Task A_project_gives_the_defaults_of_a_new_cluster(string line, bool isOrleans, int ledger, bool hasKey)
+    {
+        // This project builds at once, and its "assembly" is the project file.
+        var project = _temporary.CreateSubdirectory("Bank.Silo").FullName;
+        await File.WriteAllTextAsync(
+            Path.Combine(project, "Bank.Silo.proj"),
+            """<Project><PropertyGroup><TargetPath>$(MSBuildProjectFullPath)</TargetPath></PropertyGroup><Target Name="Build" /></Project>""",
+            TestContext.Current.CancellationToken
+        );
+        var template = Path.Combine(Repository.Root, "eng/packages/OrleansPbft.Templates/pbft/PbftApp.Silo");
+        File.Copy(Path.Combine(template, ProjectDefaults.FileName), Path.Combine(project, ProjectDefaults.FileName));
+        var start = new System.CommandLine.Command("start");
+        var options = new StartOptions(start);
+        var parse = start.Parse([Folder, "--project", project, .. line.Split(' ', StringSplitOptions.RemoveEmptyEntries)]);
+        var (cluster, io) = (options.FolderOf(parse), new ConsoleIo(TextReader.Null, TextWriter.Null, TextWriter.Null));
+
+        var launch = await options.LaunchOfAsync(parse, cluster, io, TestContext.Current.CancellationToken);
+        options.MakeKeys(parse, cluster, launch);
+
+        var (founded, keyFile) = (cluster.ReadConfiguration(), Path.Combine(_temporary.FullName, "authority.pem"));
+        Assert.Equal((isOrleans, ledger), (launch.IsOrleansCluster, founded.Options.LedgerMiB));
+        Assert.Equal(hasKey, File.Exists(keyFile));
+        using var key = KeyFile.LoadOrCreate(keyFile);
+        Assert.Equal(hasKey ? $"{key.ClientId}" : line[^32..], $"{Assert.Single(founded.RoleAuthority)}");
+    }
+
+    [Fact]
+    public void A_misspelt_default_of_a_project_is_refused()
+    {
+        File.WriteAllText(Path.Combine(_temporary.FullName, ProjectDefaults.FileName), """{ "option": [] }""");
+
+        var refusal = Assert.Throws<InvalidDataException>(() => ProjectDefaults.Load(_temporary));
+
+        Assert.Contains("'option'", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Declaring_a_journal_lost_never_replaces_a_key_that_waits()
+    {
+        await ConsoleRun.OfAsync("keys", "init", "--replicas", "1", "--out", Folder);
+        var key = Path.Combine(Silo(0).FullName, ConfigFolder.Journals, ConfigFolder.VotingKey);
+        var before = KeyFile.PublicKeyIn(key);
+
+        var run = await ConsoleRun.OfAsync("--config", Silo(0).FullName, "members", "declare-lost");
+
+        Assert.Contains($"'pbft keys show {key}'", run.Errors, StringComparison.Ordinal);
+        Assert.Equal(before, KeyFile.PublicKeyIn(key));
+        Assert.Contains($"{before!.Value.Fingerprint}", (await ConsoleRun.OfAsync("keys", "show", key)).Output);
     }
 
     [Fact]

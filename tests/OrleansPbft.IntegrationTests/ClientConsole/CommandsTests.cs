@@ -88,21 +88,21 @@ public sealed class CommandsTests(TestCluster cluster) : IClassFixture<TestClust
     [Fact]
     public async Task Cas_writes_only_over_the_version_it_names()
     {
-        var version = (await RunAsync("cas", "cas", "0", "first", "--json")).Json.GetProperty("version").GetInt64();
+        var version = (await RunAsync("put", "cas", "first", "--if-version", "0", "--json")).Json.GetProperty("version").GetInt64();
 
         Assert.Equal(
             (ExitCode.Conflict, $"'cas' has version {version}; nothing changed.\n"),
-            Failed(await RunAsync("cas", "cas", "0", "second"))
+            Failed(await RunAsync("put", "cas", "second", "--if-version", "0"))
         );
         Assert.Equal(
             (ExitCode.Conflict, "There is no entry 'cas/none'; nothing changed.\n"),
-            Failed(await RunAsync("cas", "cas/none", "7", "x"))
+            Failed(await RunAsync("put", "cas/none", "x", "--if-version", "7"))
         );
         var conflict = await RunAsync("put", "cas", "second", "--if-version", "0", "--json");
         Assert.Equal(ExitCode.Conflict, conflict.ExitCode);
         Assert.Equal(version, conflict.Json.GetProperty("error").GetProperty("version").GetInt64());
-        Assert.Equal(ExitCode.Done, (await RunAsync("cas", "cas", $"{version}", "second")).ExitCode);
-        Assert.StartsWith("cas = second\n", (await RunAsync("get", "cas")).Output, StringComparison.Ordinal);
+        Assert.Equal(ExitCode.Done, (await RunAsync("put", "cas", "second", "--if-version", $"{version}")).ExitCode);
+        Assert.StartsWith("put = (await RunAsync( --if-version second\n","get", "cas")).Output, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -162,41 +162,9 @@ public sealed class CommandsTests(TestCluster cluster) : IClassFixture<TestClust
     }
 
     [Fact]
-    public async Task Submit_takes_the_services_own_encoding_from_the_line_or_a_file()
-    {
-        var operation = KeyValueOperation.Put("submitted", "x"u8);
-        var path = Path.GetTempFileName();
-        try
-        {
-            await File.WriteAllBytesAsync(path, operation, TestContext.Current.CancellationToken);
-            foreach (
-                var run in (ConsoleRun[])
-                    [
-                        await RunAsync("submit", Convert.ToBase64String(operation), "--json"),
-                        await RunAsync("submit", "--file", path, "--json"),
-                    ]
-            )
-            {
-                Assert.Equal(ExitCode.Done, run.ExitCode);
-                Assert.True(
-                    KeyValueResult.TryRead(run.Json.GetProperty("result").GetBytesFromBase64(), out var result)
-                );
-                Assert.Equal(KeyValueOutcome.Written, result.Outcome);
-            }
-        }
-        finally
-        {
-            File.Delete(path);
-        }
-
-        Assert.Equal((ExitCode.Failure, "The operation is malformed.\n"), Failed(await RunAsync("submit", "AQ==")));
-        Assert.Equal(ExitCode.Failure, (await RunAsync("submit", "--file", path)).ExitCode);
-    }
-
-    [Fact]
     public async Task A_wrong_command_line_with_json_reports_every_problem_in_json()
     {
-        var run = await RunAsync("cas", "a", "newest", "b", "c", "--json");
+        var run = await RunAsync("put", "a", "b", "--if-version", "newest", "c", "--json");
 
         Assert.Equal((ExitCode.Usage, ""), (run.ExitCode, run.Errors));
         var error = run.Json.GetProperty("error");

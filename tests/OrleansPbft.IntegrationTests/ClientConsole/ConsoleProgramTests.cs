@@ -1,4 +1,5 @@
 using System.Text.Json;
+using OrleansPbft.ClientConsole.Tests.Support;
 
 namespace OrleansPbft.ClientConsole.Tests;
 
@@ -15,13 +16,11 @@ public sealed class ConsoleProgramTests
     [InlineData("put", "'value'")]
     [InlineData("get a b", "b")]
     [InlineData("incr a many", "many")]
-    [InlineData("cas a newest b", "newest")]
+    [InlineData("put a b --if-version newest", "newest")]
     [InlineData("list --limit", "--limit")]
     [InlineData("get a --endpoint=here", "'here' is not the address")]
     [InlineData("get a --timeout=0", "--timeout")]
     [InlineData("put a b --if-version=-1", "-1 is not a version")]
-    [InlineData("submit", "either")]
-    [InlineData("submit %%%", "base64")]
     [InlineData("fault 2", "fault 2 lie")]
     [InlineData("fault two lie", "'two' is not the id of a replica")]
     [InlineData("fault -1 lie", "-1")]
@@ -29,15 +28,17 @@ public sealed class ConsoleProgramTests
     [InlineData("fault list all", "takes no mode")]
     [InlineData("fault 2 lie now", "now")]
     [InlineData("demo frob", "The scenarios are four-steps, silent,")]
-    [InlineData("demo lie --generals 7", "has no generals")]
+    [InlineData("demo lie --traitors 1", "has no generals")]
     [InlineData("demo lie --pause", "on a terminal")]
-    [InlineData("demo generals --generals 3", "4 to 64")]
-    [InlineData("demo generals --generals 4 --traitors 4", "0 to 3")]
     [InlineData("demo generals --traitors -1", "0 or more")]
     [InlineData("bench --clients=0 --reads=200", "--reads")]
     [InlineData("stauts", "'stauts'. Did you mean 'status'?")]
     [InlineData("put a b --if-versoin 3", "'--if-versoin'. Did you mean '--if-version'?")]
     [InlineData("get a --endpiont x", "'--endpiont'. Did you mean '--endpoint'?")]
+    [InlineData("audit copy", "'audit'. Did you mean 'ledger audit'?")]
+    [InlineData("roles list", "'roles'. Did you mean 'grains roles'?")]
+    [InlineData("verify a", "Did you mean 'ledger verify' or 'cluster journal verify' or 'backup verify'?")]
+    [InlineData("ledger verify", "'ledger verify --help' explains the command.")]
     [InlineData("keys innit", "'innit'. Did you mean 'init'?")]
     [InlineData("demo lei", "'lei' is not a scenario. Did you mean 'lie'?")]
     [InlineData("status --watch --interval 0", "0.1 to 3600")]
@@ -54,7 +55,7 @@ public sealed class ConsoleProgramTests
     [InlineData("put a b")]
     [InlineData("get a")]
     [InlineData("delete a")]
-    [InlineData("cas a 1 b")]
+    [InlineData("put a b --if-version 1")]
     [InlineData("incr a")]
     [InlineData("list")]
     [InlineData("fault")]
@@ -62,7 +63,6 @@ public sealed class ConsoleProgramTests
     [InlineData("fault 2 lie")]
     [InlineData("fault 2 heal")]
     [InlineData("fault 2 censor:me")]
-    [InlineData("submit AQ==")]
     [InlineData("status")]
     [InlineData("status --watch")]
     [InlineData("bench")]
@@ -74,17 +74,6 @@ public sealed class ConsoleProgramTests
         Assert.Equal(ExitCode.Failure, exitCode);
         Assert.Empty(output);
         Assert.Equal("No cluster answers at http://127.0.0.1:9. Start one: dotnet run --project silo\n", errors);
-    }
-
-    [Theory]
-    [InlineData("--gateway 127.0.0.1:8000 status")]
-    [InlineData("put a b --gateway=127.0.0.1:8000")]
-    public async Task Whoever_names_a_gateway_is_told_to_name_endpoints(string line)
-    {
-        var (exitCode, _, errors) = await RunAsync(line.Split(' '));
-
-        Assert.Equal(ExitCode.Usage, exitCode);
-        Assert.Contains("--endpoint http://127.0.0.1:5080,http://127.0.0.1:5081", errors, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -100,29 +89,22 @@ public sealed class ConsoleProgramTests
     }
 
     [Fact]
-    public async Task Help_names_every_command_and_every_exit_code()
+    public void There_are_at_most_20_top_level_commands() => Assert.InRange(TestRoot.Create().Subcommands.Count, 1, 20);
+
+    [Theory]
+    [InlineData("--help", "")]
+    [InlineData("", "help")]
+    public async Task Help_names_every_command_under_its_heading_and_every_exit_code(string argument, string line)
     {
-        var (exitCode, output, _) = await RunAsync(["--help"]);
+        var (exitCode, output, _) = await RunAsync(argument is "" ? [] : [argument], line);
 
         Assert.Equal(ExitCode.Done, exitCode);
+        Assert.Matches(@"\n\nObserve:\n  status .+\n  doctor .+\n  trace .+\n\n", output);
         Assert.All(
-            (string[])
-                [
-                    "put",
-                    "get",
-                    "delete",
-                    "cas",
-                    "incr",
-                    "list",
-                    "submit",
-                    "status",
-                    "bench",
-                    "demo",
-                    "cost",
-                    "completion",
-                ],
-            command => Assert.Contains($"\n  {command} ", output, StringComparison.Ordinal)
+            TestRoot.Create().Subcommands,
+            command => Assert.Contains($"\n  {command.Name} ", output, StringComparison.Ordinal)
         );
+        Assert.Contains("\n  --endpoint <url> ", output, StringComparison.Ordinal);
         Assert.Contains(
             "3 not found, 4 conflict, 5 no quorum in time, 6 busy, 7 degraded",
             output,

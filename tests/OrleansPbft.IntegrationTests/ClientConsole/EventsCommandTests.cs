@@ -13,8 +13,8 @@ public sealed class EventsCommandTests(TestCluster cluster) : IClassFixture<Test
         await RunAsync("fault", "2", "slow");
         await RunAsync("fault", "2", "heal");
 
-        var run = await RunAsync("events");
-        var json = await RunAsync("events", "--limit", "1", "--json");
+        var run = await RunAsync("status", "events");
+        var json = await RunAsync("status", "events", "--limit", "1", "--json");
 
         Assert.Equal((ExitCode.Done, ""), (run.ExitCode, run.Errors));
         Assert.Matches(@"\d\d:\d\d:\d\d\.\d\d\d  fault    replica 2 was made faulty on purpose: slow\n", run.Output);
@@ -45,10 +45,10 @@ public sealed class EventsCommandTests(TestCluster cluster) : IClassFixture<Test
     }
 
     [Theory]
-    [InlineData("events", "--follow")]
-    [InlineData("events")]
-    [InlineData("phases", "--once")]
-    [InlineData("phases")]
+    [InlineData("status", "events", "--follow")]
+    [InlineData("status", "events")]
+    [InlineData("status", "phases", "--once")]
+    [InlineData("status", "phases")]
     [InlineData("trace")]
     public async Task An_unreachable_cluster_is_reported(params string[] command)
     {
@@ -83,8 +83,8 @@ public sealed class EventsCommandTests(TestCluster cluster) : IClassFixture<Test
     {
         await RunAsync("put", "timed", "x");
 
-        var run = await RunAsync("phases", "--once");
-        var json = await RunAsync("phases", "--once", "--json");
+        var run = await RunAsync("status", "phases", "--once");
+        var json = await RunAsync("status", "phases", "--once", "--json");
 
         Assert.Equal((ExitCode.Done, ""), (run.ExitCode, run.Errors));
         Assert.Contains("pre-prepare", run.Output, StringComparison.Ordinal);

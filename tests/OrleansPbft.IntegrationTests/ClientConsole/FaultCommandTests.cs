@@ -21,7 +21,7 @@ public sealed class FaultCommandTests
         );
 
         Assert.Equal(ExitCode.Done, result.ExitCode);
-        Assert.Equal("replica 2 is now faulty: lie\n  1 faulty on purpose, 1 tolerated", result.Text);
+        Assert.Equal("replica 2 is now faulty: lie\n  1 faulty, 1 tolerated", result.Text);
         Assert.Equal("lie", result.Json["mode"]!.GetValue<string>());
     }
 
@@ -40,7 +40,7 @@ public sealed class FaultCommandTests
         );
 
         Assert.Equal(ExitCode.Done, result.ExitCode);
-        Assert.EndsWith("2 faulty on purpose, 1 tolerated\n  Two are too many.", result.Text, StringComparison.Ordinal);
+        Assert.EndsWith("2 faulty, 1 tolerated\n  Two are too many.", result.Text, StringComparison.Ordinal);
         Assert.Equal("Two are too many.", result.Json["warning"]!.GetValue<string>());
     }
 
@@ -92,7 +92,7 @@ public sealed class FaultCommandTests
         );
 
         Assert.Equal(
-            "replica 0   correct\nreplica 1   drop:0.3, acted 17 times\n  1 faulty on purpose, 1 tolerated\nmodes: silent, drop:<rate>",
+            "replica 0   correct\nreplica 1   drop:0.3, acted 17 times\n  1 faulty, 1 tolerated\nmodes: silent, drop:<rate>",
             result.Text
         );
         Assert.Equal(2, result.Json["replicas"]!.AsArray().Count);

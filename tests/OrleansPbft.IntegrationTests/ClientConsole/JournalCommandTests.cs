@@ -16,7 +16,7 @@ public sealed class JournalCommandTests : IDisposable
     {
         await WriteAsync(records: 5);
 
-        var run = await ConsoleRun.OfAsync("journal", "inspect", Folder, "--limit", "2");
+        var run = await ConsoleRun.OfAsync("cluster", "journal", "inspect", Folder, "--limit", "2");
 
         Assert.Equal((ExitCode.Done, ""), (run.ExitCode, run.Errors));
         Assert.Contains("Prepared v0 n1", run.Output, StringComparison.Ordinal);
@@ -36,7 +36,7 @@ public sealed class JournalCommandTests : IDisposable
         await WriteAsync(records: 5);
 
         var json = (
-            await ConsoleRun.OfAsync("journal", "inspect", Folder, "--kind", "prepared", "--from", "2", "--json")
+            await ConsoleRun.OfAsync("cluster", "journal", "inspect", Folder, "--kind", "prepared", "--from", "2", "--json")
         ).Json;
 
         Assert.Equal("Sound", json.GetProperty("health").GetString());
@@ -52,7 +52,7 @@ public sealed class JournalCommandTests : IDisposable
     public async Task Verify_fails_on_a_damaged_journal_and_says_where()
     {
         await WriteAsync(records: 5);
-        Assert.Equal(ExitCode.Done, (await ConsoleRun.OfAsync("journal", "verify", Folder)).ExitCode);
+        Assert.Equal(ExitCode.Done, (await ConsoleRun.OfAsync("cluster", "journal", "verify", Folder)).ExitCode);
         var file = Path.Combine(Folder, "0000000001.segment");
         await using (var segment = File.OpenWrite(file))
         {
@@ -60,8 +60,8 @@ public sealed class JournalCommandTests : IDisposable
             segment.WriteByte(0xFF);
         }
 
-        var run = await ConsoleRun.OfAsync("journal", "verify", Folder);
-        var json = (await ConsoleRun.OfAsync("journal", "verify", Folder, "--json")).Json;
+        var run = await ConsoleRun.OfAsync("cluster", "journal", "verify", Folder);
+        var json = (await ConsoleRun.OfAsync("cluster", "journal", "verify", Folder, "--json")).Json;
 
         Assert.Equal(ExitCode.Failure, run.ExitCode);
         Assert.Contains(
@@ -77,8 +77,8 @@ public sealed class JournalCommandTests : IDisposable
     {
         await WriteAsync(records: 1);
 
-        var above = await ConsoleRun.OfAsync("journal", "verify", _directory.FullName);
-        var nowhere = await ConsoleRun.OfAsync("journal", "inspect", Path.Combine(_directory.FullName, "nowhere"));
+        var above = await ConsoleRun.OfAsync("cluster", "journal", "verify", _directory.FullName);
+        var nowhere = await ConsoleRun.OfAsync("cluster", "journal", "inspect", Path.Combine(_directory.FullName, "nowhere"));
 
         Assert.Equal((ExitCode.Failure, ExitCode.Failure), (above.ExitCode, nowhere.ExitCode));
         Assert.Contains("replica-0", above.Errors, StringComparison.Ordinal);

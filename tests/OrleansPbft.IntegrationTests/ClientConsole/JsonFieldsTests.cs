@@ -1,4 +1,5 @@
 using System.Text.Json;
+using OrleansPbft.ClientConsole.Commands;
 using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Core;
 using OrleansPbft.Journal;
@@ -18,23 +19,18 @@ public sealed class JsonFieldsTests(TestCluster cluster) : IClassFixture<TestClu
     [InlineData("put", "put fields/a b")]
     [InlineData("put", "put fields/a c --if-version 7")]
     [InlineData("get", "get fields/none")]
-    [InlineData("cas", "cas fields/b 0 x")]
+    [InlineData("put", "put fields/b x --if-version 0")]
     [InlineData("incr", "incr fields/n")]
     [InlineData("list", "list fields/nothing")]
-    [InlineData("submit", "submit AQEAYQ==")]
     [InlineData("status", "status")]
     [InlineData("fault list", "fault list")]
     [InlineData("fault", "fault 3 heal")]
-    [InlineData("events", "events")]
-    [InlineData("phases", "phases --once")]
+    [InlineData("status events", "status events")]
+    [InlineData("status phases", "status phases --once")]
     [InlineData("bench", "bench --clients 2 --bundle 4 --operations 16 --warmup 0")]
     [InlineData("bench", "bench --clients 2 --bundle 4 --operations 16 --warmup 0 --reads 50")]
-    [InlineData("simulate", "simulate --seeds 1..2 --byzantine 0 --ops 5")]
-    [InlineData("simulate --seed", "simulate --seed 3 --byzantine 0 --ops 5")]
-    [InlineData("cost", "cost --from 4 --to 4 --batch 2 --requests 4")]
     [InlineData("demo", "demo")]
     [InlineData("demo SCENARIO", "demo four-steps")]
-    [InlineData("demo SCENARIO", "demo generals --generals 4 --seed 1")]
     [InlineData("completion", "completion zsh")]
     public async Task A_command_answers_with_the_members_that_are_documented(string row, string line)
     {
@@ -57,10 +53,10 @@ public sealed class JsonFieldsTests(TestCluster cluster) : IClassFixture<TestClu
         AssertDocumented("list", (await RunAsync("list", "fields/", "--limit", "1")).Json);
         AssertDocumented("trace", (await RunAsync("trace")).Json);
         AssertDocumented("trace list", (await RunAsync("trace", "list")).Json);
-        AssertDocumented("phases", (await RunAsync("phases", "--once")).Json);
+        AssertDocumented("status phases", (await RunAsync("status", "phases", "--once")).Json);
         AssertDocumented("delete", (await RunAsync("delete", "fields/x")).Json);
         AssertDocumented("error", (await RunAsync("delete", "fields/x")).Json);
-        AssertDocumented("error", (await RunAsync("cas", "fields/z", "0", "x")).Json);
+        AssertDocumented("error", (await RunAsync("put", "fields/z", "x", "--if-version", "0")).Json);
         AssertDocumented("error", (await RunAsync("frob")).Json);
         AssertDocumented(
             "error",
@@ -74,7 +70,7 @@ public sealed class JsonFieldsTests(TestCluster cluster) : IClassFixture<TestClu
         await RunAsync("fault", "1", "slow");
         await RunAsync("fault", "1", "heal");
 
-        AssertDocumented("events", (await RunAsync("events")).Json);
+        AssertDocumented("status events", (await RunAsync("status", "events")).Json);
     }
 
     [Fact]
@@ -124,21 +120,16 @@ public sealed class JsonFieldsTests(TestCluster cluster) : IClassFixture<TestClu
             await journal.FlushAsync(TestContext.Current.CancellationToken);
         }
 
-        AssertDocumented("journal inspect", (await RunAsync("journal", "inspect", folder)).Json);
-        AssertDocumented("journal verify", (await RunAsync("journal", "verify", folder)).Json);
+        AssertDocumented("cluster journal inspect", (await RunAsync("cluster", "journal", "inspect", folder)).Json);
+        AssertDocumented("cluster journal verify", (await RunAsync("cluster", "journal", "verify", folder)).Json);
     }
 
     [Fact]
     public void Every_command_has_documented_json_members()
     {
-        var root = ConsoleProgram.CreateRoot(
-            new(new(TextWriter.Null), new(TextReader.Null, TextWriter.Null, TextWriter.Null))
-        );
-        var commands = root.Subcommands.SelectMany(static command =>
-            command.Subcommands.Count == 0 ? [command.Name] : command.Subcommands.Select(sub => $"{command.Name} {sub.Name}")
-        );
+        var commands = TestRoot.Create().Descendants().Where(static one => one.Action is not null);
 
-        Assert.All(commands, static command => Assert.Contains(command, JsonFields.Documented));
+        Assert.All(commands, static command => Assert.Contains(command.GetPath(), JsonFields.Documented));
     }
 
     public void Dispose() => _directory.Delete(recursive: true);

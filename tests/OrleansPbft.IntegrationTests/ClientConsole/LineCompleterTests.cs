@@ -12,13 +12,13 @@ public sealed class LineCompleterTests
     [Theory]
     [InlineData("sta", "status")]
     [InlineData("he", "help")]
-    [InlineData("s", "simulate status submit")]
+    [InlineData("d", "delete demo doctor")]
     [InlineData("help sta", "status")]
     [InlineData("help keys s", "show sign")]
     [InlineData("keys ", "allow assemble client id init list member remove show sign")]
-    [InlineData("cluster ", "list start stop")]
-    [InlineData("journal inspect --kin", "--kind")]
-    [InlineData("journal inspect --kind Prep", "Prepared")]
+    [InlineData("cluster ", "journal list recover start stop upgrade")]
+    [InlineData("cluster journal inspect --kin", "--kind")]
+    [InlineData("cluster journal inspect --kind Prep", "Prepared")]
     [InlineData("put --i", "--if-version")]
     [InlineData("put --if-version=3 --if", "")]
     [InlineData("put --if-version 3 --if", "")]
@@ -26,8 +26,8 @@ public sealed class LineCompleterTests
     [InlineData("status --watch --", "--config --endpoint --help --interval --json --key --timeout")]
     [InlineData("--end", "--endpoint")]
     [InlineData("--endpoint http://127.0.0.1:9 stat", "status")]
-    [InlineData("cost --authentication ", "Macs Signatures")]
-    [InlineData("cost --authentication=M", "--authentication=Macs")]
+    [InlineData("keys init --access ", "Listed Open")]
+    [InlineData("keys init --access=L", "--access=Listed")]
     [InlineData("demo li", "lie")]
     [InlineData("demo lie --p", "--pause")]
     [InlineData("fault ", "0 1 2 3 list")]
@@ -37,7 +37,7 @@ public sealed class LineCompleterTests
     [InlineData("fault 2 lie ", "")]
     [InlineData("get gr", "greeting groups")]
     [InlineData("get --ordered gr", "greeting groups")]
-    [InlineData("cas gre", "greeting")]
+    [InlineData("put gre", "greeting")]
     [InlineData("list g", "greeting groups")]
     [InlineData("list --after gro", "groups")]
     [InlineData("get 'two", "two words")]
@@ -80,7 +80,7 @@ public sealed class LineCompleterTests
                 new("Account", "String", [new("Balance", [], "", true), new("Deposit", [], "", false)], []),
                 new("Lot", "String", [new("Bid", [], "", false)], []),
             ];
-            Completer = new(ConsoleProgram.CreateRoot(context), CommandPrompt.Words);
+            Completer = new(new Commands.ConsoleRoot(context), CommandPrompt.Words);
         }
 
         public LineCompleter Completer { get; }

@@ -27,7 +27,7 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
     [InlineData("fault list")]
     [InlineData("fault 2 slow")]
     [InlineData("fault 2 heal")]
-    [InlineData("events")]
+    [InlineData("status events")]
     [InlineData("trace")]
     [InlineData("trace list")]
     [InlineData("trace n123456")]
@@ -45,22 +45,21 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
     }
 
     [Theory]
-    [InlineData("phases --once")]
-    [InlineData("cas lies/told 1 LIE")]
+    [InlineData("status phases --once")]
+    [InlineData("put lies/told LIE --if-version 1")]
     [InlineData("incr lies/told")]
     [InlineData("delete lies/none")]
-    [InlineData("submit AA==")]
     public async Task No_command_lets_a_lying_silo_control_the_terminal(string command) =>
         AssertHarmless(await RunAsync(command));
 
     [Theory]
     [InlineData("status")]
     [InlineData("fault list")]
-    [InlineData("events")]
+    [InlineData("status events")]
     [InlineData("trace")]
     [InlineData("trace list")]
     [InlineData("trace n123456")]
-    [InlineData("phases --once")]
+    [InlineData("status phases --once")]
     [InlineData("get lies/told")]
     [InlineData("list lies/")]
     [InlineData("bench --clients 2 --bundle 4 --operations 16 --warmup 0")]
@@ -75,9 +74,9 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
     [Theory]
     [InlineData("status --watch --interval 0.1")]
     [InlineData("status --watch --interval 0.1 --json")]
-    [InlineData("phases --interval 0.1 --json")]
-    [InlineData("events --follow")]
-    [InlineData("events --follow --json")]
+    [InlineData("status phases --interval 0.1 --json")]
+    [InlineData("status events --follow")]
+    [InlineData("status events --follow --json")]
     public async Task Watched_output_of_a_lying_silo_cannot_control_the_terminal(string command)
     {
         using var stop = new CancellationTokenSource();
@@ -156,7 +155,7 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
                 await using var journal = directory.Open().Journal;
             }
 
-            var run = await RunAsync($"journal inspect {folder.FullName}");
+            var run = await RunAsync($"cluster journal inspect {folder.FullName}");
 
             Assert.Contains("current or last owner:\n  \\u001b]0;pwned", run.Output, StringComparison.Ordinal);
             AssertHarmless(run);

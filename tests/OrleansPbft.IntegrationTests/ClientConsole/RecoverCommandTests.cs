@@ -114,6 +114,7 @@ public sealed class RecoverCommandTests : IDisposable
 
     private Task<ConsoleRun> RecoverAsync(string folder, params string[] options) =>
         ConsoleRun.OfAsync([
+            "cluster",
             "recover",
             "--backup",
             PathOf("backup.pbft"),

@@ -69,7 +69,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
     {
         using var stop = new CancellationTokenSource();
         var following = ConsoleRun.OfAsync(
-            ["audit", _folder, "--follow", "--interval", "0.1", "--endpoint", silo.Address],
+            ["ledger", "audit", _folder, "--follow", "--interval", "0.1", "--endpoint", silo.Address],
             TextReader.Null,
             stop: stop
         );
@@ -84,7 +84,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
             });
         }
 
-        await silo.RunAsync("audit", _folder).Fails("Another audit uses");
+        await silo.RunAsync("ledger", "audit", _folder).Fails("Another audit uses");
         await stop.CancelAsync();
 
         var run = await following.Says("has only grown");
@@ -118,7 +118,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
         var written = Path.Combine(_folder, "tile", "entries", $"{size / 256:000}");
         var obstacle = Directory.CreateDirectory(Path.Combine(_folder, "tile", "0", $"{(size / 256) + 1:000}"));
 
-        Assert.Equal(ExitCode.Failure, (await silo.RunAsync("audit", _folder)).ExitCode);
+        Assert.Equal(ExitCode.Failure, (await silo.RunAsync("ledger", "audit", _folder)).ExitCode);
 
         Assert.True(File.Exists(written));
         Assert.Equal(size, PinnedSize());
@@ -136,7 +136,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
         foreach (var tile in Directory.GetFiles(Path.Combine(_folder, "tile"), "*", SearchOption.AllDirectories))
             await File.WriteAllBytesAsync(tile, new byte[new FileInfo(tile).Length], Cancelled);
 
-        await silo.RunAsync("audit", _folder).Fails("Restore the folder from a copy.");
+        await silo.RunAsync("ledger", "audit", _folder).Fails("Restore the folder from a copy.");
     }
 
     [Fact]
@@ -177,9 +177,9 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
 
         async Task AssertDamagedAsync(bool isNeededToVerify)
         {
-            await silo.RunAsync("audit", _folder).Fails("is damaged");
-            await ConsoleRun.OfAsync("receipt", $"{index}", "--audit", _folder).Fails("is damaged");
-            var verify = ConsoleRun.OfAsync("verify", receipt, "--audit", _folder);
+            await silo.RunAsync("ledger", "audit", _folder).Fails("is damaged");
+            await ConsoleRun.OfAsync("ledger", "receipt", $"{index}", "--audit", _folder).Fails("is damaged");
+            var verify = ConsoleRun.OfAsync("ledger", "verify", receipt, "--audit", _folder);
             var run = await (isNeededToVerify ? verify.Fails("is damaged") : verify.Says("alice"));
             Assert.DoesNotContain("receipt is not valid", run.Errors, StringComparison.Ordinal);
         }
@@ -189,7 +189,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
     public async Task An_archive_outlasts_the_retention_and_an_audit_that_fell_behind_says_so()
     {
         await using var small = await LedgerSilo.StartAsync(ledgerMiB: 1);
-        await small.RunAsync("audit", _folder).Says("The ledger is empty.");
+        await small.RunAsync("ledger", "audit", _folder).Says("The ledger is empty.");
         var old = await small.PutAsync("old", "archived");
         var receipt = await small.SaveReceiptAsync(old);
         await AuditAsync(small);
@@ -197,25 +197,25 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
 
         var last = await small.FillAsync(800, valueBytes: 4096);
 
-        await small.RunAsync("receipt", $"{old}").Fails("no longer retain");
-        await small.RunAsync("history", "old").Says("No retained call", "are no longer retained");
-        await small.RunAsync("audit", _folder).Fails("Nothing shows that the ledger continues");
+        await small.RunAsync("ledger", "receipt", $"{old}").Fails("no longer retain");
+        await small.RunAsync("ledger", "history", "old").Says("No retained call", "are no longer retained");
+        await small.RunAsync("ledger", "audit", _folder).Fails("Nothing shows that the ledger continues");
         Assert.Equal("put \"old\" = \"archived\"", (await ProveFromFolderAsync(small, old)).Call!.OperationText);
-        await ConsoleRun.OfAsync("verify", receipt, "--audit", _folder).Says("archived");
+        await ConsoleRun.OfAsync("ledger", "verify", receipt, "--audit", _folder).Says("archived");
 
         Directory.Delete(_folder, recursive: true);
         Assert.True(await AuditAsync(small) > last);
         Assert.Null((await ProveFromFolderAsync(small, last)).Call);
         await ConsoleRun
-            .OfAsync("verify", receipt, "--audit", _folder)
+            .OfAsync("ledger", "verify", receipt, "--audit", _folder)
             .Fails("cannot check this receipt", ExitCode.Usage);
         Assert.Contains(
             "not archived",
-            (await small.RunAsync("audit", _folder, "--bodies")).Errors,
+            (await small.RunAsync("ledger", "audit", _folder, "--bodies")).Errors,
             StringComparison.Ordinal
         );
         Assert.NotNull((await ProveFromFolderAsync(small, last)).Call);
-        await ConsoleRun.OfAsync("receipt", $"{old}", "--audit", _folder).Fails("begins where its audit began");
+        await ConsoleRun.OfAsync("ledger", "receipt", $"{old}", "--audit", _folder).Fails("begins where its audit began");
         Assert.True(await small.FillAsync(300) < await AuditAsync(small));
     }
 
@@ -235,7 +235,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
         Directory.Delete(_folder, recursive: true);
         await AuditAsync(small);
         await ProveFromFolderAsync(small, 99_999);
-        await ConsoleRun.OfAsync("receipt", "65536", "--audit", _folder).Fails("begins where its audit began");
+        await ConsoleRun.OfAsync("ledger", "receipt", "65536", "--audit", _folder).Fails("begins where its audit began");
     }
 
     /// <summary>Replicas 0 and 1 take part in two ledgers, one with replica 2 and one with replica 3.</summary>
@@ -253,17 +253,17 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
 
         await CompareAsync(ofLeft, ofRight).Fails(Named);
         await CompareAsync(ofLeft, Checkpoint).Fails("One is for 1 entries", ExitCode.Usage);
-        await silo.RunAsync("audit", _folder).Fails("Give it a new folder.");
-        await right.RunAsync("audit", _folder).Fails("The ledger has shrunk");
+        await silo.RunAsync("ledger", "audit", _folder).Fails("Give it a new folder.");
+        await right.RunAsync("ledger", "audit", _folder).Fails("The ledger has shrunk");
         await right.FillAsync(40);
-        await right.RunAsync("audit", _folder).Fails(Named);
+        await right.RunAsync("ledger", "audit", _folder).Fails(Named);
 
         await CompareAsync(Checkpoint, $"{Checkpoint}.fork.tlog-proof").Fails(Named);
         Assert.Equal(size, PinnedSize());
         // Only a pinned checkpoint tells which side is the rewritten one.
-        await ConsoleRun.OfAsync("verify", ofRight, "--cluster", left.ClusterFile).Says("bob");
-        await ConsoleRun.OfAsync("verify", ofRight, "--audit", _folder).Fails("has another entry at 0");
-        await ConsoleRun.OfAsync("verify", ofLeft, "--audit", _folder).Says("ann");
+        await ConsoleRun.OfAsync("ledger", "verify", ofRight, "--cluster", left.ClusterFile).Says("bob");
+        await ConsoleRun.OfAsync("ledger", "verify", ofRight, "--audit", _folder).Fails("has another entry at 0");
+        await ConsoleRun.OfAsync("ledger", "verify", ofLeft, "--audit", _folder).Says("ann");
 
         Task<ConsoleRun> CompareAsync(string first, string second) =>
             ConsoleRun.OfAsync("ledger", "compare", first, second, "--cluster", left.ClusterFile);
@@ -293,11 +293,11 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
 
     /// <summary>Returns the size that it has pinned.</summary>
     private async Task<long> AuditAsync(LedgerSilo of, params string[] options) =>
-        (await of.RunAsync(["audit", _folder, "--json", .. options]).Json()).GetProperty("size").GetInt64();
+        (await of.RunAsync(["ledger", "audit", _folder, "--json", .. options]).Json()).GetProperty("size").GetInt64();
 
     private async Task<LedgerEntry> ProveFromFolderAsync(LedgerSilo of, long index)
     {
-        var made = await ConsoleRun.OfAsync("receipt", $"{index}", "--audit", _folder, "--json").Json();
+        var made = await ConsoleRun.OfAsync("ledger", "receipt", $"{index}", "--audit", _folder, "--json").Json();
         var entry = (await of.VerifyAsync(made.GetProperty("receipt").GetString()!)).Entry;
         Assert.Equal(index, entry.Index);
         return entry;

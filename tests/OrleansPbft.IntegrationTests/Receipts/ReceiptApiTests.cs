@@ -130,9 +130,9 @@ public sealed class ReceiptApiTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
         string[][] commands =
         [
             ["incr", "a", "--receipt", folder],
-            ["receipt", "0"],
-            ["history", "a"],
-            ["audit", folder],
+            ["ledger", "receipt", "0"],
+            ["ledger", "history", "a"],
+            ["ledger", "audit", folder],
         ];
         foreach (var command in commands)
             await plain.RunAsync(command).Fails("keeps no ledger");

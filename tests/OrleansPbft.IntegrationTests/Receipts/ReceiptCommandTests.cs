@@ -15,10 +15,9 @@ public sealed class ReceiptCommandTests(LedgerSilo silo) : IClassFixture<LedgerS
     [InlineData("put a b", ExitCode.Done, "put \"a\" = \"b\"")]
     [InlineData("incr n 2", ExitCode.Done, "increment \"n\" by 2")]
     [InlineData("list none", ExitCode.Done, "list up to 100 keys with the prefix \"none\"")]
-    [InlineData("submit AQEAeg==", ExitCode.Done, "get \"z\"")]
     [InlineData("get none", ExitCode.NotFound, "get \"none\"")]
     [InlineData("delete none", ExitCode.NotFound, "delete \"none\"")]
-    [InlineData("cas c 7 d", ExitCode.Conflict, "put \"c\" = \"d\" if its version is 7")]
+    [InlineData("put c d --if-version 7", ExitCode.Conflict, "put \"c\" = \"d\" if its version is 7")]
     public async Task A_command_saves_the_receipt_of_its_call_also_if_that_is_refused(
         string line,
         int exitCode,
@@ -40,7 +39,7 @@ public sealed class ReceiptCommandTests(LedgerSilo silo) : IClassFixture<LedgerS
         await silo.RunAsync("put", "unsaved", "x", "--receipt", silo.ClusterFile).Fails("exists already");
         await silo.RunAsync("put", "unsaved", "x", "--receipt", Path.Combine(silo.NewPath(), "r")).Fails("no folder");
 
-        await silo.RunAsync("history", "unsaved").Says("No retained call has changed it.");
+        await silo.RunAsync("ledger", "history", "unsaved").Says("No retained call has changed it.");
     }
 
     [Fact]
@@ -52,8 +51,8 @@ public sealed class ReceiptCommandTests(LedgerSilo silo) : IClassFixture<LedgerS
             "ledgerIndex"
         );
 
-        await silo.RunAsync("receipt", $"{index}", "--out", file).Says();
-        var printed = await silo.RunAsync("receipt", $"{index}").Says();
+        await silo.RunAsync("ledger", "receipt", $"{index}", "--out", file).Says();
+        var printed = await silo.RunAsync("ledger", "receipt", $"{index}").Says();
 
         await VerifyAsync(file).Says($"the client {client} called", $"entry {index} in", $"{silo.Client.Cluster.Id}");
         var proven = await silo.VerifyAsync(Encoding.UTF8.GetString(Encoding.Latin1.GetBytes(printed.Output)));
@@ -63,8 +62,8 @@ public sealed class ReceiptCommandTests(LedgerSilo silo) : IClassFixture<LedgerS
     [Fact]
     public async Task An_index_that_the_ledger_does_not_have_is_refused()
     {
-        await silo.RunAsync("receipt", "1000000").Fails("The ledger has no entry 1000000.");
-        await silo.RunAsync("receipt", "-1").Fails("-1 is not an index.", ExitCode.Usage);
+        await silo.RunAsync("ledger", "receipt", "1000000").Fails("The ledger has no entry 1000000.");
+        await silo.RunAsync("ledger", "receipt", "-1").Fails("-1 is not an index.", ExitCode.Usage);
     }
 
     [Fact]
@@ -102,7 +101,7 @@ public sealed class ReceiptCommandTests(LedgerSilo silo) : IClassFixture<LedgerS
     {
         var file = await silo.SaveReceiptAsync(await silo.PutAsync("trust", "x"));
 
-        await silo.RunAsync("verify", file).Fails("Say which cluster you trust", ExitCode.Usage);
+        await silo.RunAsync("ledger", "verify", file).Fails("Say which cluster you trust", ExitCode.Usage);
     }
 
     [Fact]
@@ -111,9 +110,9 @@ public sealed class ReceiptCommandTests(LedgerSilo silo) : IClassFixture<LedgerS
         long[] indexes = [await silo.PutAsync("h", "1"), await silo.PutAsync("h", "2"), await silo.PutAsync("h", "3")];
         var folder = silo.NewPath();
 
-        var first = await silo.RunAsync("history", "h", "--limit", "2", "--receipts", folder)
+        var first = await silo.RunAsync("ledger", "history", "h", "--limit", "2", "--receipts", folder)
             .Says($"--before {indexes[1]}");
-        var rest = await silo.RunAsync("history", "h", "--before", $"{indexes[1]}").Says("put \"h\" = \"1\"");
+        var rest = await silo.RunAsync("ledger", "history", "h", "--before", $"{indexes[1]}").Says("put \"h\" = \"1\"");
 
         Assert.Matches($"^{indexes[2]}  .*put \"h\" = \"3\" -> .*\n{indexes[1]}  .*\"2\".*\n  more", first.Output);
         Assert.DoesNotContain("\"2\"", rest.Output, StringComparison.Ordinal);
@@ -126,7 +125,7 @@ public sealed class ReceiptCommandTests(LedgerSilo silo) : IClassFixture<LedgerS
     {
         var file = await silo.SaveReceiptAsync(await silo.PutAsync("lies", Lies.Text));
 
-        foreach (var run in new[] { await VerifyAsync(file).Says(), await silo.RunAsync("history", "lies").Says() })
+        foreach (var run in new[] { await VerifyAsync(file).Says(), await silo.RunAsync("ledger", "history", "lies").Says() })
         {
             Assert.Contains(Lies.Forgery, run.Output, StringComparison.Ordinal);
             Assert.DoesNotContain($"\n{Lies.Forgery}", run.Output, StringComparison.Ordinal);
@@ -141,14 +140,14 @@ public sealed class ReceiptCommandTests(LedgerSilo silo) : IClassFixture<LedgerS
         var (before, after) = (await silo.SaveReceiptAsync(index), silo.NewPath());
 
         await silo.RunAsync("ledger", "erase", $"{index}").Fails("Only the role authority");
-        await silo.RunAsync("history", "person").Says("secret");
+        await silo.RunAsync("ledger", "history", "person").Says("secret");
         await silo.RunAsync("ledger", "erase", $"{index}", "--key", silo.AuthorityKey).Says("is erased");
 
-        var again = await silo.RunAsync("receipt", $"{index}", "--out", after).Says();
+        var again = await silo.RunAsync("ledger", "receipt", $"{index}", "--out", after).Says();
         Assert.Contains("does not say what was called", again.Errors, StringComparison.Ordinal);
         await VerifyAsync(after).Says("made a call.", $"entry {index} in");
         await VerifyAsync(before).Says("secret");
-        await silo.RunAsync("history", "person").Says("(erased, or withheld from this key)");
+        await silo.RunAsync("ledger", "history", "person").Says("(erased, or withheld from this key)");
         await ConsoleRun
             .OfAsync("ledger", "compare", before, after, "--cluster", silo.ClusterFile)
             .Says("the same root");
@@ -203,14 +202,14 @@ public sealed class ReceiptCommandTests(LedgerSilo silo) : IClassFixture<LedgerS
             ("put", ["put", "json", "y", "--receipt", file]),
             ("error", ["get", "none", "--receipt", silo.NewPath()]),
             ("status", ["status"]),
-            ("receipt", ["receipt", index]),
-            ("receipt", ["receipt", index, "--out", silo.NewPath()]),
-            ("verify", ["verify", file, "--cluster", silo.ClusterFile]),
-            ("audit", ["audit", folder]),
+            ("ledger receipt", ["ledger", "receipt", index]),
+            ("ledger receipt", ["ledger", "receipt", index, "--out", silo.NewPath()]),
+            ("ledger verify", ["ledger", "verify", file, "--cluster", silo.ClusterFile]),
+            ("ledger audit", ["ledger", "audit", folder]),
             ("ledger compare", ["ledger", "compare", file, file, "--cluster", silo.ClusterFile]),
             ("ledger keys", ["ledger", "keys", "--cluster", silo.ClusterFile]),
             ("ledger erase", ["ledger", "erase", index, "--key", silo.AuthorityKey]),
-            ("history", ["history", "json"]),
+            ("ledger history", ["ledger", "history", "json"]),
         ];
 
         List<string> problems = [];
@@ -221,5 +220,5 @@ public sealed class ReceiptCommandTests(LedgerSilo silo) : IClassFixture<LedgerS
     }
 
     private Task<ConsoleRun> VerifyAsync(string file) =>
-        ConsoleRun.OfAsync("verify", file, "--cluster", silo.ClusterFile);
+        ConsoleRun.OfAsync("ledger", "verify", file, "--cluster", silo.ClusterFile);
 }

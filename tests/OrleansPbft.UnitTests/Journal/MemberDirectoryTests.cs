@@ -89,23 +89,29 @@ public sealed class MemberDirectoryTests : IDisposable
     }
 
     [Fact]
-    public void Only_a_directory_whose_key_has_never_signed_takes_the_place_of_a_lost_one()
+    public void Only_a_directory_without_a_key_takes_the_place_of_a_lost_one()
     {
         var root = Directory.CreateTempSubdirectory("orleanspbft-member-");
         var storage = new DirectoryStorage(Path.Combine(root.FullName, "journal"));
         Assert.Throws<JournalLostException>(() => MemberDirectory.Open(storage, "d", Founded, Disk.Options()));
         Assert.Empty(root.GetFileSystemInfos());
 
-        MemberDirectory.RequireUnused(storage);
+        MemberDirectory.RequireEmpty(storage);
+        new BootstrapMarker(storage).Create(); // all that a crash in Create leaves
+        MemberDirectory.RequireEmpty(storage);
         MemberDirectory.Create(storage, Key("d/new"));
-        using (MemberDirectory.Open(storage, "d", Founded, Disk.Options()))
-            Assert.Throws<JournalInUseException>(() => MemberDirectory.RequireUnused(storage));
-        MemberDirectory.RequireUnused(storage);
+        Assert.Contains("from an earlier attempt", Refusal());
         using (var directory = MemberDirectory.Open(storage, "d", Founded, Disk.Options()))
-            directory.Advance(Renewed, state: null);
+        {
+            Assert.Contains("from an earlier attempt", Refusal());
+            directory.Advance(Renewed, state: null); // the first attempt takes effect after all
+            Assert.Equal(Voting, directory.Standing);
+        }
 
-        Assert.Throws<JournalMismatchException>(() => MemberDirectory.RequireUnused(storage));
+        Assert.Contains("has a journal", Refusal());
         root.Delete(recursive: true);
+
+        string Refusal() => Assert.Throws<JournalMismatchException>(() => MemberDirectory.RequireEmpty(storage)).Message;
     }
 
     [Fact]

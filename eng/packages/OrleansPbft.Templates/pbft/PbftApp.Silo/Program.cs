@@ -3,7 +3,7 @@ using OrleansPbft.Silo;
 
 // Whoever has the role authority's key gives clients their names and roles. For a local cluster it is made here.
 // The ledger retains the last 256 MiB of calls, and gives receipts for them.
-// A federation (--config) has agreed on both with `pbft keys init --role-authority ID --option LedgerMiB=256`.
+// The members of a cluster (--config) have agreed on both instead: see cluster-defaults.json.
 if (!args.Contains("--config"))
     args = [$"--Pbft:RoleAuthority={KeyFile.LoadOrCreate("authority.pem").ClientId}", "--Pbft:LedgerMiB=256", .. args];
 

@@ -1,0 +1,35 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using OrleansPbft.Cryptography;
+
+namespace OrleansPbft.ClientConsole.Clusters;
+
+/// <summary>Reads and writes JSON files that people may edit. Comments are allowed, and unknown members are not.</summary>
+internal static class SettingsFile
+{
+    private static readonly JsonSerializerOptions Format = new(ConsoleJson.Indented)
+    {
+        ReadCommentHandling = JsonCommentHandling.Skip,
+        RespectNullableAnnotations = true,
+        RespectRequiredConstructorParameters = true,
+        UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow,
+    };
+
+    /// <summary>Reads the file; null if there is none.</summary>
+    /// <exception cref="InvalidDataException">It is malformed.</exception>
+    public static T? Load<T>(string path)
+        where T : class
+    {
+        try
+        {
+            return File.Exists(path) ? JsonSerializer.Deserialize<T>(File.ReadAllText(path), Format) : null;
+        }
+        catch (JsonException damaged)
+        {
+            throw new InvalidDataException($"{path} cannot be read. Correct or delete it. {damaged.Message}", damaged);
+        }
+    }
+
+    public static void Save<T>(string path, T settings) =>
+        FileSync.Replace(path, file => JsonSerializer.Serialize(file, settings, Format));
+}

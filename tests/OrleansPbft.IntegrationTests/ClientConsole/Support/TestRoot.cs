@@ -1,0 +1,10 @@
+using OrleansPbft.ClientConsole.Commands;
+
+namespace OrleansPbft.ClientConsole.Tests.Support;
+
+internal static class TestRoot
+{
+    /// <summary>Makes the tree of all commands, to look at it.</summary>
+    public static ConsoleRoot Create() =>
+        new(new(new(TextWriter.Null), new(TextReader.Null, TextWriter.Null, TextWriter.Null)));
+}
