@@ -17,6 +17,8 @@ internal sealed class ConsoleSession(TextWriter notices) : IAsyncDisposable
     private TimeSpan _timeout;
     private ClusterId? _cluster;
 
+    public bool IsConnected => _connection?.Transport.State == TransportState.Connected;
+
     /// <summary>Gets the client for a cluster, and connects if necessary.</summary>
     /// <exception cref="PbftConnectionException">No cluster answers there.</exception>
     public async Task<PbftClient> ConnectAsync(
@@ -26,7 +28,7 @@ internal sealed class ConsoleSession(TextWriter notices) : IAsyncDisposable
     )
     {
         // Reconnecting shows at once if nobody answers any more, or if another cluster does.
-        if (_target != target || _timeout != timeout || _connection?.Transport.State != TransportState.Connected)
+        if (_target != target || _timeout != timeout || !IsConnected)
             await DisconnectAsync();
         if (_client is not null)
             return _client;

@@ -5,6 +5,10 @@ namespace OrleansPbft.ClientConsole;
 /// <summary>The settings in the console's appsettings.json. The environment overrides them.</summary>
 internal sealed class ConsoleSettings
 {
+    internal const string EndpointKey = "Pbft:Client:Endpoint";
+    internal const string FolderKey = "Pbft:Client:Config";
+    internal const string TokenKey = "Pbft:Client:Token";
+
     public IConfiguration All { get; } =
         new ConfigurationBuilder()
             .SetBasePath(AppContext.BaseDirectory)
@@ -12,13 +16,13 @@ internal sealed class ConsoleSettings
             .AddEnvironmentVariables()
             .Build();
 
-    public string Endpoint => Get("Pbft:Client:Endpoint") ?? "http://127.0.0.1:5080";
+    public string Endpoint => Get(EndpointKey) ?? "http://127.0.0.1:5080";
 
     /// <summary>A client's folder, which overrides <see cref="Endpoint"/>; null if there is none.</summary>
-    public string? Folder => Get("Pbft:Client:Config");
+    public string? Folder => Get(FolderKey);
 
     /// <summary>The silo's <c>Pbft:Http:Token</c>; null if there is none.</summary>
-    public string? Token => Get("Pbft:Client:Token");
+    public string? Token => Get(TokenKey);
 
     private string? Get(string key) => All[key] is { Length: > 0 } value ? value : null;
 }

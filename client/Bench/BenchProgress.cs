@@ -1,11 +1,16 @@
 namespace OrleansPbft.ClientConsole.Bench;
 
 /// <summary>Shows the progress of a benchmark.</summary>
+/// <param name="io">The console.</param>
+/// <param name="time">The clock.</param>
 internal sealed class BenchProgress(ConsoleIo io, TimeProvider time)
 {
     private static readonly TimeSpan Every = TimeSpan.FromMilliseconds(250);
 
     /// <summary>Shows progress until the token is cancelled, then removes the line.</summary>
+    /// <param name="line">Makes the text.</param>
+    /// <param name="tallies">The counts of the clients.</param>
+    /// <param name="done">Ends it.</param>
     public async Task ShowAsync(ProgressLine line, IReadOnlyList<BenchTally> tallies, CancellationToken done)
     {
         using var timer = new PeriodicTimer(Every, time);

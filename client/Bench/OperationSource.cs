@@ -15,6 +15,9 @@ internal sealed class OperationSource
     private readonly bool[] _isRead;
     private ulong _state;
 
+    /// <summary>Makes the source of one client.</summary>
+    /// <param name="options">Which operations to make.</param>
+    /// <param name="client">Which client.</param>
     public OperationSource(BenchOptions options, int client)
     {
         _options = options;

@@ -6,6 +6,7 @@ namespace OrleansPbft.ClientConsole.Bench;
 /// Makes the text for the progress of one phase of a benchmark. Its rate is the average of the last second, so that it
 /// does not flicker.
 /// </summary>
+/// <param name="phase">The name of the phase.</param>
 /// <param name="duration">How long the phase takes in all; null if a number of operations ends it.</param>
 /// <param name="operations">How many operations the phase takes in all; null if the time ends it.</param>
 internal sealed class ProgressLine(string phase, TimeSpan? duration, long? operations)

@@ -52,9 +52,9 @@ internal sealed class ConsoleRoot : RootCommand
         [
             Description!,
             .. Groups.SelectMany(static group =>
-                Section(group.Heading, group.Commands.Select(static one => $"{one.Name, -11} {one.Description}"))
+                Section(group.Heading, group.Commands.Select(static one => $"{one.Name, -10}  {one.Description}"))
             ),
-            .. Section("Options", Options.Select(static one => $"{UsageOf(one), -20} {one.Description}")),
+            .. Section("Options", Options.Select(static one => $"{UsageOf(one), -19}  {one.Description}")),
             "",
             "'help COMMAND' explains a command, and lists its subcommands.",
             "Exit codes: 0 done, 1 failure, 2 usage, 3 not found, 4 conflict, 5 no quorum in time, 6 busy, 7 degraded",

@@ -4,18 +4,18 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ClientConsole.Demos;
 
 /// <summary>The common part of the demos in which one backup is faulty and the clients do not notice.</summary>
-internal abstract class BackupFaultDemo : LiveDemo
+internal abstract class BackupFaultDemo : Demo
 {
     private const int Additions = 3;
 
     public override string Summary =>
-        $"a backup {Does}, but clients still get correct answers from f + 1 equal replies";
+        $"a backup {Misbehaviour}, but clients still get correct answers from f + 1 equal replies";
 
     /// <summary>The fault's mode.</summary>
     protected abstract string Mode { get; }
 
     /// <summary>What the faulty replica does, as a phrase after "a backup".</summary>
-    protected abstract string Does { get; }
+    protected abstract string Misbehaviour { get; }
 
     public override async Task PlayAsync(DemoStage stage, CancellationToken cancellationToken)
     {
@@ -23,14 +23,14 @@ internal abstract class BackupFaultDemo : LiveDemo
         await narrator.StepAsync("Before: all replicas are correct. A client adds 1 to a counter.", cancellationToken);
         var client = stage.OpenClient();
         var other = stage.OpenClient();
-        await other.AskAsync("find the primary", KeyValueOperation.Get(stage.Key), cancellationToken);
+        await other.SendAsync("find the primary", KeyValueOperation.Get(stage.Key), cancellationToken);
         var first = await stage.IncrementAsync(client, cancellationToken);
         await narrator.CheckAsync(first.Number == 1, "the answer is 1");
         var before = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
-        var victim = before.Replicas.Last(replica => replica.Id != before.Primary).Id;
+        var faulty = before.Replicas.Last(replica => replica.Id != before.Primary).Id;
 
-        await narrator.StepAsync($"Now replica {victim}, a backup, {Does}.", cancellationToken);
-        await stage.InjectFaultAsync(victim, Mode, cancellationToken);
+        await narrator.StepAsync($"Now replica {faulty}, a backup, {Misbehaviour}.", cancellationToken);
+        await stage.InjectFaultAsync(faulty, Mode, cancellationToken);
 
         await narrator.StepAsync("The client goes on as if nothing had happened.", cancellationToken);
         var asked = new List<ObservedRequest>();
@@ -46,13 +46,13 @@ internal abstract class BackupFaultDemo : LiveDemo
             asked.All(one => one.Outcome?.Replicas.Count >= stage.Cluster.WeakQuorum),
             $"each was final at f + 1 = {stage.Cluster.WeakQuorum} equal replies"
         );
-        await CheckFaultAsync(stage, victim, asked);
-        await ShowMoreAsync(stage, victim, client, other, cancellationToken);
+        await CheckRepliesAsync(stage, faulty, asked);
+        await ShowMoreAsync(stage, faulty, client, other, cancellationToken);
         await stage.ShowStatusAsync(await stage.StatusAsync(cancellationToken));
 
-        await narrator.StepAsync($"Replica {victim} is healed.", cancellationToken);
+        await narrator.StepAsync($"Replica {faulty} is healed.", cancellationToken);
         var acts = await stage.HealAsync(cancellationToken);
-        await narrator.CheckAsync(acts[victim] > 0, "it did something wrong, so the fault was real");
+        await narrator.CheckAsync(acts[faulty] > 0, "it did something wrong, so the fault was real");
         var last = await stage.IncrementAsync(client, cancellationToken);
         await narrator.CheckAsync(
             last.Number == Additions + 2,
@@ -60,21 +60,16 @@ internal abstract class BackupFaultDemo : LiveDemo
         );
         var settled = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
         await narrator.CheckAsync(DemoStage.IsSettled(settled), "all replicas have the same state");
-        await stage.CleanUpAsync(client, cancellationToken);
+        await stage.DeleteEntryAsync(client, cancellationToken);
     }
 
-    /// <summary>Checks that the replica did what the demo says. By default that is to give wrong answers.</summary>
-    protected virtual Task CheckFaultAsync(DemoStage stage, int victim, IReadOnlyList<ObservedRequest> asked) =>
-        stage.Narrator.CheckAsync(
-            asked.All(one => one.VerdictOn(victim) != Verdict.Equal)
-                && asked.Any(one => one.VerdictOn(victim) == Verdict.Different),
-            $"all answers of replica {victim} were different, and no client accepted them"
-        );
+    /// <summary>Checks that the faulty replica did what the demo says.</summary>
+    protected abstract Task CheckRepliesAsync(DemoStage stage, int faulty, IReadOnlyList<ObservedRequest> asked);
 
-    /// <summary>Shows more while the replica is faulty. Does nothing by default.</summary>
+    /// <summary>Shows more while the replica is faulty. Misbehaviour nothing by default.</summary>
     protected virtual Task ShowMoreAsync(
         DemoStage stage,
-        int victim,
+        int faulty,
         DemoClient client,
         DemoClient other,
         CancellationToken cancellationToken
@@ -91,17 +86,17 @@ internal sealed class SilentDemo : BackupFaultDemo
 
     protected override string Mode => "silent";
 
-    protected override string Does => "sends nothing";
+    protected override string Misbehaviour => "sends nothing";
 
-    protected override Task CheckFaultAsync(DemoStage stage, int victim, IReadOnlyList<ObservedRequest> asked) =>
+    protected override Task CheckRepliesAsync(DemoStage stage, int faulty, IReadOnlyList<ObservedRequest> asked) =>
         stage.Narrator.CheckAsync(
-            asked.All(one => one.VerdictOn(victim) == Verdict.None),
-            $"replica {victim} answered none of the requests"
+            asked.All(one => one.VerdictOn(faulty) == Verdict.None),
+            $"replica {faulty} answered none of the requests"
         );
 }
 
 /// <summary>Shows a backup that gives invalid and incorrect answers.</summary>
-internal sealed class WrongDemo : BackupFaultDemo
+internal class WrongDemo : BackupFaultDemo
 {
     public override string Name => "wrong";
 
@@ -110,7 +105,14 @@ internal sealed class WrongDemo : BackupFaultDemo
 
     protected override string Mode => "wrong";
 
-    protected override string Does => "gives invalid and incorrect answers";
+    protected override string Misbehaviour => "gives invalid and incorrect answers";
+
+    protected override Task CheckRepliesAsync(DemoStage stage, int faulty, IReadOnlyList<ObservedRequest> asked) =>
+        stage.Narrator.CheckAsync(
+            asked.All(one => one.VerdictOn(faulty) != Verdict.Equal)
+                && asked.Any(one => one.VerdictOn(faulty) == Verdict.Different),
+            $"all answers of replica {faulty} were different, and no client accepted them"
+        );
 }
 
 /// <summary>Shows a backup that repeats its first answer.</summary>
@@ -123,22 +125,22 @@ internal sealed class StuckDemo : BackupFaultDemo
 
     protected override string Mode => "stuck";
 
-    protected override string Does => "repeats its first answer to every request";
+    protected override string Misbehaviour => "repeats its first answer to every request";
 
-    protected override async Task CheckFaultAsync(DemoStage stage, int victim, IReadOnlyList<ObservedRequest> asked)
+    protected override async Task CheckRepliesAsync(DemoStage stage, int faulty, IReadOnlyList<ObservedRequest> asked)
     {
         var said = asked
-            .Select(one => one.Exchange.TryGetReplyOf(victim, out var reply, out _) ? reply : null)
+            .Select(one => one.Exchange.TryGetReplyOf(faulty, out var reply, out _) ? reply : null)
             .OfType<Reply>()
             .ToArray();
         await stage.Narrator.CheckAsync(
             said.Length > 1
                 && said.DistinctBy(static reply => (reply.Sequence, Convert.ToHexString(reply.Results.Span))).Count()
                     == 1,
-            $"replica {victim} gave the same answer to different requests"
+            $"replica {faulty} gave the same answer to different requests"
         );
         await stage.Narrator.CheckAsync(
-            asked.Skip(1).All(one => one.VerdictOn(victim) != Verdict.Equal),
+            asked.Skip(1).All(one => one.VerdictOn(faulty) != Verdict.Equal),
             "after the first time its answer was different, and no client accepted it"
         );
     }

@@ -1,20 +1,6 @@
 namespace OrleansPbft.ClientConsole.Demos;
 
-/// <summary>A scenario on a running cluster.</summary>
-internal abstract class LiveDemo : Demo
-{
-    /// <summary>True if it makes replicas faulty, which the silo must allow.</summary>
-    public virtual bool BreaksReplicas => true;
-
-    /// <summary>
-    /// Plays the scenario. However it ends, the caller heals the replicas that it made faulty through the stage.
-    /// </summary>
-    public abstract Task PlayAsync(DemoStage stage, CancellationToken cancellationToken);
-}
-
-/// <summary>
-/// One guided scenario. In each step it says what it will do, does it, shows what happened, and checks that.
-/// </summary>
+/// <summary>A guided scenario on a running cluster. Each step announces, acts, shows the result, and checks it.</summary>
 internal abstract class Demo
 {
     /// <summary>Its name on the command line.</summary>
@@ -25,13 +11,19 @@ internal abstract class Demo
 
     /// <summary>What it teaches, in one sentence.</summary>
     public abstract string Point { get; }
+
+    /// <summary>True if it needs fault injection, which the silo must have enabled.</summary>
+    public virtual bool InjectsFaults => true;
+
+    /// <summary>Plays the scenario. However it ends, the caller clears the faults that it injected.</summary>
+    public abstract Task PlayAsync(DemoStage stage, CancellationToken cancellationToken);
 }
 
 /// <summary>All scenarios, in the order in which to show them.</summary>
 internal static class DemoCatalog
 {
     /// <summary>The scenarios with their default options.</summary>
-    public static IReadOnlyList<LiveDemo> Demos { get; } =
+    public static IReadOnlyList<Demo> Demos { get; } =
     [
         new FourStepsDemo(),
         new SilentDemo(),
@@ -44,6 +36,6 @@ internal static class DemoCatalog
     ];
 
     /// <summary>Finds a scenario by its name; null if there is none.</summary>
-    public static LiveDemo? Find(string name) =>
+    public static Demo? Find(string name) =>
         Demos.FirstOrDefault(demo => demo.Name.Equals(name, StringComparison.OrdinalIgnoreCase));
 }

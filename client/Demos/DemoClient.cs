@@ -35,7 +35,7 @@ internal sealed class DemoClient : IClientObserver, IAsyncDisposable
 
     public ClientId Id => _client.Id;
 
-    /// <summary>The last request, which may still be under way; null before the first one.</summary>
+    /// <summary>The last request, which may still be in flight; null before the first one.</summary>
     public Exchange? Current
     {
         get
@@ -47,11 +47,9 @@ internal sealed class DemoClient : IClientObserver, IAsyncDisposable
 
     private int Replicas => _client.Cluster.Cluster.Replicas;
 
-    /// <summary>
-    /// Submits an operation of the key-value store, and then waits up to 1 s for the replies that were not needed.
-    /// </summary>
+    /// <summary>Submits an operation, and then waits up to 1 s for the replies that were not needed.</summary>
     /// <exception cref="PbftException">The request failed. A time-out is a result here, not an exception.</exception>
-    public async Task<ObservedRequest> AskAsync(string what, byte[] operation, CancellationToken cancellationToken)
+    public async Task<ObservedRequest> SendAsync(string what, byte[] operation, CancellationToken cancellationToken)
     {
         var began = _time.GetTimestamp();
         var before = Current;

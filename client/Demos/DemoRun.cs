@@ -5,17 +5,13 @@ namespace OrleansPbft.ClientConsole.Demos;
 /// <summary>Plays one scenario. However it ends, this heals all replicas that it made faulty.</summary>
 internal static class DemoRun
 {
-    /// <summary>
-    /// The shortest time-out for answers that must come. It is long enough for one or two view changes.
-    /// </summary>
+    /// <summary>The shortest request time-out. It is long enough for one or two view changes.</summary>
     private static readonly TimeSpan MinTimeout = TimeSpan.FromSeconds(30);
 
     /// <summary>Plays a scenario on the cluster at an endpoint.</summary>
-    /// <exception cref="PbftException">
-    /// No cluster answers there, or its silo has fault injection disabled.
-    /// </exception>
+    /// <exception cref="PbftException">No cluster answers there, or fault injection is disabled.</exception>
     public static async Task<CommandOutput> PlayAsync(
-        LiveDemo demo,
+        Demo demo,
         Uri endpoint,
         TimeSpan timeout,
         Narrator narrator,
@@ -33,10 +29,10 @@ internal static class DemoRun
             timeout > MinTimeout ? timeout : MinTimeout,
             TimeProvider.System
         );
-        if (await stage.FindProblemAsync(cancellationToken) is { } problem)
-            return CommandOutput.Error(ExitCode.Failure, "not-ready", problem);
-        // Fails here if the silo does not allow faults, before anything is shown.
-        if (demo.BreaksReplicas)
+        if (await stage.FindObstacleAsync(cancellationToken) is { } obstacle)
+            return CommandOutput.Error(ExitCode.Failure, "not-ready", obstacle);
+        // Fails here if fault injection is disabled, before anything is shown.
+        if (demo.InjectsFaults)
             await FaultsDocument.FetchAsync(endpoint, cancellationToken);
         await narrator.OpenAsync(demo);
 
@@ -52,7 +48,7 @@ internal static class DemoRun
         }
         finally
         {
-            unhealed = await stage.HealAnywayAsync();
+            unhealed = await stage.HealRemainingAsync();
         }
 
         if (unhealed is not null)

@@ -45,7 +45,7 @@ internal sealed class DemoStage(
         StatusDocument.FetchAsync(endpoint, cancellationToken);
 
     /// <summary>Says why no scenario can be played now, and what to do; null if one can.</summary>
-    public async Task<string?> FindProblemAsync(CancellationToken cancellationToken)
+    public async Task<string?> FindObstacleAsync(CancellationToken cancellationToken)
     {
         if (!connection.Cluster.Services.Contains(nameof(KeyValueStore)))
         {
@@ -111,13 +111,20 @@ internal sealed class DemoStage(
                 .Where(_knownEvidence.Add),
         ];
 
-    /// <summary>Adds 1 to the scenario's entry, and shows the replies.</summary>
-    public async Task<ObservedRequest> IncrementAsync(DemoClient client, CancellationToken cancellationToken) =>
-        await ShowAsync(await client.AskAsync($"add 1 to {Key}", KeyValueOperation.Increment(Key), cancellationToken));
+    private async Task<ObservedRequest> SendAsync(
+        DemoClient client,
+        string what,
+        byte[] operation,
+        CancellationToken cancellationToken
+    ) => await ShowAsync(await client.SendAsync(what, operation, cancellationToken));
 
-    /// <summary>Reads the scenario's entry, and shows the replies.</summary>
-    public async Task<ObservedRequest> ReadAsync(DemoClient client, string what, CancellationToken cancellationToken) =>
-        await ShowAsync(await client.AskAsync($"{what} {Key}", KeyValueOperation.Get(Key), cancellationToken));
+    /// <summary>Adds 1 to the scenario's entry, and shows the answer and the reply of each replica.</summary>
+    public Task<ObservedRequest> IncrementAsync(DemoClient client, CancellationToken cancellationToken) =>
+        SendAsync(client, $"add 1 to {Key}", KeyValueOperation.Increment(Key), cancellationToken);
+
+    /// <summary>Reads the scenario's entry, and shows the answer and the reply of each replica.</summary>
+    public Task<ObservedRequest> ReadAsync(DemoClient client, string who, CancellationToken cancellationToken) =>
+        SendAsync(client, $"{who} reads {Key}", KeyValueOperation.Get(Key), cancellationToken);
 
     public async Task<ObservedRequest> ShowAsync(ObservedRequest asked)
     {
@@ -125,7 +132,6 @@ internal sealed class DemoStage(
         return asked;
     }
 
-    /// <summary>Makes a replica faulty.</summary>
     public async Task InjectFaultAsync(int replica, string mode, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
@@ -161,11 +167,9 @@ internal sealed class DemoStage(
         return acts;
     }
 
-    /// <summary>
-    /// Heals all replicas that are still faulty, for the end of a scenario that failed or was stopped.
-    /// </summary>
+    /// <summary>Heals the replicas that a failed or stopped scenario left faulty.</summary>
     /// <returns>What failed and what to do, in a sentence; null if all are healed.</returns>
-    public async Task<string?> HealAnywayAsync()
+    public async Task<string?> HealRemainingAsync()
     {
         if (_faulty.Count == 0)
             return null;
@@ -191,8 +195,8 @@ internal sealed class DemoStage(
     }
 
     /// <summary>Deletes the scenario's entry from the store.</summary>
-    public Task CleanUpAsync(DemoClient client, CancellationToken cancellationToken) =>
-        client.AskAsync("tidy up", KeyValueOperation.Delete(Key), cancellationToken);
+    public Task DeleteEntryAsync(DemoClient client, CancellationToken cancellationToken) =>
+        client.SendAsync("tidy up", KeyValueOperation.Delete(Key), cancellationToken);
 
     public async ValueTask DisposeAsync()
     {

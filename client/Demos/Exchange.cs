@@ -30,9 +30,7 @@ internal sealed class Exchange(RequestId request, int replicas, TimeProvider tim
         }
     }
 
-    /// <summary>
-    /// The replies in the order of arrival. Their senders are proven, but their content may be false.
-    /// </summary>
+    /// <summary>The authenticated replies, in the order of arrival. Their content may be false.</summary>
     public ImmutableArray<(TimeSpan At, Reply Reply)> Replies
     {
         get
@@ -42,7 +40,7 @@ internal sealed class Exchange(RequestId request, int replicas, TimeProvider tim
         }
     }
 
-    /// <summary>How many replies did not prove their sender.</summary>
+    /// <summary>How many replies failed authentication.</summary>
     public int Rejected
     {
         get

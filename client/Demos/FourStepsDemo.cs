@@ -3,7 +3,7 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ClientConsole.Demos;
 
 /// <summary>Shows one request on its way through a correct cluster.</summary>
-internal sealed class FourStepsDemo : LiveDemo
+internal sealed class FourStepsDemo : Demo
 {
     public override string Name => "four-steps";
 
@@ -12,7 +12,7 @@ internal sealed class FourStepsDemo : LiveDemo
     public override string Point =>
         "A client need not trust any single replica. It accepts an answer when f + 1 replicas give the same one, because at least one of them is correct.";
 
-    public override bool BreaksReplicas => false;
+    public override bool InjectsFaults => false;
 
     public override async Task PlayAsync(DemoStage stage, CancellationToken cancellationToken)
     {
@@ -23,7 +23,7 @@ internal sealed class FourStepsDemo : LiveDemo
             cancellationToken
         );
         var client = stage.OpenClient();
-        var first = await client.AskAsync("find the primary", KeyValueOperation.Get(stage.Key), cancellationToken);
+        var first = await client.SendAsync("find the primary", KeyValueOperation.Get(stage.Key), cancellationToken);
         var before = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
 
         await narrator.StepAsync(
@@ -72,7 +72,7 @@ internal sealed class FourStepsDemo : LiveDemo
         // A planned rotation may have followed the first request.
         var known = size.PrimaryOf(first.Outcome?.View ?? outcome.View).Index;
         await narrator.CheckAsync(
-            wentTo.ToIndexes() is [var only] && (only == before.Primary || only == known),
+            wentTo.Count == 1 && (wentTo.Contains(new(before.Primary)) || wentTo.Contains(new(known))),
             "the request went only to the primary"
         );
         await narrator.CheckAsync(
@@ -87,6 +87,6 @@ internal sealed class FourStepsDemo : LiveDemo
             DemoStage.IsSettled(after) && after.Replicas[0].LastExecuted >= outcome.Sequence.Value,
             "all replicas have executed it and have the same state"
         );
-        await stage.CleanUpAsync(client, cancellationToken);
+        await stage.DeleteEntryAsync(client, cancellationToken);
     }
 }

@@ -7,18 +7,18 @@ namespace OrleansPbft.ClientConsole.Demos;
 /// Lets the Byzantine generals decide between attack and retreat. There are as many generals as replicas.
 /// </summary>
 /// <param name="traitors">How many of the generals are traitors; f by default.</param>
-internal sealed class GeneralsDemo(int? traitors) : LiveDemo
+internal sealed class GeneralsDemo(int? traitors) : Demo
 {
     public override string Name => "generals";
 
     public override string Summary =>
-        "attack or retreat: all generals propose, traitors lie to everybody, and the loyal ones agree (--traitors T, --generals N)";
+        "attack or retreat: all generals propose, traitors lie to everybody, and the loyal ones agree (--traitors T)";
 
     public override string Point =>
         "With n = 3f + 1 generals, f traitors cannot keep the loyal ones from the same decision. The first order in the replicated log wins, "
         + "and all loyal generals read the same log.";
 
-    public override bool BreaksReplicas => traitors != 0;
+    public override bool InjectsFaults => traitors != 0;
 
     public override async Task PlayAsync(DemoStage stage, CancellationToken cancellationToken)
     {
@@ -27,8 +27,9 @@ internal sealed class GeneralsDemo(int? traitors) : LiveDemo
         if (count > size.MaxFaulty)
         {
             throw new UsageException(
-                $"This cluster has {size.Replicas} generals and tolerates {size.MaxFaulty} traitors. With {count} it could be damaged for good. "
-                    + $"To see that, simulate a cluster: client demo generals --generals {size.Replicas} --traitors {count}"
+                $"This cluster has {size.Replicas} generals and tolerates {size.MaxFaulty} traitors. With {count} it could be damaged permanently. "
+                    + "To see that, simulate it in a clone of the repository: "
+                    + $"dotnet run --project tests/OrleansPbft.Simulator -- generals --generals {size.Replicas} --traitors {count}"
             );
         }
 
@@ -55,7 +56,7 @@ internal sealed class GeneralsDemo(int? traitors) : LiveDemo
         var proposed = await Task.WhenAll(
             loyal.Select(id =>
                 clients[id]
-                    .AskAsync(
+                    .SendAsync(
                         $"general {id} proposes {LoyalGeneral.OrderOf(id)}",
                         KeyValueOperation.Put(
                             stage.Key,
@@ -79,7 +80,7 @@ internal sealed class GeneralsDemo(int? traitors) : LiveDemo
         );
         var read = await Task.WhenAll(
             loyal.Select(id =>
-                clients[id].AskAsync("read the decision", KeyValueOperation.Get(stage.Key), cancellationToken)
+                clients[id].SendAsync("read the decision", KeyValueOperation.Get(stage.Key), cancellationToken)
             )
         );
         var council = loyal
@@ -108,6 +109,6 @@ internal sealed class GeneralsDemo(int? traitors) : LiveDemo
         await stage.HealAsync(cancellationToken);
         var settled = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
         await narrator.CheckAsync(DemoStage.IsSettled(settled), "all replicas have the same state");
-        await stage.CleanUpAsync(clients[loyal[0]], cancellationToken);
+        await stage.DeleteEntryAsync(clients[loyal[0]], cancellationToken);
     }
 }

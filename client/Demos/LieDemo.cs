@@ -1,7 +1,7 @@
 namespace OrleansPbft.ClientConsole.Demos;
 
 /// <summary>Shows a backup that tells everybody a different lie.</summary>
-internal sealed class LieDemo : BackupFaultDemo
+internal sealed class LieDemo : WrongDemo
 {
     public override string Name => "lie";
 
@@ -11,31 +11,31 @@ internal sealed class LieDemo : BackupFaultDemo
 
     protected override string Mode => "lie";
 
-    protected override string Does => "tells each replica and each client a different lie";
+    protected override string Misbehaviour => "tells each replica and each client a different lie";
 
     protected override async Task ShowMoreAsync(
         DemoStage stage,
-        int victim,
+        int faulty,
         DemoClient client,
         DemoClient other,
         CancellationToken cancellationToken
     )
     {
         await stage.Narrator.StepAsync("Two clients read the counter. What do they get?", cancellationToken);
-        var one = await stage.ReadAsync(client, "one client reads", cancellationToken);
-        var another = await stage.ReadAsync(other, "another client reads", cancellationToken);
+        var one = await stage.ReadAsync(client, "one client", cancellationToken);
+        var another = await stage.ReadAsync(other, "another client", cancellationToken);
         await stage.Narrator.CheckAsync(
             one.Number is not null && one.Number == another.Number,
             "both clients accept the same answer"
         );
         if (
-            !one.Exchange.TryGetReplyOf(victim, out var toOne, out _)
-            || !another.Exchange.TryGetReplyOf(victim, out var toAnother, out _)
+            !one.Exchange.TryGetReplyOf(faulty, out var toOne, out _)
+            || !another.Exchange.TryGetReplyOf(faulty, out var toAnother, out _)
         )
             return;
         var lies = new { kind = "lies", toOne = Wording.Of(toOne), toAnother = Wording.Of(toAnother) };
         await stage.Narrator.ObserveAsync(
-            [$"replica {victim} told one client '{lies.toOne}' and another '{lies.toAnother}'"],
+            [$"replica {faulty} told one client '{lies.toOne}' and another '{lies.toAnother}'"],
             lies
         );
     }

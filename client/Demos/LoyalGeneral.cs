@@ -2,9 +2,7 @@ namespace OrleansPbft.ClientConsole.Demos;
 
 /// <summary>What one loyal general heard from each replica, and what it decided.</summary>
 /// <param name="Decision">The decision that it accepted; null if there was none.</param>
-/// <param name="Heard">
-/// The answer of each replica when the general asked for the decision; null if there was none.
-/// </param>
+/// <param name="Heard">Each replica's reply to its read of the decision; null if there was none.</param>
 internal sealed record LoyalGeneral(int General, string Order, string? Decision, IReadOnlyList<string?> Heard)
 {
     public const string Attack = "attack";

@@ -1,7 +1,7 @@
 namespace OrleansPbft.ClientConsole.Demos;
 
 /// <summary>Shows how the next primary takes over when the primary is silent.</summary>
-internal sealed class NewLeaderDemo : LiveDemo
+internal sealed class NewLeaderDemo : Demo
 {
     private const int Additions = 5;
 
@@ -22,17 +22,15 @@ internal sealed class NewLeaderDemo : LiveDemo
         var first = await stage.IncrementAsync(client, cancellationToken);
         await narrator.CheckAsync(first.Number == 1, "the answer is 1");
         var before = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
-        var oldPrimary = before.Primary;
+        var deposed = before.Primary;
 
         await narrator.StepAsync(
-            $"Replica {oldPrimary}, the primary of view {before.View}, falls silent. The client keeps asking.",
+            $"Replica {deposed}, the primary of view {before.View}, falls silent. The client keeps asking.",
             cancellationToken
         );
-        await stage.InjectFaultAsync(oldPrimary, "silent", cancellationToken);
+        await stage.InjectFaultAsync(deposed, "silent", cancellationToken);
         var numbers = new List<long?>();
-        await using (
-            var watch = ViewWatch.Start(stage.Endpoint, await stage.StatusAsync(cancellationToken), stage.Time)
-        )
+        await using (var watch = new ViewWatch(stage.Endpoint, await stage.StatusAsync(cancellationToken), stage.Time))
         {
             var asked = await stage.IncrementAsync(client, cancellationToken);
             numbers.Add(asked.Number);
@@ -52,9 +50,9 @@ internal sealed class NewLeaderDemo : LiveDemo
         );
         var during = await stage.ShowStatusAsync(await stage.StatusAsync(cancellationToken));
         await narrator.CheckAsync(during.View > before.View, $"the view is higher than {before.View}");
-        await narrator.CheckAsync(during.Primary != oldPrimary, $"the primary is no longer replica {oldPrimary}");
+        await narrator.CheckAsync(during.Primary != deposed, $"the primary is no longer replica {deposed}");
 
-        await narrator.StepAsync($"Replica {oldPrimary} is healed. It is now a backup.", cancellationToken);
+        await narrator.StepAsync($"Replica {deposed} is healed. It is now a backup.", cancellationToken);
         await stage.HealAsync(cancellationToken);
         var last = await stage.IncrementAsync(client, cancellationToken);
         await narrator.CheckAsync(last.Number == Additions + 2, $"the answer is {Additions + 2}");
@@ -63,7 +61,7 @@ internal sealed class NewLeaderDemo : LiveDemo
             DemoStage.IsSettled(settled),
             "all replicas are in the same view and have the same state, without a restart"
         );
-        await stage.CleanUpAsync(client, cancellationToken);
+        await stage.DeleteEntryAsync(client, cancellationToken);
     }
 
     private static async Task ShowChangesAsync(

@@ -3,7 +3,7 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ClientConsole.Demos;
 
 /// <summary>Shows a cluster with one fault more than it tolerates. It stops, but gives no wrong answers.</summary>
-internal sealed class TooManyDemo : LiveDemo
+internal sealed class TooManyDemo : Demo
 {
     private static readonly TimeSpan ShortTimeout = TimeSpan.FromSeconds(4);
     private static readonly TimeSpan LongTimeout = TimeSpan.FromMinutes(2);
@@ -38,12 +38,12 @@ internal sealed class TooManyDemo : LiveDemo
             $"A patient client adds 1 and waits. An impatient one reads, and gives up after {Wording.Of(ShortTimeout)}.",
             cancellationToken
         );
-        var pending = patient.AskAsync(
+        var pending = patient.SendAsync(
             $"add 1 to {stage.Key}",
             KeyValueOperation.Increment(stage.Key),
             cancellationToken
         );
-        var read = await stage.ReadAsync(impatient, "read", cancellationToken);
+        var read = await stage.ReadAsync(impatient, "the impatient client", cancellationToken);
         await narrator.CheckAsync(read.Timeout is not null, "the impatient client's request timed out");
         await narrator.CheckAsync(
             read.Outcome is null && !pending.IsCompleted,
@@ -75,6 +75,6 @@ internal sealed class TooManyDemo : LiveDemo
         );
         var settled = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
         await narrator.CheckAsync(DemoStage.IsSettled(settled), "all replicas have the same view and state");
-        await stage.CleanUpAsync(patient, cancellationToken);
+        await stage.DeleteEntryAsync(patient, cancellationToken);
     }
 }

@@ -15,7 +15,7 @@ internal sealed class ViewWatch : IAsyncDisposable
     private readonly Task _watching;
     private ImmutableArray<Change> _changes = [];
 
-    private ViewWatch(Uri endpoint, StatusDocument from, TimeProvider time)
+    public ViewWatch(Uri endpoint, StatusDocument from, TimeProvider time)
     {
         _endpoint = endpoint;
         _time = time;
@@ -28,8 +28,6 @@ internal sealed class ViewWatch : IAsyncDisposable
 
     /// <summary>The changes so far, oldest first.</summary>
     public ImmutableArray<Change> Changes => _changes;
-
-    public static ViewWatch Start(Uri endpoint, StatusDocument from, TimeProvider time) => new(endpoint, from, time);
 
     /// <summary>Describes each change in a line.</summary>
     public static IEnumerable<string> Describe(IReadOnlyCollection<Change> changes) =>
@@ -85,7 +83,7 @@ internal sealed class ViewWatch : IAsyncDisposable
             }
             catch (OperationCanceledException)
             {
-                return; // disposed
+                return; // it is over
             }
             catch (PbftException)
             {

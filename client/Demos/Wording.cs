@@ -114,7 +114,7 @@ internal static class Wording
         for (var replica = 0; replica < asked.Replicas; replica++)
             yield return $"  {LineOf(asked, replica)}";
         if (asked.Exchange.Rejected > 0)
-            yield return $"  {asked.Exchange.Rejected} replies did not prove their sender";
+            yield return $"  {asked.Exchange.Rejected} replies failed authentication";
     }
 
     public static object JsonOf(ObservedRequest asked) =>

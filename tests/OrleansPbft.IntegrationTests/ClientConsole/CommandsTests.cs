@@ -86,9 +86,10 @@ public sealed class CommandsTests(TestCluster cluster) : IClassFixture<TestClust
     }
 
     [Fact]
-    public async Task Cas_writes_only_over_the_version_it_names()
+    public async Task A_conditional_put_writes_only_over_the_version_it_names()
     {
-        var version = (await RunAsync("put", "cas", "first", "--if-version", "0", "--json")).Json.GetProperty("version").GetInt64();
+        var first = await RunAsync("put", "cas", "first", "--if-version", "0", "--json");
+        var version = first.Json.GetProperty("version").GetInt64();
 
         Assert.Equal(
             (ExitCode.Conflict, $"'cas' has version {version}; nothing changed.\n"),
@@ -102,7 +103,7 @@ public sealed class CommandsTests(TestCluster cluster) : IClassFixture<TestClust
         Assert.Equal(ExitCode.Conflict, conflict.ExitCode);
         Assert.Equal(version, conflict.Json.GetProperty("error").GetProperty("version").GetInt64());
         Assert.Equal(ExitCode.Done, (await RunAsync("put", "cas", "second", "--if-version", $"{version}")).ExitCode);
-        Assert.StartsWith("put = (await RunAsync( --if-version second\n","get", "cas")).Output, StringComparison.Ordinal);
+        Assert.StartsWith("cas = second\n", (await RunAsync("get", "cas")).Output, StringComparison.Ordinal);
     }
 
     [Fact]

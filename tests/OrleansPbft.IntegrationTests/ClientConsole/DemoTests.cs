@@ -202,7 +202,7 @@ public sealed class DemoTests(TestCluster cluster) : IClassFixture<TestCluster>,
         await FaultAnswer.SetAsync(Endpoint, 2, null, TestContext.Current.CancellationToken);
 
         Assert.Equal((ExitCode.Failure, ""), (run.ExitCode, run.Output));
-        Assert.Contains("-- fault 2 heal", run.Errors, StringComparison.Ordinal);
+        Assert.Contains($"{Client.LaunchCommands.Console} fault 2 heal", run.Errors, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -129,9 +129,10 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
         await using var output = new StringWriter();
         var narrator = new Narrator(new(TextReader.Null, output, TextWriter.Null), isJson: false, pauses: false);
 
+        await narrator.StepAsync("A step", TestContext.Current.CancellationToken);
         await narrator.ObserveAsync(
             Wording.Of(Status(Replica(0, 1, Lies.Text, Lies.Text) with { Fault = Lies.Text })),
-            []
+            new { }
         );
 
         AssertHarmless(new(ExitCode.Done, output.ToString(), ""));
