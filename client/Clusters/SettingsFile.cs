@@ -4,7 +4,7 @@ using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.ClientConsole.Clusters;
 
-/// <summary>Reads and writes JSON files that people may edit. Comments are allowed, and unknown members are not.</summary>
+/// <summary>JSON files that people may edit. Comments are allowed, and unknown members are not.</summary>
 internal static class SettingsFile
 {
     private static readonly JsonSerializerOptions Format = new(ConsoleJson.Indented)

@@ -52,7 +52,7 @@ internal sealed class CommandContext(ConsoleSession session, ConsoleIo io)
                     ? await new GrainClient(client).DescribeAsync(completion.Token)
                     : [];
             }
-            catch (Exception failure) when (Failures.Describe(failure) is not null) // the next command says what is wrong
+            catch (Exception failure) when (Failures.Describe(failure) is not null) // the next command reports it
             {
                 return null;
             }
@@ -76,7 +76,7 @@ internal sealed class CommandContext(ConsoleSession session, ConsoleIo io)
     /// <summary>Ends the <see cref="WaitNotice"/>, for a command that continues after its first answer.</summary>
     public Task OnAnsweredAsync() => _answering?.CancelAsync() ?? Task.CompletedTask;
 
-    /// <summary>Sets what a command does, and returns it. Its output or exception is written, and gives the exit code.</summary>
+    /// <summary>Sets the action of a command, and returns it. The output or exception gives the exit code.</summary>
     public Command WithAction(Command command, Func<ParseResult, CancellationToken, Task<CommandOutput>> run)
     {
         command.SetAction(async (parse, cancellationToken) =>

@@ -30,7 +30,7 @@ internal sealed class GlobalOptions
         $"How long to wait for f + 1 equal answers. By default {DefaultTimeoutSeconds}."
     );
 
-    /// <summary>The command line that opened the prompt, whose options are the defaults of its lines; or null.</summary>
+    /// <summary>The command line that opened the prompt, if any. Its options apply to every line.</summary>
     public ParseResult? OfPrompt { get; set; }
 
     public void AddTo(Command root)

@@ -168,7 +168,7 @@ internal static class MembersCommand
         });
     }
 
-    /// <summary>Refuses to replace the key of a running replica. In a federation, its status cannot be forged.</summary>
+    /// <summary>Refuses to replace a running replica's key. A federation authenticates its status.</summary>
     private static async Task RequireStoppedAsync(ClusterTarget target, string member, CancellationToken cancelled)
     {
         StatusDocument status;

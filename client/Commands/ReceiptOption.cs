@@ -39,7 +39,7 @@ internal sealed class ReceiptOption
         return _client = client.WithReceipt();
     }
 
-    /// <summary>Adds the ledger's index to the result of a command, and saves the receipt. A refused call has both too.</summary>
+    /// <summary>Adds the ledger index to the output, and saves the receipt. A refused call has both too.</summary>
     public async Task<CommandOutput> CompleteAsync(CommandOutput result, ParseResult parse, CancellationToken cancelled)
     {
         if (Interlocked.Exchange(ref _client, null) is not { LedgerIndex: { } index } client)

@@ -104,7 +104,7 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
         io.ShowProgress("");
     }
 
-    /// <summary>Copies the first entries. If the cluster drops them meanwhile, it skips half of the range and retries.</summary>
+    /// <summary>Copies the first entries. If the cluster drops them meanwhile, it retries from the middle.</summary>
     private async Task BeginAsync(LedgerRange range, CancellationToken cancelled)
     {
         for (var first = range.First; ; )

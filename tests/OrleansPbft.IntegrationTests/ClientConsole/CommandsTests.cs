@@ -1,5 +1,4 @@
 using OrleansPbft.ClientConsole.Tests.Support;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Tests;
 

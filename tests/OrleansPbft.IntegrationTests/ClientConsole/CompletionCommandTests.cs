@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using OrleansPbft.ClientConsole.Clusters;
 using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Tests;
 
@@ -36,6 +35,7 @@ public sealed class CompletionCommandTests
     {
         Assert.SkipUnless(File.Exists("/bin/bash"), "There is no bash here.");
         var script = (await ConsoleRun.OfAsync("completion", "bash")).Output;
+        var suggested = (await ConsoleRun.OfAsync("[suggest]", line)).Output; // a shell function replays it
         var start = new ProcessStartInfo("/bin/bash", ["--norc", "-s"])
         {
             RedirectStandardInput = true,
@@ -45,7 +45,7 @@ public sealed class CompletionCommandTests
         using var bash = Process.Start(start)!;
         await bash.StandardInput.WriteAsync(
             $$"""
-            pbft() { '{{SiloBuild.Dotnet}}' '{{typeof(ConsoleProgram).Assembly.Location}}' "$@"; }
+            pbft() { [ "$1|$2" = '[suggest]|{{line}}' ] && echo '{{suggested}}'; }
             {{script}}
             COMP_LINE='{{line}} --json' COMP_POINT={{line.Length}}
             _pbft pbft '{{replaced}}'
