@@ -10,7 +10,7 @@ internal static class DemoRun
 
     /// <summary>Plays a scenario on the cluster at an endpoint.</summary>
     /// <exception cref="PbftException">No cluster answers there, or fault injection is disabled.</exception>
-    public static async Task<VerbResult> PlayAsync(
+    public static async Task<CommandOutput> PlayAsync(
         Demo demo,
         Uri endpoint,
         TimeSpan timeout,
@@ -30,13 +30,13 @@ internal static class DemoRun
             TimeProvider.System
         );
         if (await stage.FindObstacleAsync(cancellationToken) is { } obstacle)
-            return VerbResult.Error(ExitCode.Failure, "not-ready", obstacle);
+            return CommandOutput.Error(ExitCode.Failure, "not-ready", obstacle);
         // Fails here if fault injection is disabled, before anything is shown.
         if (demo.InjectsFaults)
             await FaultsDocument.FetchAsync(endpoint, cancellationToken);
         await narrator.OpenAsync(demo);
 
-        VerbResult? failure = null;
+        CommandOutput? failure = null;
         string? unhealed;
         try
         {
@@ -52,7 +52,7 @@ internal static class DemoRun
         }
 
         if (unhealed is not null)
-            failure = VerbResult.Error(ExitCode.Failure, "not-healed", unhealed);
+            failure = CommandOutput.Error(ExitCode.Failure, "not-healed", unhealed);
         return narrator.Conclude(demo, failure);
     }
 }

@@ -1,4 +1,3 @@
-using System.Text.Json.Nodes;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
@@ -59,7 +58,7 @@ internal sealed class DemoStage(
         var status = await StatusAsync(cancellationToken);
         if (Array.Find(status.Replicas, static replica => replica.Fault is not null) is { } faulty)
         {
-            return $"Replica {faulty.Id} already has an injected fault ({faulty.Fault}). Heal it first: {Client.Commands.Console} fault {faulty.Id} heal";
+            return $"Replica {faulty.Id} already has an injected fault ({faulty.Fault}). Heal it first: {LaunchCommands.Console} fault {faulty.Id} heal";
         }
 
         status = await SettleAsync(cancellationToken);
@@ -98,12 +97,8 @@ internal sealed class DemoStage(
         await narrator.ObserveAsync(Wording.Of(status), Wording.JsonOf(status));
         foreach (var (replica, sentence) in LearnEvidence(status))
         {
-            await ObserveAsync(
-                $"replica {replica} has evidence: {sentence}",
-                "evidence",
-                ("replica", replica),
-                ("says", sentence)
-            );
+            var json = new { kind = "evidence", replica, says = sentence };
+            await narrator.ObserveAsync([$"replica {replica} has evidence: {sentence}"], json);
         }
 
         return status;
@@ -149,14 +144,7 @@ internal sealed class DemoStage(
                 $"replica {replica} is now faulty: {answer.Mode} ({answer.Faulty} faulty, {answer.Tolerated} tolerated)",
                 .. warning,
             ],
-            new()
-            {
-                ["kind"] = "fault",
-                ["replica"] = replica,
-                ["mode"] = answer.Mode,
-                ["faulty"] = answer.Faulty,
-                ["tolerated"] = answer.Tolerated,
-            }
+            new { kind = "fault", replica, answer.Mode, answer.Faulty, answer.Tolerated }
         );
     }
 
@@ -170,11 +158,9 @@ internal sealed class DemoStage(
             acts[replica] = faults.Replicas[replica].Acts;
             await FaultAnswer.SetAsync(endpoint, replica, null, CancellationToken.None);
             _faulty.Remove(replica);
-            await ObserveAsync(
-                $"replica {replica} is healed. It did something wrong {acts[replica]} times",
-                "healed",
-                ("replica", replica),
-                ("acts", acts[replica])
+            await narrator.ObserveAsync(
+                [$"replica {replica} is healed. It did something wrong {acts[replica]} times"],
+                new { kind = "healed", replica, acts = acts[replica] }
             );
         }
 
@@ -190,8 +176,7 @@ internal sealed class DemoStage(
         // All at once, because a process that was told to end has little time.
         string?[] failures = await Task.WhenAll(_faulty.Select(HealAsync));
         foreach (var replica in _faulty)
-            await ObserveAsync($"healing replica {replica}", "healed", ("replica", replica));
-
+            await narrator.ObserveAsync([$"healing replica {replica}"], new { kind = "healed", replica });
         _faulty.Clear();
         return Array.Find(failures, static failure => failure is not null);
 
@@ -204,7 +189,7 @@ internal sealed class DemoStage(
             }
             catch (PbftException failure)
             {
-                return $"Replica {replica} could not be healed: {failure.Message} If the silo still runs: {Client.Commands.Console} fault {replica} heal";
+                return $"Replica {replica} could not be healed: {failure.Message} If the silo still runs: {LaunchCommands.Console} fault {replica} heal";
             }
         }
     }
@@ -217,14 +202,5 @@ internal sealed class DemoStage(
     {
         foreach (var client in _clients)
             await client.DisposeAsync();
-    }
-
-    /// <summary>Shows something that happened, with its values in JSON.</summary>
-    public Task ObserveAsync(string text, string kind, params ReadOnlySpan<(string Name, JsonNode? Value)> values)
-    {
-        var json = new JsonObject { ["kind"] = kind };
-        foreach (var (name, value) in values)
-            json[name] = value;
-        return narrator.ObserveAsync([text], json);
     }
 }

@@ -33,11 +33,10 @@ internal sealed class LieDemo : WrongDemo
             || !another.Exchange.TryGetReplyOf(faulty, out var toAnother, out _)
         )
             return;
-        await stage.ObserveAsync(
-            $"replica {faulty} told one client '{Wording.Of(toOne)}' and another '{Wording.Of(toAnother)}'",
-            "lies",
-            ("toOne", Wording.Of(toOne)),
-            ("toAnother", Wording.Of(toAnother))
+        var lies = new { kind = "lies", toOne = Wording.Of(toOne), toAnother = Wording.Of(toAnother) };
+        await stage.Narrator.ObserveAsync(
+            [$"replica {faulty} told one client '{lies.toOne}' and another '{lies.toAnother}'"],
+            lies
         );
     }
 }

@@ -50,12 +50,10 @@ internal sealed class TooManyDemo : Demo
             "no client accepted an answer, so none accepted a wrong one"
         );
         var number = patient.Current!.Request.Number;
-        await stage.ObserveAsync(
-            $"the patient client is still waiting: request {number} was sent {patient.Current.Sent.Length} times, and {patient.Current.Replies.Length} replies came",
-            "waiting",
-            ("number", number),
-            ("sent", patient.Current.Sent.Length),
-            ("replies", patient.Current.Replies.Length)
+        var (sent, replies) = (patient.Current.Sent.Length, patient.Current.Replies.Length);
+        await narrator.ObserveAsync(
+            [$"the patient client is still waiting: request {number} was sent {sent} times, and {replies} replies came"],
+            new { kind = "waiting", number, sent, replies }
         );
         var during = await stage.ShowStatusAsync(await stage.StatusAsync(cancellationToken));
         await narrator.CheckAsync(

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using System.Text.Json.Nodes;
 using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole.Demos;
@@ -43,22 +42,17 @@ internal sealed class ViewWatch : IAsyncDisposable
                 )
             );
 
-    public static JsonObject ToJson(IEnumerable<Change> changes) =>
-        new()
+    public static object ToJson(IEnumerable<Change> changes) =>
+        new
         {
-            ["kind"] = "views",
-            ["changes"] = new JsonArray([
-                .. changes.Select(static change =>
-                    (JsonNode)
-                        new JsonObject
-                        {
-                            ["milliseconds"] = Wording.Milliseconds(change.At),
-                            ["replica"] = change.Replica,
-                            ["state"] = change.State,
-                            ["view"] = change.View,
-                        }
-                ),
-            ]),
+            kind = "views",
+            changes = changes.Select(static change => new
+            {
+                milliseconds = Wording.Milliseconds(change.At),
+                change.Replica,
+                change.State,
+                change.View,
+            }),
         };
 
     public async ValueTask DisposeAsync()

@@ -2,7 +2,7 @@ using System.Buffers;
 using System.Buffers.Binary;
 using OrleansPbft.Core;
 
-namespace OrleansPbft.Simulation;
+namespace OrleansPbft.Simulator;
 
 /// <summary>The smallest useful service: one number. Each operation adds to it and returns the sum.</summary>
 /// <remarks>

@@ -134,7 +134,7 @@ internal sealed class MemberAgent(
             next.DescribeDifference(host.OwnProgram) is not null
             && next.DescribeDifference(NextProgram.Load(folder.Path) ?? host.OwnProgram) is { } difference
         )
-            return $"The proposed program is not installed here: {difference}. Install it, and run 'pbft upgrade check'. "
+            return $"The proposed program is not installed here: {difference}. Install it, and run 'pbft cluster upgrade check'. "
                 + $"That writes {ConfigFolder.NextProgram}, which must be in {folder.Path}.";
         if (!_buildProblems.TryGetValue(next.Digest, out var problem))
             problem = _buildProblems[next.Digest] = host.TryBuild(next, identity);

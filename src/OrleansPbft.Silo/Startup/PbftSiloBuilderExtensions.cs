@@ -186,7 +186,7 @@ public static class PbftSiloBuilderExtensions
         {
             throw PbftOptions.Invalid([
                 $"The cluster of {folder.Path} serves listed clients only, which needs a federation. "
-                    + $"Make new folders with: {Commands.Console} keys init --access Open",
+                    + $"Make new folders with: {LaunchCommands.Console} keys init --access Open",
             ]);
         }
 
@@ -281,7 +281,7 @@ public static class PbftSiloBuilderExtensions
             .Validate(
                 options => RoleAuthorityList.Matches(options.RoleAuthority, authority),
                 $"RoleAuthority must be the same for all replicas, and the cluster file has '{RoleAuthorityList.Format(authority.AsSpan())}'. "
-                    + "Do not set it for a replica with a folder. 'keys init --role-authority' and 'proposals create' set it."
+                    + "Do not set it for a replica with a folder. 'keys init --role-authority' and 'members propose' set it."
             );
         services.AddSingleton<MemberHost>().AddSingleton<MemberAgent>().AddSingleton<BackupSource>();
         services.AddHostedService(static provider => provider.GetRequiredService<MemberHost>());

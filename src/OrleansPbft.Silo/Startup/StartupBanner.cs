@@ -59,8 +59,8 @@ internal static class StartupBanner
             : null;
         lines.Add(
             example is null ? "Serving. Ctrl-C stops."
-            : self is null ? $"Serving. Ctrl-C stops. Try: {Commands.Console} {example}{where}"
-            : $"Serving. Ctrl-C stops. Clients connect to all replicas: {Commands.Console} --config cluster/client {example}"
+            : self is null ? $"Serving. Ctrl-C stops. Try: {LaunchCommands.Console} {example}{where}"
+            : $"Serving. Ctrl-C stops. Clients connect to all replicas: {LaunchCommands.Console} --config cluster/client {example}"
         );
         return string.Join('\n', lines) + '\n';
     }

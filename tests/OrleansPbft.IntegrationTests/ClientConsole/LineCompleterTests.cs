@@ -3,7 +3,7 @@ using OrleansPbft.ClientConsole.Prompt;
 namespace OrleansPbft.ClientConsole.Tests;
 
 /// <summary>
-/// What Tab offers at the prompt: the arguments that the verbs accept, and the names that this session has seen.
+/// What Tab offers at the prompt: the arguments that the commands accept, and the names that this session has seen.
 /// </summary>
 public sealed class LineCompleterTests
 {
@@ -12,13 +12,13 @@ public sealed class LineCompleterTests
     [Theory]
     [InlineData("sta", "status")]
     [InlineData("he", "help")]
-    [InlineData("s", "status submit")]
+    [InlineData("d", "delete demo doctor")]
     [InlineData("help sta", "status")]
     [InlineData("help keys s", "show sign")]
     [InlineData("keys ", "allow assemble client id init list member remove show sign")]
-    [InlineData("cluster ", "list start stop")]
-    [InlineData("journal inspect --kin", "--kind")]
-    [InlineData("journal inspect --kind Prep", "Prepared")]
+    [InlineData("cluster ", "journal list recover start stop upgrade")]
+    [InlineData("cluster journal inspect --kin", "--kind")]
+    [InlineData("cluster journal inspect --kind Prep", "Prepared")]
     [InlineData("put --i", "--if-version")]
     [InlineData("put --if-version=3 --if", "")]
     [InlineData("put --if-version 3 --if", "")]
@@ -37,7 +37,7 @@ public sealed class LineCompleterTests
     [InlineData("fault 2 lie ", "")]
     [InlineData("get gr", "greeting groups")]
     [InlineData("get --ordered gr", "greeting groups")]
-    [InlineData("cas gre", "greeting")]
+    [InlineData("put gre", "greeting")]
     [InlineData("list g", "greeting groups")]
     [InlineData("list --after gro", "groups")]
     [InlineData("get 'two", "two words")]
@@ -63,12 +63,12 @@ public sealed class LineCompleterTests
         Assert.Equal("", new Completions(0, []).CommonBeginning);
     }
 
-    /// <summary>The console's verbs, and a session that has seen some names.</summary>
+    /// <summary>The console's commands, and a session that has seen some names.</summary>
     private sealed class ConsoleProgramFixture
     {
         public ConsoleProgramFixture()
         {
-            var context = new Verbs.VerbContext(
+            var context = new Commands.CommandContext(
                 new(TextWriter.Null),
                 new(TextReader.Null, TextWriter.Null, TextWriter.Null)
             );
@@ -80,7 +80,7 @@ public sealed class LineCompleterTests
                 new("Account", "String", [new("Balance", [], "", true), new("Deposit", [], "", false)], []),
                 new("Lot", "String", [new("Bid", [], "", false)], []),
             ];
-            Completer = new(ConsoleProgram.CreateRoot(context), CommandPrompt.Words);
+            Completer = new(new Commands.ConsoleRoot(context), CommandPrompt.Words);
         }
 
         public LineCompleter Completer { get; }

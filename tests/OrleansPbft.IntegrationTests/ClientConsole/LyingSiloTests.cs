@@ -27,7 +27,7 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
     [InlineData("fault list")]
     [InlineData("fault 2 slow")]
     [InlineData("fault 2 heal")]
-    [InlineData("events")]
+    [InlineData("status events")]
     [InlineData("trace")]
     [InlineData("trace list")]
     [InlineData("trace n123456")]
@@ -36,37 +36,36 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
     [InlineData("list lies/")]
     [InlineData("bench --clients 2 --bundle 4 --operations 16 --warmup 0")]
     [InlineData("demo four-steps")]
-    public async Task Text_from_a_lying_silo_is_shown_but_cannot_control_the_terminal(string verb)
+    public async Task Text_from_a_lying_silo_is_shown_but_cannot_control_the_terminal(string command)
     {
-        var run = await RunAsync(verb);
+        var run = await RunAsync(command);
 
         AssertHarmless(run);
         Assert.Contains("pwned", run.Output + run.Errors, StringComparison.Ordinal);
     }
 
     [Theory]
-    [InlineData("phases --once")]
-    [InlineData("cas lies/told 1 LIE")]
+    [InlineData("status phases --once")]
+    [InlineData("put lies/told LIE --if-version 1")]
     [InlineData("incr lies/told")]
     [InlineData("delete lies/none")]
-    [InlineData("submit AA==")]
-    public async Task No_verb_lets_a_lying_silo_control_the_terminal(string verb) =>
-        AssertHarmless(await RunAsync(verb));
+    public async Task No_command_lets_a_lying_silo_control_the_terminal(string command) =>
+        AssertHarmless(await RunAsync(command));
 
     [Theory]
     [InlineData("status")]
     [InlineData("fault list")]
-    [InlineData("events")]
+    [InlineData("status events")]
     [InlineData("trace")]
     [InlineData("trace list")]
     [InlineData("trace n123456")]
-    [InlineData("phases --once")]
+    [InlineData("status phases --once")]
     [InlineData("get lies/told")]
     [InlineData("list lies/")]
     [InlineData("bench --clients 2 --bundle 4 --operations 16 --warmup 0")]
-    public async Task Json_keeps_the_text_of_a_lying_silo_but_cannot_control_the_terminal(string verb)
+    public async Task Json_keeps_the_text_of_a_lying_silo_but_cannot_control_the_terminal(string command)
     {
-        var run = await RunAsync($"{verb} --json");
+        var run = await RunAsync($"{command} --json");
 
         AssertHarmless(run);
         Assert.Contains(Lies.Text, TextsOf(run.Json));
@@ -75,10 +74,10 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
     [Theory]
     [InlineData("status --watch --interval 0.1")]
     [InlineData("status --watch --interval 0.1 --json")]
-    [InlineData("phases --interval 0.1 --json")]
-    [InlineData("events --follow")]
-    [InlineData("events --follow --json")]
-    public async Task Watched_output_of_a_lying_silo_cannot_control_the_terminal(string verb)
+    [InlineData("status phases --interval 0.1 --json")]
+    [InlineData("status events --follow")]
+    [InlineData("status events --follow --json")]
+    public async Task Watched_output_of_a_lying_silo_cannot_control_the_terminal(string command)
     {
         using var stop = new CancellationTokenSource();
         // The answers before this question have been shown.
@@ -91,7 +90,7 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
             },
         };
 
-        var run = await RunAsync(verb, stop);
+        var run = await RunAsync(command, stop);
 
         AssertHarmless(run);
         Assert.Contains("pwned", run.Output, StringComparison.Ordinal);
@@ -100,11 +99,11 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
     [Theory]
     [InlineData("get lies/told")]
     [InlineData("get lies/told --json")]
-    public async Task A_silo_that_lies_about_its_keys_is_refused(string verb)
+    public async Task A_silo_that_lies_about_its_keys_is_refused(string command)
     {
         _cluster.Lies = new() { AboutKeys = true };
 
-        var run = await RunAsync(verb);
+        var run = await RunAsync(command);
 
         Assert.Equal(ExitCode.Failure, run.ExitCode);
         AssertHarmless(run);
@@ -130,9 +129,10 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
         await using var output = new StringWriter();
         var narrator = new Narrator(new(TextReader.Null, output, TextWriter.Null), isJson: false, pauses: false);
 
+        await narrator.StepAsync("A step", TestContext.Current.CancellationToken);
         await narrator.ObserveAsync(
             Wording.Of(Status(Replica(0, 1, Lies.Text, Lies.Text) with { Fault = Lies.Text })),
-            []
+            new { }
         );
 
         AssertHarmless(new(ExitCode.Done, output.ToString(), ""));
@@ -156,7 +156,7 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
                 await using var journal = directory.Open().Journal;
             }
 
-            var run = await RunAsync($"journal inspect {folder.FullName}");
+            var run = await RunAsync($"cluster journal inspect {folder.FullName}");
 
             Assert.Contains("current or last owner:\n  \\u001b]0;pwned", run.Output, StringComparison.Ordinal);
             AssertHarmless(run);
@@ -183,10 +183,10 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
             _ => [],
         };
 
-    private Task<ConsoleRun> RunAsync(string verb, CancellationTokenSource? stop = null) =>
+    private Task<ConsoleRun> RunAsync(string command, CancellationTokenSource? stop = null) =>
         ConsoleRun.OfAsync(
             [
-                .. verb.Split(' ').Select(static word => word == "LIE" ? Lies.Text : word),
+                .. command.Split(' ').Select(static word => word == "LIE" ? Lies.Text : word),
                 "--endpoint",
                 _cluster.Address,
             ],

@@ -258,9 +258,9 @@ public sealed class OptionsTests
             .. KeysOf("Http:", new HttpOptions()),
             .. KeysOf("Links:", new LinksOptions()),
             .. KeysOf("Silos:", new SilosOptions()),
-            ClientConsole.ConsoleSession.EndpointKey,
-            ClientConsole.ConsoleSession.FolderKey,
-            ClientConsole.ConsoleSession.TokenKey,
+            ClientConsole.ConsoleSettings.EndpointKey,
+            ClientConsole.ConsoleSettings.FolderKey,
+            ClientConsole.ConsoleSettings.TokenKey,
             "Urls",
             HostSettings.ShutdownTimeoutKey,
         ];

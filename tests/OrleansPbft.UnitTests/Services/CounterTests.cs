@@ -1,5 +1,5 @@
 using OrleansPbft.Core;
-using OrleansPbft.Simulation;
+using OrleansPbft.Simulator;
 
 namespace OrleansPbft.Services.Tests;
 

@@ -1,6 +1,6 @@
 using System.Text;
 using OrleansPbft.Core;
-using OrleansPbft.Simulation;
+using OrleansPbft.Simulator;
 
 namespace OrleansPbft.Services.Tests;
 

@@ -1,5 +1,5 @@
 using OrleansPbft.Services;
-using OrleansPbft.Simulation;
+using OrleansPbft.Simulator;
 
 namespace OrleansPbft.Core.Tests;
 

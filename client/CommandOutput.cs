@@ -1,0 +1,125 @@
+using System.Text;
+using System.Text.Json.Nodes;
+using OrleansPbft.Exporters;
+using Spectre.Console.Rendering;
+
+namespace OrleansPbft.ClientConsole;
+
+/// <summary>The output of a command, as text and as JSON, with its exit code.</summary>
+/// <remarks>A parameter <c>json</c> takes records. The members of all of them form one JSON object.</remarks>
+internal sealed record CommandOutput
+{
+    // Lazy, because a command that prints text should not wait for the serializer to start.
+    private readonly Lazy<JsonObject> _json;
+
+    private CommandOutput(int exitCode, string text, object[] json) =>
+        (ExitCode, Text, _json) = (exitCode, text, new(() => ConsoleJson.Merge(json)));
+
+    /// <summary>See <see cref="ClientConsole.ExitCode"/>.</summary>
+    public int ExitCode { get; init; }
+
+    /// <summary>The output for people, without a final line end. It can be empty.</summary>
+    public string Text { get; private init; }
+
+    /// <summary>The output for programs.</summary>
+    public JsonObject Json
+    {
+        get => _json.Value;
+        init => _json = new(value);
+    }
+
+    /// <summary>Bytes to write instead of the text; null for none. They are escaped only on a terminal.</summary>
+    public ReadOnlyMemory<byte>? Raw { get; init; }
+
+    private bool IsError { get; init; }
+
+    private bool IsWritten { get; init; }
+
+    /// <summary>True if the text was drawn and may have colours, so that it must not be escaped again.</summary>
+    private bool IsDrawn { get; init; }
+
+    /// <summary>Ends a command that has already written everything.</summary>
+    public static CommandOutput Written(int exitCode) => new(exitCode, "", []) { IsWritten = true };
+
+    /// <summary>Makes an answer. Each line is escaped, so that text from others cannot add lines.</summary>
+    public static CommandOutput Done(IEnumerable<string> lines, params object[] json) =>
+        new(ClientConsole.ExitCode.Done, TextOf(lines), json);
+
+    /// <summary>Makes an answer that is the content of a file.</summary>
+    public static CommandOutput Bytes(byte[] raw, object json) => Done([], json) with { Raw = raw };
+
+    /// <summary>Makes an answer of tables and lines, from top to bottom.</summary>
+    public static CommandOutput Drawn(ConsoleIo io, IEnumerable<IRenderable> parts, object json) =>
+        new(ClientConsole.ExitCode.Done, Screen.Draw(io, parts), [json]) { IsDrawn = true };
+
+    /// <summary>Makes an error: <c>{"error": {"code", "message", ...}}</c>.</summary>
+    /// <param name="code">The code for programs, as in the HTTP API.</param>
+    /// <param name="json">More members of the error.</param>
+    public static CommandOutput Error(int exitCode, string code, string message, params object[] json)
+    {
+        var error = ConsoleJson.Merge([new { code, message }, .. json]);
+        return new(exitCode, TerminalWriter.EscapeLine(message), [new { error }]) { IsError = true };
+    }
+
+    /// <summary>Makes an error of several lines, each of which is escaped.</summary>
+    public static CommandOutput Error(int exitCode, string code, IEnumerable<string> lines) =>
+        Error(exitCode, code, string.Join('\n', lines)) with
+        {
+            Text = TextOf(lines),
+        };
+
+    /// <summary>The same with one more line for people.</summary>
+    public CommandOutput WithLine(string line) => this with { Text = $"{Text}\n{TerminalWriter.EscapeLine(line)}" };
+
+    /// <summary>Writes answers and all JSON to standard output, and failures to standard error.</summary>
+    public async Task WriteAsync(ConsoleIo io, bool asJson)
+    {
+        if (IsWritten)
+            return;
+        if (asJson)
+        {
+            await io.Output.WriteLineAsync(Json.ToJsonString(ConsoleJson.Indented));
+        }
+        else if (Raw is { } raw)
+        {
+            if (io.WritesTerminal)
+            {
+                Show(io, raw.Span);
+                return;
+            }
+
+            await using var output = io.OutputBytes();
+            await output.WriteAsync(raw);
+        }
+        else if (Text.Length > 0)
+        {
+            var (writer, columns) =
+                ExitCode == ClientConsole.ExitCode.Done ? (io.Output, io.Columns) : (io.Errors, io.ErrorColumns);
+            var isRed = IsError && io.ReportsToTerminal && io.WantsColour;
+            if (isRed)
+                await writer.Unescaped.WriteAsync("\e[31m");
+            await (IsDrawn ? writer.Unescaped.WriteAsync(Text) : writer.WriteAsync(Screen.Wrap(Text, columns)));
+            if (isRed)
+                await writer.Unescaped.WriteAsync("\e[39m");
+            await writer.WriteLineAsync();
+        }
+    }
+
+    private static string TextOf(IEnumerable<string> lines) =>
+        string.Join('\n', lines.Select(TerminalWriter.EscapeLine));
+
+    /// <summary>
+    /// Shows bytes on a terminal, where they must be escaped like any text. If that changes them, a notice says how to
+    /// get them unchanged.
+    /// </summary>
+    private static void Show(ConsoleIo io, ReadOnlySpan<byte> bytes)
+    {
+        var text = TerminalWriter.Escape(Encoding.UTF8.GetString(bytes));
+        io.Output.Write(text);
+        if (bytes.SequenceEqual(Encoding.UTF8.GetBytes(text)))
+            return;
+        io.Errors.WriteLine(
+            "\nSome bytes are escaped, because they could control the terminal. Write to a file or a pipe to get them unchanged."
+        );
+    }
+}

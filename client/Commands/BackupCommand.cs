@@ -1,0 +1,124 @@
+using System.CommandLine;
+using OrleansPbft.ClientConsole.Backups;
+using OrleansPbft.Cryptography;
+
+namespace OrleansPbft.ClientConsole.Commands;
+
+/// <summary>backup: saves the state of a cluster, verifies it anywhere, and exports it.</summary>
+internal static class BackupCommand
+{
+    public static Command Create(CommandContext context)
+    {
+        var command = new Command("backup", "Save the certified state from your own silo, while everything runs.")
+        {
+            CreateVerify(context),
+            CreateExport(context),
+        };
+        var output = command.AddOption<FileInfo?>("--out", "file", "The new file.");
+        var allowsStale = command.AddFlag("--allow-stale", "Also save a state that may be behind the cluster.");
+        var member = new MemberOptions(context, command, signs: false);
+        return context.WithAction(command, async (parse, cancelled) =>
+        {
+            var file = parse.GetValue(output) ?? throw new UsageException("Name the new file with --out.");
+            var (summary, missingBatches) = await WriteNewAsync(file, async path =>
+            {
+                var (silo, mayBeStale) = (member.SiloOf(parse), parse.GetValue(allowsStale));
+                var missing = await BackupFiles.FetchAsync(silo, path, mayBeStale, context.Io, cancelled);
+                return (BackupFiles.Verify(path, context.Io), missing);
+            });
+            var staleness = missingBatches switch
+            {
+                0 => "It has everything that the cluster had executed when this command began.",
+                null => "It may be stale: the cluster does not answer, so nothing shows what it lacks.",
+                _ => $"It is stale: it lacks the cluster's last {missingBatches} batches.",
+            };
+            return Describe(summary, file, new { missingBatches }).WithLine($"{staleness} It is not encrypted.");
+        });
+    }
+
+    private static Command CreateVerify(CommandContext context)
+    {
+        var command = new Command("verify", "Check every signature and entry of a backup, without a network or key.");
+        var backup = AddBackup(command);
+        var cluster = command.AddOption<FileInfo?>(
+            "--cluster",
+            "file",
+            $"A {ConfigFolder.Cluster} that you trust. The backup must be of that cluster."
+        );
+        return context.WithAction(command, parse =>
+        {
+            var file = parse.GetRequiredValue(backup);
+            var summary = BackupFiles.Verify(file.FullName, context.Io);
+            var output = Describe(summary, file);
+            if (parse.GetValue(cluster) is not { } trusted)
+                return output.WithLine("It is valid. Compare the cluster's id with yours, or give --cluster.");
+            ClusterFile.Load(trusted.FullName).Newest(summary.Cluster); // refuses another history
+            return output.WithLine($"It is valid, and of the cluster in {trusted}.");
+        });
+    }
+
+    private static Command CreateExport(CommandContext context)
+    {
+        var command = new Command("export", "Write the data of a backup as JSON Lines.");
+        var backup = AddBackup(command);
+        var output = command.AddRequired<FileInfo>("--out", "file", "The new file.");
+        return context.WithAction(command, async (parse, _) =>
+        {
+            var file = parse.GetRequiredValue(output);
+            var summary = await WriteNewAsync(file, async path =>
+            {
+                await using var lines = BackupFiles.CreatePrivate(path);
+                return BackupFiles.Export(parse.GetRequiredValue(backup).FullName, lines, context.Io);
+            });
+            return Describe(summary, file);
+        });
+    }
+
+    /// <summary>Gives a file its name only when it is complete and verified.</summary>
+    private static async Task<T> WriteNewAsync<T>(FileInfo file, Func<string, Task<T>> write)
+    {
+        if (Path.Exists(file.FullName))
+            throw new IOException($"{file} exists already. Nothing is overwritten.");
+        var unfinished = $"{file.FullName}.{Guid.NewGuid():N}.new";
+        try
+        {
+            var result = await write(unfinished);
+            File.Move(unfinished, file.FullName);
+            FileSync.FlushDirectory(file.DirectoryName!);
+            return result;
+        }
+        finally
+        {
+            if (File.Exists(unfinished))
+                File.Delete(unfinished);
+        }
+    }
+
+    private static Argument<FileInfo> AddBackup(Command command) =>
+        command.AddArgument<FileInfo>("backup", "A file that 'backup' made.");
+
+    private static CommandOutput Describe(BackupSummary summary, FileInfo file, params object[] more)
+    {
+        var (cluster, epoch) = (summary.Cluster.Id, summary.Cluster.Current.Epoch);
+        var proof = summary.Signers is []
+            ? "with which that epoch began"
+            : $"signed by {string.Join(", ", summary.Signers)}";
+        var json = new
+        {
+            file = file.FullName,
+            cluster,
+            epoch,
+            summary.Id.Sequence,
+            summary.Id.Digest,
+            summary.Time,
+            summary.Entries,
+        };
+        return CommandOutput.Done(
+            [
+                $"{file}: {summary.Entries} entries of the cluster {cluster}",
+                $"  the state at {summary.Id.Sequence} in epoch {epoch}, {summary.Time:u}, {proof}",
+            ],
+            [json, .. more]
+        );
+    }
+}

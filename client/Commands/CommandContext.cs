@@ -1,0 +1,123 @@
+using System.CommandLine;
+using OrleansPbft.Client;
+
+namespace OrleansPbft.ClientConsole.Commands;
+
+/// <summary>Gives commands the session and the console, and runs them all in the same way.</summary>
+internal sealed class CommandContext(ConsoleSession session, ConsoleIo io)
+{
+    private static readonly TimeSpan CompletionTimeout = TimeSpan.FromSeconds(1);
+
+    // The WaitNotice of the running command, and the source that cancels it.
+    private Task _notice = Task.CompletedTask;
+    private CancellationTokenSource? _answering;
+
+    public GlobalOptions Options { get; } = new();
+
+    public ReceiptOption Receipt { get; } = new();
+
+    public ConsoleIo Io => io;
+
+    /// <summary>Keys and replicas that were seen so far.</summary>
+    public SeenNames Seen { get; } = new();
+
+    /// <summary>Connects to the cluster that the command line names, and starts the <see cref="WaitNotice"/>.</summary>
+    public async Task<PbftClient> ConnectAsync(ParseResult parse, CancellationToken cancellationToken)
+    {
+        var target = Options.TargetOf(parse);
+        var client = await session.ConnectAsync(target, Options.TimeoutOf(parse), cancellationToken);
+        _notice = WaitNotice.ShowAsync(target, io, _answering?.Token ?? default);
+        Seen.Replicas = client.Cluster.Cluster.Replicas;
+        return client;
+    }
+
+    /// <summary>
+    /// The replicated grains of the cluster, to complete words. The prompt asks for them when they are first needed.
+    /// </summary>
+    public IEnumerable<GrainContract> KnownGrains()
+    {
+        // The prompt completes words while it reads a line, and cannot await. It waits for a second at most.
+        if (Seen.Grains is null && Options.OfPrompt is { } prompt)
+            Seen.Grains = Task.Run(() => FetchAsync(prompt)).GetAwaiter().GetResult();
+        return Seen.Grains ?? [];
+
+        async Task<GrainContract[]?> FetchAsync(ParseResult parse)
+        {
+            using var completion = new CancellationTokenSource(CompletionTimeout);
+            try
+            {
+                var (target, timeout) = (Options.TargetOf(parse), Options.TimeoutOf(parse));
+                var client = await session.ConnectAsync(target, timeout, completion.Token);
+                return client.Cluster.Services.Contains(GrainCall.Service)
+                    ? await new GrainClient(client).DescribeAsync(completion.Token)
+                    : [];
+            }
+            catch (Exception failure) when (Failures.Describe(failure) is not null) // the next command reports it
+            {
+                return null;
+            }
+        }
+    }
+
+    /// <summary>Gets a client for the key-value store of that cluster.</summary>
+    public async Task<KeyValueClient> ConnectToStoreAsync(ParseResult parse, CancellationToken cancellationToken) =>
+        new(Receipt.Track(await ConnectAsync(parse, cancellationToken), parse));
+
+    /// <summary>Gets a client for the replicated grains of that cluster.</summary>
+    /// <exception cref="UsageException">It has none.</exception>
+    public async Task<GrainClient> ConnectToGrainsAsync(ParseResult parse, CancellationToken cancellationToken)
+    {
+        var client = await ConnectAsync(parse, cancellationToken);
+        return client.Cluster.Services.Contains(GrainCall.Service)
+            ? new(client)
+            : throw new UsageException("This cluster has no replicated grains. See docs/guides/grains.md.");
+    }
+
+    /// <summary>Ends the <see cref="WaitNotice"/>, for a command that continues after its first answer.</summary>
+    public Task OnAnsweredAsync() => _answering?.CancelAsync() ?? Task.CompletedTask;
+
+    /// <summary>Sets the action of a command, and returns it. The output or exception gives the exit code.</summary>
+    public Command WithAction(Command command, Func<ParseResult, CancellationToken, Task<CommandOutput>> run)
+    {
+        command.SetAction(async (parse, cancellationToken) =>
+        {
+            var output = await RunAsync(run, parse, cancellationToken);
+            output = await Receipt.CompleteAsync(output, parse, cancellationToken);
+            await output.WriteAsync(io, Options.IsJson(parse));
+            return output.ExitCode;
+        });
+        return command;
+    }
+
+    /// <summary>The same for an action that does not wait.</summary>
+    public Command WithAction(Command command, Func<ParseResult, CommandOutput> run) =>
+        WithAction(command, (parse, _) => Task.FromResult(run(parse)));
+
+    private async Task<CommandOutput> RunAsync(
+        Func<ParseResult, CancellationToken, Task<CommandOutput>> run,
+        ParseResult parse,
+        CancellationToken cancellationToken
+    )
+    {
+        using var answered = new CancellationTokenSource();
+        _answering = answered;
+        try
+        {
+            return await run(parse, cancellationToken);
+        }
+        catch (Exception failure)
+        {
+            if (failure is PbftConnectionException)
+                await session.DisconnectAsync(); // the next command connects again
+            if (Failures.Describe(failure) is { } result)
+                return result;
+            throw;
+        }
+        finally
+        {
+            await answered.CancelAsync();
+            await _notice;
+            _answering = null;
+        }
+    }
+}

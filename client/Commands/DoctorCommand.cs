@@ -1,0 +1,46 @@
+using System.CommandLine;
+using OrleansPbft.Client;
+
+namespace OrleansPbft.ClientConsole.Commands;
+
+/// <summary>doctor: names what is wrong with a cluster, and what to do about it.</summary>
+internal static class DoctorCommand
+{
+    public static Command Create(CommandContext context) =>
+        context.WithAction(new("doctor", "Name what is wrong, and the remedy."), async (parse, cancelled) =>
+        {
+            var target = context.Options.TargetOf(parse);
+            using var keys = target.Folder is null ? null : target.CreateKeys();
+            return Describe(await target.FetchStatusAsync(keys, cancelled));
+        });
+
+    public static CommandOutput Describe(StatusDocument status)
+    {
+        var findings = Doctor.Examine(status);
+        var (verdict, exitCode) =
+            findings.Count == 0 ? ("healthy", ExitCode.Done)
+            : findings.Exists(static one => one.IsError) ? ("unhealthy", ExitCode.Failure)
+            : ("degraded", ExitCode.Degraded);
+        var lines = findings
+            .SelectMany(static one => new[] { $"{SeverityOf(one)} ({one.Code}): {one.Cause}", $"  {one.Remedy}" })
+            .DefaultIfEmpty("Nothing needs attention.")
+            .Append(StatusView.Summarize(status));
+        var json = new
+        {
+            status = verdict,
+            status.FaultTolerance,
+            status.SafeToStop,
+            findings = findings.Select(static one => new
+            {
+                severity = SeverityOf(one),
+                one.Code,
+                one.Replica,
+                one.Cause,
+                one.Remedy,
+            }),
+        };
+        return CommandOutput.Done(lines, json) with { ExitCode = exitCode };
+    }
+
+    private static string SeverityOf(Finding finding) => finding.IsError ? "error" : "warning";
+}

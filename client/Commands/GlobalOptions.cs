@@ -1,0 +1,103 @@
+using System.CommandLine;
+using OrleansPbft.Client;
+
+namespace OrleansPbft.ClientConsole.Commands;
+
+/// <summary>The options that every command has.</summary>
+internal sealed class GlobalOptions
+{
+    private const int DefaultTimeoutSeconds = 10;
+
+    private readonly Option<bool> _json = Create<bool>("--json", null, "Answer in JSON, errors included.");
+    private readonly Option<string?> _endpoint = Create<string?>(
+        "--endpoint",
+        "url",
+        "The silo's address, or several of one Orleans cluster, with commas. By default Pbft:Client:Endpoint in the environment or in appsettings.json."
+    );
+    private readonly Option<string?> _config = Create<string?>(
+        "--config",
+        "folder",
+        "Connect to all replicas of a federation, with a client's folder that 'keys init' made. By default Pbft:Client:Config."
+    );
+    private readonly Option<string?> _key = Create<string?>(
+        "--key",
+        "file",
+        "The file with the client's key, which is created if it is missing. By default the key in the --config folder, or else a new key."
+    );
+    private readonly Option<double?> _timeout = Create<double?>(
+        "--timeout",
+        "seconds",
+        $"How long to wait for f + 1 equal answers. By default {DefaultTimeoutSeconds}."
+    );
+
+    /// <summary>The command line that opened the prompt, if any. Its options apply to every line.</summary>
+    public ParseResult? OfPrompt { get; set; }
+
+    public void AddTo(Command root)
+    {
+        foreach (var option in (Option[])[_json, _endpoint, _config, _key, _timeout])
+            root.Add(option);
+    }
+
+    /// <summary>Whether to answer in JSON.</summary>
+    public bool IsJson(ParseResult parse) => ValueOf(parse, _json);
+
+    /// <summary>Gets the cluster that the command line or the settings name, and the key file to use there.</summary>
+    /// <exception cref="UsageException">There are both an address and a folder, or the address is invalid.</exception>
+    public ClusterTarget TargetOf(ParseResult parse) => ClusterOf(parse) with { KeyPath = ValueOf(parse, _key) };
+
+    private ClusterTarget ClusterOf(ParseResult parse)
+    {
+        var (endpoint, folder) = (ValueOf(parse, _endpoint), ValueOf(parse, _config));
+        if (endpoint is not null && folder is not null)
+            throw new UsageException(
+                "--endpoint connects to one silo, and --config to all replicas of a federation. Give only one of them."
+            );
+        if (endpoint is null && folder is null)
+        {
+            var settings = new ConsoleSettings();
+            (endpoint, folder) = (settings.Endpoint, settings.Folder);
+        }
+
+        return folder is not null
+            ? ClusterTarget.Federation(folder)
+            : ClusterTarget.Silo([.. endpoint!.Split(',', StringSplitOptions.TrimEntries).Select(AddressOf)]);
+    }
+
+    /// <summary>Gets the silo's address, for commands that need a single silo.</summary>
+    /// <exception cref="UsageException">The address is invalid, or there is a federation instead.</exception>
+    public Uri EndpointOf(ParseResult parse) =>
+        TargetOf(parse).Endpoint
+        ?? throw new UsageException(
+            "This works only with a single silo, for its operator. Give --endpoint http://127.0.0.1:5080 instead of --config."
+        );
+
+    /// <summary>How long a request may take.</summary>
+    /// <exception cref="UsageException">The time is out of range.</exception>
+    public TimeSpan TimeoutOf(ParseResult parse)
+    {
+        var seconds = ValueOf(parse, _timeout) ?? DefaultTimeoutSeconds;
+        return seconds is > 0 and <= 3600
+            ? TimeSpan.FromSeconds(seconds)
+            : throw new UsageException($"--timeout must be above 0 and at most 3600 seconds, but is {seconds}.");
+    }
+
+    /// <summary>Reads the address of a silo.</summary>
+    /// <exception cref="UsageException">The text is not an address.</exception>
+    public static Uri AddressOf(string text) =>
+        Uri.TryCreate(text, UriKind.Absolute, out var uri)
+        && (uri.Scheme == Uri.UriSchemeHttp || uri.Scheme == Uri.UriSchemeHttps)
+            ? uri
+            : throw new UsageException($"'{text}' is not the address of a silo. Write it as http://127.0.0.1:5080.");
+
+    private static Option<T> Create<T>(string name, string? valueName, string description) =>
+        new(name) { Description = description, HelpName = valueName, Recursive = true };
+
+    /// <summary>Reads an option from this line, or else from the prompt's command line.</summary>
+    private T? ValueOf<T>(ParseResult parse, Option<T> option)
+    {
+        if (parse.GetResult(option) is { Implicit: false } given && !given.Errors.Any())
+            return parse.GetValue(option);
+        return OfPrompt is null ? default : OfPrompt.GetValue(option);
+    }
+}

@@ -1,0 +1,113 @@
+using System.CommandLine;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using OrleansPbft.Client;
+using OrleansPbft.Exporters;
+
+namespace OrleansPbft.ClientConsole.Commands;
+
+/// <summary>grains: reads the keys, states and events of replicated grains, as far as their classes allow it.</summary>
+internal static class GrainsCommand
+{
+    public static Command Create(CommandContext context) =>
+        new("grains", "Read the keys, states and events of grains; give clients roles.")
+        {
+            CreateKeys(context),
+            CreateState(context),
+            CreateWatch(context),
+            RolesCommand.Create(context),
+        };
+
+    private static Command CreateKeys(CommandContext context)
+    {
+        var command = new Command("keys", "List the grains of a type that exist.");
+        var grain = AddGrain(command, context);
+        var after = command.AddOption<string?>("--after", "key", "Begin after this key.");
+        var limit = command.AddOption("--limit", "number", "How many keys at most, up to 1000.", 100);
+        return context.WithAction(command, async (parse, cancelled) =>
+        {
+            var grains = await context.ConnectToGrainsAsync(parse, cancelled);
+            var page = await grains.ReadAsync<KeyPage>(
+                GrainCall.ListKeys(parse.GetRequiredValue(grain), parse.GetValue(after), parse.GetValue(limit)),
+                cancelled
+            );
+            string[] end =
+                page.Next is not null ? [$"  There are more: --after {page.Next}"]
+                : page.Keys.Count == 0 ? ["There are none."]
+                : [];
+            var json = JsonSerializer.SerializeToElement(page, GrainClient.Json);
+            return CommandOutput.Done([.. page.Keys, .. end], json);
+        });
+    }
+
+    private static Command CreateState(CommandContext context)
+    {
+        var command = new Command("state", "Show what is stored for a grain.");
+        var grain = AddGrain(command, context);
+        var key = command.AddArgument<string>("key", "The grain's key.");
+        return context.WithAction(command, async (parse, cancelled) =>
+        {
+            var grains = await context.ConnectToGrainsAsync(parse, cancelled);
+            var state = await grains.ReadAsync<JsonObject?>(
+                GrainCall.GetState(parse.GetRequiredValue(grain), parse.GetRequiredValue(key)),
+                cancelled
+            );
+            return state is null
+                ? CommandOutput.Error(ExitCode.NotFound, "not-found", "Nothing is stored for this grain.")
+                : CommandOutput.Done([JsonSerializer.Serialize(state, ConsoleJson.OneLine)], new { state });
+        });
+    }
+
+    private static Command CreateWatch(CommandContext context)
+    {
+        var command = new Command("watch", "Show the events of a grain type, until Ctrl-C.");
+        var grain = AddGrain(command, context);
+        var key = command.AddOptionalArgument<string>("key", "Only the events of this grain.");
+        var after = command.AddOption<string?>(
+            "--after",
+            "position",
+            "Begin after this event, such as 128.3.0. By default with the oldest that is kept."
+        );
+        var once = command.AddFlag("--no-follow", "End after the events that there are now.");
+        return context.WithAction(command, async (parse, cancelled) =>
+        {
+            EventPosition? position =
+                parse.GetValue(after) is not { } text ? null
+                : EventPosition.TryParse(text, out var parsed) ? parsed
+                : throw new UsageException("--after must be the position of an event, such as 128.3.0.");
+            var grains = await context.ConnectToGrainsAsync(parse, cancelled);
+            try
+            {
+                var pages = grains.WatchAsync(parse.GetRequiredValue(grain), parse.GetValue(key), position, cancelled);
+                await foreach (var page in pages)
+                {
+                    await context.OnAnsweredAsync();
+                    foreach (var published in page.Events)
+                        await context.Io.Output.WriteLineAsync(
+                            context.Options.IsJson(parse)
+                                ? JsonSerializer.Serialize(published, GrainClient.Json)
+                                : LineOf(published)
+                        );
+                    if (parse.GetValue(once) && !page.HasMore)
+                        break;
+                }
+            }
+            catch (OperationCanceledException) when (cancelled.IsCancellationRequested) // Ctrl-C is how it ends
+            { }
+
+            return CommandOutput.Written(ExitCode.Done);
+        });
+    }
+
+    private static string LineOf(GrainEventDocument published) =>
+        TerminalWriter.EscapeLine(
+            $"{published.Position}  {published.Time:HH:mm:ss}  {published.Key}  {published.Name} {JsonSerializer.Serialize(published.Data, ConsoleJson.OneLine)}"
+        );
+
+    private static Argument<string> AddGrain(Command command, CommandContext context)
+    {
+        var grain = command.AddArgument<string>("grain", "The grain type, such as Account.");
+        grain.CompletionSources.Add(_ => context.KnownGrains().Select(static one => one.Name));
+        return grain;
+    }
+}

@@ -1,0 +1,303 @@
+using System.CommandLine;
+using OrleansPbft.Client;
+using OrleansPbft.ClientConsole.Keys;
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ClientConsole.Commands;
+
+/// <summary>keys: makes and shows the keys and files of a federation.</summary>
+internal static class KeysCommand
+{
+    private const int DefaultHttpPort = 5080;
+
+    public static Command Create(CommandContext context) =>
+        new("keys", "Make and show keys and founding documents; allow clients.")
+        {
+            CreateInit(context),
+            CreateMember(context),
+            CreateAssemble(context),
+            CreateSign(context),
+            CreateClient(context),
+            CreateId(context),
+            CreateShow(context),
+            CreateAllow(context),
+            CreateRemove(context),
+            CreateList(context),
+        };
+
+    private static Command CreateInit(CommandContext context)
+    {
+        var command = new Command("init", "Make all keys and files of a federation at once, for a trial.");
+        var output = command.AddRequired<DirectoryInfo>("--out", "folder", "The new folder for all files.");
+        var addresses = command.AddOption<string[]>(
+            "--address",
+            "host:port",
+            "The address of a replica. Give it once for each replica, in the order of their ids."
+        );
+        var host = command.AddOption("--host", "host", "The host of all replicas, without --address.", "127.0.0.1");
+        var client = command.AddOption("--client", "name", "The name of the first client.", "client");
+        var (replicas, port, httpPort) = AddLayout(command);
+        var founding = new FoundingOptions(command);
+        return context.WithAction(command, parse =>
+        {
+            var all = AddressesOf(
+                parse.GetValue(replicas),
+                parse.GetValue(addresses) ?? [],
+                parse.GetRequiredValue(host),
+                parse.GetValue(port)
+            );
+            var (root, name) = (parse.GetRequiredValue(output), RequireName(parse.GetRequiredValue(client)));
+            if (name.StartsWith("replica-", StringComparison.Ordinal))
+                throw new UsageException(
+                    "The first client cannot have the name of a replica. Give --client another name."
+                );
+            return FederationGenerator.MakeAll(root, all, parse.GetValue(httpPort), name, (members, clients) =>
+                founding.Found(parse, members, clients)
+            );
+        });
+    }
+
+    private static Command CreateMember(CommandContext context)
+    {
+        var command = new Command(
+            "member",
+            "Make your organisation's keys, and the public file with which it founds or joins a cluster."
+        );
+        var name = command.AddRequired<string>("--name", "name", "The name of your organisation in the cluster.");
+        var address = command.AddRequired<string>("--address", "host:port", "Where the others reach your silo.");
+        var httpPort = command.AddOption("--http-port", "port", "The port of the silo's HTTP API.", DefaultHttpPort);
+        var (output, cluster) = AddNewFolder(command);
+        return context.WithAction(command, parse =>
+        {
+            var (member, port) = (RequireName(parse.GetRequiredValue(name)), parse.GetValue(httpPort));
+            if (port is < 1 or > 65_535)
+                throw new UsageException($"--http-port must be 1 to 65535, but is {port}.");
+            var file = parse.GetValue(cluster) is { } path ? ClusterFile.Load(path.FullName) : null;
+            var folder = parse.GetValue(output) ?? new(member);
+            return FederationGenerator.MakeMember(folder, member, AddressOf(parse.GetValue(address)!), port, file);
+        });
+    }
+
+    private static Command CreateAssemble(CommandContext context)
+    {
+        var command = new Command("assemble", "Make a founding document of the founders' public files.");
+        var members = command.AddArgument<FileInfo[]>("members", $"The {ConfigFolder.Member} of each founder.");
+        var output = command.AddOption("--out", "file", "The new file.", new FileInfo(ConfigFolder.Cluster));
+        var clients = AddClients(command, "--client");
+        var founding = new FoundingOptions(command);
+        return context.WithAction(command, parse =>
+        {
+            var founders = Array.ConvertAll(parse.GetValue(members)!, static one => MemberFile.Load(one.FullName));
+            var file = founding.Found(parse, founders, ClientsOf(parse, clients));
+            var path = parse.GetRequiredValue(output);
+            KeyFolder.WritePublic(path.FullName, file.ToJson());
+            return CommandOutput
+                .Done(KeyDescription.LinesOf(file), KeyDescription.JsonOf(file))
+                .WithLine($"Send {path} to the founders. Each checks it with 'keys show', and runs 'keys sign'.");
+        });
+    }
+
+    private static Command CreateSign(CommandContext context)
+    {
+        var command = new Command("sign", "Sign a founding document for your organisation.");
+        var copies = command.AddArgument<FileInfo[]>(
+            "document",
+            "The founding document, which gets the signature. Further copies add the signatures that they have."
+        );
+        copies.Arity = ArgumentArity.OneOrMore;
+        var member = new MemberOptions(context, command);
+        return context.WithAction(command, parse =>
+            FederationGenerator.Sign(parse.GetRequiredValue(copies), member.FolderOf(parse), member.AdminKeyOf(parse))
+        );
+    }
+
+    /// <summary>Adds the options for the number of replicas and their ports.</summary>
+    internal static (Option<int> Replicas, Option<int> Port, Option<int> HttpPort) AddLayout(Command command) =>
+        (
+            command.AddOption("--replicas", "number", "n: how many organisations have a replica.", 4),
+            command.AddOption("--port", "port", "The first replica's port. The others get the next ones.", 7000),
+            command.AddOption("--http-port", "port", "The same for the HTTP APIs, on loopback.", DefaultHttpPort)
+        );
+
+    /// <summary>Adds an option that names clients of the configuration.</summary>
+    internal static Option<string[]> AddClients(Command command, string name) =>
+        command.AddOption<string[]>(
+            name,
+            "client",
+            "A client that may always use the cluster and allow others: its folder, or the line that 'keys client' printed, in quotes."
+        );
+
+    internal static ListedClient[] ClientsOf(ParseResult parse, Option<string[]> option) =>
+        [.. (parse.GetValue(option) ?? []).Select(static one => ClientOf([one]))];
+
+    /// <exception cref="UsageException">It is not an address.</exception>
+    internal static ReplicaAddress AddressOf(string text) =>
+        ReplicaAddress.TryParse(text, out var read)
+            ? read
+            : throw new UsageException($"'{text}' is not the address of a replica. Write it as example.org:7000.");
+
+    internal static ReplicaAddress[] AddressesOf(int replicas, string[] addresses, string host, int port)
+    {
+        if (replicas is not (1 or (>= 4 and <= ClusterSize.MaxReplicas)))
+            throw new UsageException(
+                $"A cluster has 4 to {ClusterSize.MaxReplicas} replicas, or 1 for development, but not {replicas}."
+            );
+        if (addresses.Length > 0 && addresses.Length != replicas)
+        {
+            throw new UsageException(
+                $"Give --address once for each of the {replicas} replicas, in the order of their ids, or not at all. It was given {addresses.Length} times."
+            );
+        }
+
+        if (addresses.Length > 0)
+            return Array.ConvertAll(addresses, AddressOf);
+        var server = host.Contains(':', StringComparison.Ordinal) ? $"[{host}]" : host;
+        return [.. Enumerable.Range(port, replicas).Select(one => AddressOf($"{server}:{one}"))];
+    }
+
+    private static Command CreateClient(CommandContext context)
+    {
+        var command = new Command("client", "Make a client's key, and print the line with which others allow it.");
+        var name = command.AddRequired<string>("--name", "name", "The name of the client.");
+        var (output, cluster) = AddNewFolder(command);
+        return context.WithAction(command, parse =>
+        {
+            var client = RequireName(parse.GetRequiredValue(name));
+            var file = parse.GetValue(cluster) is { } path ? ClusterFile.Load(path.FullName) : null;
+            return FederationGenerator.MakeClient(parse.GetValue(output) ?? new(client), client, file);
+        });
+    }
+
+    private static Command CreateId(CommandContext context)
+    {
+        var command = new Command("id", "Print the client id of a key file. The file is created if it is missing.");
+        var file = command.AddArgument<string>("file", "The file with the client's key, as for --key.");
+        return context.WithAction(command, parse =>
+        {
+            var path = parse.GetRequiredValue(file);
+            using var key = KeyFile.LoadOrCreate(path);
+            var json = new { file = Path.GetFullPath(path), client = key.ClientId, publicKey = $"{key.PublicKey}" };
+            return CommandOutput.Done([$"{key.ClientId}"], json);
+        });
+    }
+
+    private static Command CreateAllow(CommandContext context)
+    {
+        var command = new Command("allow", "Let a client use the cluster, at all replicas at once.");
+        var words = command.AddArgument<string[]>(
+            "client",
+            "The client's folder, its key file, or the line that 'keys client' printed."
+        );
+        return context.WithAction(command, async (parse, cancelled) =>
+        {
+            var client = ClientOf(parse.GetValue(words)!);
+            await ChangeAsync(context, parse, new AllowClient($"{client.Key.ClientId}", client.Name), cancelled);
+            var json = new { client = client.Key.ClientId, client.Name };
+            return CommandOutput.Done([$"{client.Name} may use the cluster"], json);
+        });
+    }
+
+    private static Command CreateRemove(CommandContext context)
+    {
+        var command = new Command("remove", "Let a client use the cluster no longer.");
+        var id = command.AddArgument<string>("client", "The client's id or name, as 'keys list' shows them.");
+        return context.WithAction(command, async (parse, cancelled) =>
+        {
+            var client = parse.GetRequiredValue(id);
+            var all = await ReadAllAsync(ListOf(await context.ConnectAsync(parse, cancelled)), cancelled);
+            var found = all.FindAll(one => one.Client == client || one.Name == client) switch
+            {
+                [] => throw new UsageException($"There is no client {client} on the list."),
+                [var only] => only,
+                _ => throw new UsageException($"There are several clients {client}. Give the id of one."),
+            };
+            await ChangeAsync(context, parse, new RemoveClient(found.Client), cancelled);
+            var json = new { found.Client, found.Name };
+            return CommandOutput.Done([$"{found.Name} may no longer use the cluster"], json);
+        });
+    }
+
+    private static Command CreateList(CommandContext context) =>
+        context.WithAction(new("list", "Show the clients that may use the cluster."), async (parse, cancelled) =>
+        {
+            var clients = await ReadAllAsync(ListOf(await context.ConnectAsync(parse, cancelled)), cancelled);
+            return CommandOutput.Done(clients.Select(LineOf), new { clients });
+
+            string LineOf(ListedEntry one) =>
+                one.MayChange
+                    ? $"{one.Client}  {one.Name}, may allow others"
+                    : $"{one.Client}  {one.Name}, allowed by {clients.Find(other => other.Client == one.By)?.Name}";
+        });
+
+    private static async Task<List<ListedEntry>> ReadAllAsync(
+        ClientListClient list,
+        CancellationToken cancelled
+    )
+    {
+        var all = new List<ListedEntry>();
+        ListedEntry[] more;
+        do
+        {
+            more = await list.ListAsync(all.LastOrDefault()?.Client ?? "", cancelled);
+            all.AddRange(more);
+        } while (more.Length > 0);
+        return all;
+    }
+
+    private static async Task<ListedEntry[]> ChangeAsync(
+        CommandContext context,
+        ParseResult parse,
+        ClientCommand change,
+        CancellationToken cancelled
+    ) => await ListOf(await context.ConnectAsync(parse, cancelled)).ChangeAsync(change, cancelled);
+
+    private static ClientListClient ListOf(PbftClient client) =>
+        client.Cluster.Services.Contains(IClientList.ServiceName)
+            ? new(client)
+            : throw new UsageException("This cluster serves every client that has a key, so it has no list.");
+
+    /// <summary>Reads a client's folder, its key file, or the line that 'keys client' printed.</summary>
+    internal static ListedClient ClientOf(string[] words)
+    {
+        if (words is [var folder] && Directory.Exists(folder))
+        {
+            using var key = KeyFile.Load(Path.Combine(folder, ConfigFolder.ClientKey));
+            return new(key.PublicKey, RequireName(new DirectoryInfo(folder).Name));
+        }
+
+        if (words is [var file] && File.Exists(file))
+        {
+            using var key = KeyFile.Load(file);
+            return new(key.PublicKey, RequireName(Path.GetFileNameWithoutExtension(file)));
+        }
+
+        return ClientList.TryParse(string.Join(' ', words), out var clients, out _) && clients is [var client]
+            ? client
+            : throw new UsageException(
+                $"'{string.Join(' ', words)}' is neither a client's folder, nor a key file, nor a line that 'keys client' printed. "
+                    + "Make a client with: keys client --name alice"
+            );
+    }
+
+    private static Command CreateShow(CommandContext context)
+    {
+        var command = new Command("show", "Describe a file and show its fingerprints. Private keys are never shown.");
+        var path = command.AddArgument<string>("path", "A file of a federation, or a folder.");
+        return context.WithAction(command, parse => KeyDescription.Describe(parse.GetRequiredValue(path)));
+    }
+
+    private static (Option<DirectoryInfo?> Output, Option<FileInfo?> Cluster) AddNewFolder(Command command) =>
+        (
+            command.AddOption<DirectoryInfo?>("--out", "folder", "The new folder. By default it is called as --name."),
+            command.AddOption<FileInfo?>("--cluster", "file", $"A {ConfigFolder.Cluster} to copy into the folder.")
+        );
+
+    private static string RequireName(string name) =>
+        IClientList.IsName(name)
+            ? name
+            : throw new UsageException(
+                $"'{name}' cannot be a name. Use 1 to 64 letters, digits, dots, dashes and underscores."
+            );
+}

@@ -1,0 +1,223 @@
+using System.CommandLine;
+using OrleansPbft.Client;
+using OrleansPbft.ClientConsole.Keys;
+using OrleansPbft.Core;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Journal;
+using OrleansPbft.Journal.Storage;
+
+namespace OrleansPbft.ClientConsole.Commands;
+
+/// <summary>members: shows the members and the past epochs, and proposes changes of members and keys.</summary>
+internal static class MembersCommand
+{
+    /// <summary>The keys of a member.</summary>
+    private enum KeyKind
+    {
+        Voting,
+        Identity,
+        Admin,
+    }
+
+    public static Command Create(CommandContext context)
+    {
+        var command = new Command("members", "Show the members; propose and approve changes.")
+        {
+            CreateAdd(context),
+            CreateRemove(context),
+            CreateReplace(context),
+            CreateMove(context),
+            ProposalCommands.CreatePropose(context),
+            ProposalCommands.CreateList(context),
+            ProposalCommands.CreateApprove(context),
+            ProposalCommands.CreateWithdraw(context),
+            CreateRotate(context),
+            CreateDeclareLost(context),
+            CreateHistory(context),
+        };
+        return context.WithAction(command, async (parse, cancelled) =>
+        {
+            var (_, current) = await MemberOptions.ConnectAsync(context, parse, cancelled);
+            var document = MembersDocument.Of(current, [], history: null);
+            return CommandOutput.Done(
+                [
+                    $"cluster {document.ClusterId}, epoch {document.Epoch}: {document.Members.Length} members, of which {document.Quorum} must approve a change",
+                    .. current.Members.SelectMany(KeyDescription.LinesOf),
+                    .. document.Settings.Select(static one => $"{one.Key} = {one.Value}"),
+                ],
+                new { document.ClusterId, document.Epoch, document.Quorum, document.Members, document.Settings }
+            );
+        });
+    }
+
+    private static Command CreateAdd(CommandContext context)
+    {
+        var command = new Command("add", "Propose a new member.");
+        var file = AddFile(command);
+        return new MemberOptions(context, command).WithProposal(
+            (draft, parse) => draft.Add(MemberFile.Load(parse.GetRequiredValue(file).FullName))
+        );
+    }
+
+    private static Command CreateRemove(CommandContext context)
+    {
+        var command = new Command("remove", "Propose to remove a member.");
+        var name = AddName(command);
+        return new MemberOptions(context, command).WithProposal((draft, parse) => draft.Remove(parse.GetValue(name)!));
+    }
+
+    private static Command CreateReplace(CommandContext context)
+    {
+        var command = new Command("replace", "Propose a new member in place of one.");
+        var (name, file) = (AddName(command), AddFile(command));
+        return new MemberOptions(context, command).WithProposal((draft, parse) =>
+        {
+            draft.Add(MemberFile.Load(parse.GetRequiredValue(file).FullName));
+            draft.Remove(parse.GetRequiredValue(name));
+        });
+    }
+
+    private static Command CreateMove(CommandContext context)
+    {
+        var command = new Command("move", "Propose another address for a member.");
+        var name = AddName(command);
+        var address = command.AddArgument<string>("address", "Its new address, as host:port.");
+        return new MemberOptions(context, command).WithProposal((draft, parse) =>
+        {
+            var member = draft.Require(parse.GetRequiredValue(name));
+            draft.Set((member with { Address = KeysCommand.AddressOf(parse.GetRequiredValue(address)) }).Settings);
+        });
+    }
+
+    private static Argument<string> AddName(Command command) =>
+        command.AddArgument<string>("member", "The member's name.");
+
+    private static Argument<FileInfo> AddFile(Command command) =>
+        command.AddArgument<FileInfo>("file", $"The new member's {ConfigFolder.Member}.");
+
+    private static Command CreateRotate(CommandContext context)
+    {
+        var command = new Command("rotate", "Replace a key of your member. Run it where that key is.");
+        var kind = command.AddArgument<KeyKind>("key", "voting, identity or admin. Only the first needs no approval.");
+        var member = new MemberOptions(context, command);
+        return context.WithAction(command, async (parse, cancelled) =>
+        {
+            if (parse.GetValue(kind) != KeyKind.Voting)
+                return await member.ProposeAsync(parse, Rotate, cancelled);
+            var silo = member.SiloOf(parse);
+            var key = await member.RenewVotingKeyAsync(
+                parse,
+                async self =>
+                {
+                    var path = $"{MemberPaths.VotingKey}?replaces={self.VotingKey.Fingerprint}";
+                    var answer = await SiloHttp.AskAsync(HttpMethod.Post, silo, path, null, cancelled);
+                    return SiloHttp.Read(answer, EpochJson.Default.ProvenKey, silo, path);
+                },
+                cancelled
+            );
+            return CommandOutput.Done(
+                [$"The voting key is {key} from the next epoch on, which begins now. The silo erases the old one."],
+                new { votingKey = key }
+            );
+        });
+
+        void Rotate(ProposalDraft draft, ParseResult parse)
+        {
+            if (parse.GetValue(kind) == KeyKind.Admin)
+                draft.Rotate(Setting.AdminKeyOf(draft.Proposer.Name), member.AdminKeyOf(parse));
+            else
+                draft.Rotate(
+                    Setting.IdentityKeyOf(draft.Proposer.Name),
+                    Path.Combine(member.FolderOf(parse), ConfigFolder.IdentityKey)
+                );
+        }
+    }
+
+    private static Command CreateDeclareLost(CommandContext context)
+    {
+        var command = new Command(
+            "declare-lost",
+            "Give up your member's journal for good, and make a new journal directory with a new voting key."
+        );
+        var journal = command.AddOption<string?>(
+            "--journal",
+            "directory",
+            "Where to make the new journal directory. By default where your folder's settings say."
+        );
+        var member = new MemberOptions(context, command);
+        return context.WithAction(command, async (parse, cancelled) =>
+        {
+            var storage = new DirectoryStorage(parse.GetValue(journal) ?? member.JournalDirectoryOf(parse));
+            MemberDirectory.RequireEmpty(storage);
+            var key = await member.RenewVotingKeyAsync(parse, CreateAsync, cancelled);
+            return CommandOutput.Done(
+                [
+                    $"The voting key is {key} from the next epoch on, which begins now. The old journal can never vote again.",
+                    $"Start the silo with {storage.Name}, and it fetches the state. If it runs elsewhere, move that directory there, and keep no copy.",
+                ],
+                new { votingKey = key, journal = storage.Name }
+            );
+
+            async Task<ProvenKey> CreateAsync(Member self)
+            {
+                await RequireStoppedAsync(context.Options.TargetOf(parse), self.Name, cancelled);
+                using var created = KeyPair.Create();
+                MemberDirectory.Create(storage, created);
+                return ProvenKey.Of(self.Name, created);
+            }
+        });
+    }
+
+    /// <summary>Refuses to replace a running replica's key. A federation authenticates its status.</summary>
+    private static async Task RequireStoppedAsync(ClusterTarget target, string member, CancellationToken cancelled)
+    {
+        StatusDocument status;
+        try
+        {
+            using var keys = target.CreateKeys();
+            status = await target.FetchStatusAsync(keys, cancelled);
+        }
+        catch (PbftRefusedException)
+        {
+            return; // in an Orleans cluster, another member's silo may refuse to show its status
+        }
+
+        var state = status.Replicas.FirstOrDefault(one => one.Member == member)?.State;
+        if (state is nameof(ReplicaCondition.Normal) or nameof(ReplicaCondition.ViewChanging))
+            throw new UsageException(
+                $"The replica of {member} is running, so it has its journal. Nothing was changed. To give that up anyway, stop its silo first. "
+                    + "For a new key only, run 'members rotate voting'."
+            );
+    }
+
+    private static Command CreateHistory(CommandContext context)
+    {
+        var command = new Command("history", "Show what began each of the last epochs.");
+        return context.WithAction(command, async (parse, cancelled) =>
+        {
+            var target = context.Options.TargetOf(parse);
+            var document = target.Endpoint is { } silo
+                ? SiloHttp.Read(
+                    await SiloHttp.AskAsync(HttpMethod.Get, silo, MembersDocument.Path, null, cancelled),
+                    MembersJson.Default.MembersDocument,
+                    silo,
+                    MembersDocument.Path
+                )
+                : Describe(await target.FetchHistoryAsync(cancelled));
+            var history = document.History.Reverse().ToArray();
+            return CommandOutput.Done(
+                history
+                    .SelectMany(static one =>
+                        one.Changes.Select(static line => $"  {line}")
+                            .Prepend(
+                                $"epoch {one.Epoch} from n{one.Sequence}, {one.Time:u}, signed by {string.Join(", ", one.Signers)}"
+                            )
+                    )
+                    .DefaultIfEmpty("Nothing has changed since the cluster was founded."),
+                new { epochs = history }
+            );
+        });
+
+        static MembersDocument Describe(ClusterFile file) => MembersDocument.Of(file.Current, [], file);
+    }
+}

@@ -1,0 +1,76 @@
+using System.CommandLine;
+using OrleansPbft.Client;
+using OrleansPbft.ClientConsole.Keys;
+using OrleansPbft.Cryptography;
+
+namespace OrleansPbft.ClientConsole.Commands;
+
+/// <summary>The subcommands of 'members' that show, make, approve and withdraw proposals.</summary>
+internal static class ProposalCommands
+{
+    public static Command CreateList(CommandContext context)
+    {
+        var command = new Command("proposals", "Show the open proposals, and exactly what they change.");
+        var id = command.AddOptionalArgument<string>("proposal", "Only this one, such as alice-3.");
+        return context.WithAction(command, async (parse, cancelled) =>
+        {
+            var (service, current) = await MemberOptions.ConnectAsync(context, parse, cancelled);
+            Proposal[] open = parse.GetValue(id) is { } wanted
+                ? [await MemberOptions.FindAsync(service, wanted, cancelled)]
+                : [.. await service.ReadProposalsAsync(cancelled)];
+            var proposals = Array.ConvertAll(open, one => ProposalDocument.Of(current, one));
+            return CommandOutput.Done(
+                proposals.SelectMany(MemberOptions.LinesOf).DefaultIfEmpty("No proposal is open."),
+                new { current.Epoch, proposals }
+            );
+        });
+    }
+
+    public static Command CreateApprove(CommandContext context) =>
+        WithResponse(
+            context,
+            new("approve", "Approve a proposal. It takes effect once a quorum has."),
+            ProposalResponse.Approve
+        );
+
+    public static Command CreateWithdraw(CommandContext context) =>
+        WithResponse(context, new("withdraw", "Take back your own proposal."), ProposalResponse.Withdraw);
+
+    public static Command CreatePropose(CommandContext context)
+    {
+        var command = new Command("propose", "Propose other options, clients or a new role authority.");
+        var options = FoundingOptions.AddSettings(command);
+        var authority = FoundingOptions.AddRoleAuthority(command);
+        var added = KeysCommand.AddClients(command, "--add-client");
+        var removed = command.AddOption<string[]>(
+            "--remove-client",
+            "name",
+            "The name of such a client. Those that it has allowed go with it."
+        );
+        return new MemberOptions(context, command).WithProposal((draft, parse) =>
+        {
+            var changed = FoundingOptions.Apply(draft.Current.Options, parse.GetValue(options));
+            draft.Set(ClusterConfiguration.SettingsOf(changed));
+            draft.Set(FoundingOptions.RoleAuthorityOf(parse.GetValue(authority)));
+            foreach (var name in parse.GetValue(removed) ?? [])
+            {
+                if (!draft.Settings.Remove(Setting.Client + name))
+                    throw new UsageException(
+                        $"The configuration has no client {name}. 'keys remove' takes off one that was only allowed."
+                    );
+            }
+
+            foreach (var client in KeysCommand.ClientsOf(parse, added))
+                draft.Settings[Setting.Client + client.Name] = client.Key.ToString();
+        });
+    }
+
+    private static Command WithResponse(CommandContext context, Command command, ProposalResponse response)
+    {
+        var id = command.AddArgument<string>("proposal", "Its id, such as alice-3.");
+        var member = new MemberOptions(context, command);
+        return context.WithAction(command, (parse, cancelled) =>
+            member.RespondAsync(parse, parse.GetRequiredValue(id), response, cancelled)
+        );
+    }
+}

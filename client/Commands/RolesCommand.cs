@@ -1,0 +1,71 @@
+using System.CommandLine;
+using System.Text.Json;
+using OrleansPbft.Client;
+
+namespace OrleansPbft.ClientConsole.Commands;
+
+/// <summary>grains roles: shows and changes the names and roles by which replicated grains know clients.</summary>
+internal static class RolesCommand
+{
+    private const string ClientDescription = "The client's id, as 'keys id' prints it.";
+
+    public static Command Create(CommandContext context) =>
+        new("roles", "Give clients names and roles. All but 'show' need the role authority's key.")
+        {
+            WithCall(
+                context,
+                new("show", "Show the name and roles of this console's key."),
+                static _ => GrainCall.WhoAmI,
+                isReadOnly: true
+            ),
+            context.WithAction(new("list", "List all named clients."), async (parse, cancelled) =>
+            {
+                var grains = await context.ConnectToGrainsAsync(parse, cancelled);
+                return Describe(await grains.ListClientsAsync(cancelled), "No client has a name.");
+            }),
+            CreateSet(context),
+            CreateRemove(context),
+        };
+
+    private static Command CreateSet(CommandContext context)
+    {
+        var command = new Command("set", "Replace a client's name and roles.");
+        var client = command.AddArgument<string>("client", ClientDescription);
+        var name = command.AddArgument<string>("name", "A name that no other client has.");
+        var roles = command.AddArgument<string[]>("roles", "All its roles.");
+        return WithCall(context, command, CallOf, isReadOnly: false);
+
+        GrainCall CallOf(ParseResult parse) =>
+            GrainCall.SetRoles(parse.GetValue(client)!, parse.GetValue(name)!, parse.GetValue(roles) ?? []);
+    }
+
+    private static Command CreateRemove(CommandContext context)
+    {
+        var command = new Command("remove", "Take a client's name and roles away.");
+        var client = command.AddArgument<string>("client", ClientDescription);
+        return WithCall(context, command, parse => GrainCall.RemoveRoles(parse.GetValue(client)!), isReadOnly: false);
+    }
+
+    /// <summary>Makes a command send one call, whose result is a client or null.</summary>
+    private static Command WithCall(
+        CommandContext context,
+        Command command,
+        Func<ParseResult, GrainCall> callOf,
+        bool isReadOnly
+    ) =>
+        context.WithAction(command, async (parse, cancelled) =>
+        {
+            var grains = await context.ConnectToGrainsAsync(parse, cancelled);
+            var answer = await grains.AskAsync(callOf(parse), isReadOnly, cancelled);
+            var client = answer.Value.Deserialize<ClientInfo>(GrainClient.Json);
+            return Describe(client is null ? [] : [client], "This client has no name and no roles.");
+        });
+
+    private static CommandOutput Describe(IReadOnlyList<ClientInfo> clients, string ifNone)
+    {
+        var lines = clients.Select(static one =>
+            $"{one.Id}  {one.Name}  {(one.Roles.Count == 0 ? "no roles" : string.Join(", ", one.Roles))}"
+        );
+        return CommandOutput.Done(lines.DefaultIfEmpty(ifNone), new { clients });
+    }
+}

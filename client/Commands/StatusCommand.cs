@@ -1,0 +1,40 @@
+using System.CommandLine;
+using OrleansPbft.Client;
+
+namespace OrleansPbft.ClientConsole.Commands;
+
+/// <summary>status: shows the status that each replica reports.</summary>
+internal static class StatusCommand
+{
+    public static Command Create(CommandContext context)
+    {
+        var command = new Command("status", "Show the status of every replica, its events or its phases.")
+        {
+            EventsCommand.Create(context),
+            PhasesCommand.Create(context),
+        };
+        var watch = command.AddFlag("--watch", "Update it until Ctrl-C. Without a terminal, print each change.");
+        var interval = command.AddInterval();
+        return context.WithAction(command, async (parse, cancelled) =>
+        {
+            var every = parse.GetInterval(interval);
+            var target = context.Options.TargetOf(parse);
+            if (parse.GetValue(watch))
+            {
+                var watching = new PollingView<StatusDocument>(
+                    target.FetchStatusAsync,
+                    status => StatusView.Describe(status, context.Io),
+                    status => StatusView.Parts(status, context.Io),
+                    context.Io,
+                    context.Options.IsJson(parse),
+                    every
+                );
+                return await watching.RunAsync(cancelled);
+            }
+
+            var now = await target.FetchStatusAsync(cancelled);
+            context.Seen.Replicas = now.N;
+            return StatusView.Describe(now, context.Io);
+        });
+    }
+}

@@ -1,0 +1,71 @@
+using System.CommandLine;
+using OrleansPbft.ClientConsole.Backups;
+using OrleansPbft.Cryptography;
+using OrleansPbft.Journal.Recovery;
+
+namespace OrleansPbft.ClientConsole.Commands;
+
+/// <summary>cluster upgrade: tries a new build on a copy of the data, and proposes that all replicas run it.</summary>
+internal static class UpgradeCommand
+{
+    public static Command Create(CommandContext context) =>
+        new("upgrade", "Change the code of the grains.") { CreateCheck(context), CreatePropose(context) };
+
+    private static Command CreateCheck(CommandContext context)
+    {
+        var command = new Command(
+            "check",
+            "Try a new build on a copy of the data. If it passes, your silo tells the cluster that you have it."
+        );
+        var build = SiloProgram.AddArgument(command, "the new build", ArgumentArity.OneOrMore);
+        var backup = command.AddOption<FileInfo?>("--backup", "file", "The data. By default a new backup.");
+        var member = new MemberOptions(context, command);
+        return context.WithAction(command, async (parse, cancelled) =>
+        {
+            var folder = member.FolderOf(parse);
+            using var silo = new SiloProgram();
+            var path = parse.GetValue(backup)?.FullName ?? silo.PathOf("copy.pbft");
+            if (!parse.Has(backup))
+                await BackupFiles.FetchAsync(member.SiloOf(parse), path, allowsStale: false, context.Io, cancelled);
+            var data = BackupFiles.Verify(path, context.Io);
+            var current = ClusterFile.LoadOwn(Path.Combine(folder, ConfigFolder.Cluster)).Newest(data.Cluster).Current;
+            var task = new OfflineTask(new(path, [], [], null), IsRecovery: false);
+            var program = (await silo.RunAsync(parse.GetRequiredValue(build), task, context.Io, cancelled)).Program;
+            var difference = current.DescribeDifference(program);
+            var json = new { difference, data.Id.Sequence, program };
+            if (difference is null)
+                return CommandOutput.Done(
+                    [
+                        "This build has the agreed program, so it needs no vote. Restart the silos with it, one at a time.",
+                    ],
+                    json
+                );
+            NextProgram.Save(folder, program);
+            return CommandOutput.Done(
+                [
+                    $"This build is another program: {difference}.",
+                    $"It reads all {data.Entries} entries of the state at {data.Id.Sequence}, and loses no value of a grain.",
+                    "One member runs 'cluster upgrade propose'. Before you approve that, install this build so that the silo's next start runs it.",
+                ],
+                json
+            );
+        });
+    }
+
+    private static Command CreatePropose(CommandContext context)
+    {
+        var command = new Command(
+            "propose",
+            "Propose the build that you have checked. Before it takes effect, each member must have checked it or started it."
+        );
+        var member = new MemberOptions(context, command);
+        return member.WithProposal((draft, parse) =>
+        {
+            var program = NextProgram.Load(member.FolderOf(parse))
+                ?? throw new UsageException("Run 'cluster upgrade check' with the new build first.");
+            foreach (var name in draft.Current.Program.Keys)
+                draft.Settings.Remove(name);
+            draft.Set(program);
+        });
+    }
+}
