@@ -89,7 +89,7 @@ groups:
           severity: critical
         annotations:
           summary: Replica {{ $labels.pbft_replica }} at {{ $labels.instance }} has halted.
-          remedy: Its log says why. Repair that, and restart the silo. docs/guides/journals.md explains the errors of journals.
+          remedy: Its log says why. Repair that, and restart the silo. docs/guides/storage.md explains the errors of journals.
 
       # The replica repairs its state by itself, but the cause remains.
       - alert: PbftReplicaDiverged
@@ -243,7 +243,7 @@ groups:
           severity: warning
         annotations:
           summary: Replica {{ $labels.pbft_replica }} at {{ $labels.instance }} refuses requests as busy.
-          remedy: Read docs/guides/overload.md.
+          remedy: Read docs/guides/health.md#overload.
 
       - alert: PbftLinkDown
         expr: rate(pbft_link_dials_total{pbft_outcome="Failed"}[2m]) > 0
