@@ -9,7 +9,7 @@ namespace OrleansPbft.Cryptography;
 /// </summary>
 /// <remarks>
 /// Whoever has the key can make a new certificate, so dates would protect nothing. They are not checked, and a process
-/// makes its certificate when it needs one (ADR 0010).
+/// makes its certificate when it needs one (ADR 0012).
 /// </remarks>
 internal static class TlsCertificate
 {

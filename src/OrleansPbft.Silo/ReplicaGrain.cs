@@ -17,7 +17,7 @@ namespace OrleansPbft.Silo;
 /// <remarks>
 /// The work is done by <see cref="Core.Replica"/>, and the three phases are in <see cref="Core.Agreement"/>. The grain
 /// feeds it envelopes and drives its event loop. The state machine outlives the activation, so that a second activation
-/// cannot vote a second time (ADR 0004).
+/// cannot vote a second time (ADR 0021).
 /// </remarks>
 [KeepAlive]
 [Immovable]

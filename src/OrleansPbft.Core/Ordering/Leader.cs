@@ -175,7 +175,7 @@ internal sealed class Leader
     /// Decides whether to propose now (ADR 0017): when a batch is full, when nothing is in flight, or when the oldest
     /// request has waited as long as the last batch took, but at most <see cref="ProtocolOptions.MaxBatchDelay"/>.
     /// Right after a batch is executed, its clients usually ask again, so the leader waits briefly for them. While the
-    /// requests of many sessions stream in, it waits for all of them (ADR 0033).
+    /// requests of many sessions stream in, it waits for all of them.
     /// </summary>
     /// <remarks>
     /// Never more than <see cref="ProtocolOptions.Pipeline"/> proposals are outstanding, and none is beyond the window.

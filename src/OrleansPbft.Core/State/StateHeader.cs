@@ -6,7 +6,7 @@ namespace OrleansPbft.Core;
 
 /// <summary>
 /// What the state's digest covers besides configuration and sequence number: the agreed time, and each tree with its
-/// name (ADR 0020).
+/// name (ADR 0027).
 /// </summary>
 /// <remarks>
 /// The first tree holds the sessions and has no name. The others belong to the services and have their names. Encoded:

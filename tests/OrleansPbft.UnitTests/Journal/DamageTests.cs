@@ -369,7 +369,7 @@ public sealed class DamageTests
     }
 
     /// <summary>
-    /// ADR 0020: this journal is not damaged. Moving it away at every replica, as after damage, would lose the data of
+    /// ADR 0027: this journal is not damaged. Moving it away at every replica, as after damage, would lose the data of
     /// the cluster.
     /// </summary>
     [Fact]

@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// ADR 0033: the leader waits for a crowd of sessions while their requests stream in, and nobody can make much of that.
+/// ADR 0017: the leader waits for a crowd of sessions while their requests stream in, and nobody can make much of that.
 /// </summary>
 public sealed class AdaptiveBatchingTests
 {
