@@ -1,6 +1,6 @@
 using System.Text;
 using System.Text.Json.Nodes;
-using OrleansPbft.Exporters;
+using OrleansPbft.Admin;
 using Spectre.Console.Rendering;
 
 namespace OrleansPbft.ClientConsole;

@@ -1,5 +1,5 @@
+using OrleansPbft.Admin;
 using OrleansPbft.ClientConsole.Prompt;
-using OrleansPbft.Exporters;
 
 namespace OrleansPbft.ClientConsole;
 

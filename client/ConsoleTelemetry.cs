@@ -1,7 +1,7 @@
 using System.Globalization;
 using Microsoft.Extensions.Configuration;
+using OrleansPbft.Admin;
 using OrleansPbft.Client;
-using OrleansPbft.Exporters;
 
 namespace OrleansPbft.ClientConsole;
 

@@ -1,8 +1,6 @@
 using System.Security.Cryptography;
-using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Clusters;
 using OrleansPbft.ClientConsole.Ledger;
-using OrleansPbft.Journal;
 
 namespace OrleansPbft.ClientConsole;
 

@@ -1,5 +1,5 @@
 using System.Globalization;
-using OrleansPbft.Exporters;
+using OrleansPbft.Admin;
 using Spectre.Console;
 using Spectre.Console.Rendering;
 

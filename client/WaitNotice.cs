@@ -1,3 +1,4 @@
+using OrleansPbft.Admin;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 

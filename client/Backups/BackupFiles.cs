@@ -2,7 +2,9 @@ using System.Text.Json;
 using System.Text.Unicode;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
+using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Backups;
 
@@ -71,7 +73,7 @@ internal static class BackupFiles
             json.WriteNumber("version", entry.Version);
             // The values of the key-value store are bytes, even if they look like JSON.
             if (
-                !service.StartsWith(nameof(Services.KeyValueStore), StringComparison.Ordinal)
+                !service.StartsWith(nameof(OrleansPbft.KeyValueStore), StringComparison.Ordinal)
                 && TryParse(entry.Value.Span) is { } value
             )
             {

@@ -1,6 +1,5 @@
 using System.CommandLine;
-using OrleansPbft.ClientConsole.Commands;
-using OrleansPbft.Journal.Recovery;
+using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Backups;
 

@@ -1,7 +1,3 @@
-using OrleansPbft.Client;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ClientConsole.Bench;
 
 /// <summary>One client of a benchmark in a closed loop: each request begins when the last one is answered.</summary>

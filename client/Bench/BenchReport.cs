@@ -1,6 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
-using OrleansPbft.Client;
+using OrleansPbft.Admin;
 
 namespace OrleansPbft.ClientConsole.Bench;
 

@@ -1,5 +1,6 @@
+using OrleansPbft.Admin;
 using OrleansPbft.Client;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole.Bench;
 

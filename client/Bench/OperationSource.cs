@@ -1,6 +1,5 @@
 using System.Globalization;
-using OrleansPbft.Faults;
-using OrleansPbft.Services;
+using OrleansPbft.Node;
 
 namespace OrleansPbft.ClientConsole.Bench;
 

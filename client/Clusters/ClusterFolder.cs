@@ -1,5 +1,6 @@
 using OrleansPbft.Client;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Clusters;
 

@@ -1,5 +1,5 @@
 using System.Globalization;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole.Clusters;
 

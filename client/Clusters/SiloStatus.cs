@@ -1,7 +1,7 @@
+using System.Text.Json.Serialization;
 using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Commands;
-using System.Text.Json.Serialization;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Clusters;
 

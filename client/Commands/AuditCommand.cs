@@ -1,7 +1,7 @@
 using System.CommandLine;
-using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Ledger;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using OrleansPbft.ClientConsole.Backups;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

@@ -1,7 +1,6 @@
 using System.CommandLine;
 using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Clusters;
-using OrleansPbft.Cryptography;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;

@@ -1,5 +1,5 @@
 using System.CommandLine;
-using OrleansPbft.Client;
+using OrleansPbft.Admin;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.Text.Json;
-using OrleansPbft.Client;
-using OrleansPbft.Exporters;
+using OrleansPbft.Admin;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

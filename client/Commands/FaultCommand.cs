@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Globalization;
-using OrleansPbft.Client;
-using OrleansPbft.Faults;
+using OrleansPbft.Admin;
+using OrleansPbft.Node;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

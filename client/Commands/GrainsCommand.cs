@@ -1,8 +1,8 @@
 using System.CommandLine;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using OrleansPbft.Admin;
 using OrleansPbft.Client;
-using OrleansPbft.Exporters;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

@@ -1,6 +1,6 @@
 using System.CommandLine;
 using OrleansPbft.Core;
-using OrleansPbft.Journal.Inspection;
+using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

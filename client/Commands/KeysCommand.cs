@@ -2,7 +2,7 @@ using System.CommandLine;
 using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Keys;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;

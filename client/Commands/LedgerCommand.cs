@@ -1,8 +1,8 @@
 using System.CommandLine;
 using System.Text;
-using OrleansPbft.Client;
+using OrleansPbft.Admin;
 using OrleansPbft.ClientConsole.Ledger;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;

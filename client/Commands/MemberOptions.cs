@@ -2,7 +2,8 @@ using System.CommandLine;
 using Microsoft.Extensions.Configuration;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

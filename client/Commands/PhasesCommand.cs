@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Globalization;
 using System.Text.Json;
-using OrleansPbft.Client;
+using OrleansPbft.Admin;
 using Spectre.Console;
 using Spectre.Console.Rendering;
 

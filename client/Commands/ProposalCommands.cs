@@ -1,7 +1,7 @@
 using System.CommandLine;
 using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Keys;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

@@ -1,8 +1,7 @@
 using System.CommandLine;
 using System.Text;
-using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Backups;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

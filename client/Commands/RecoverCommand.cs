@@ -2,9 +2,9 @@ using System.CommandLine;
 using OrleansPbft.ClientConsole.Backups;
 using OrleansPbft.ClientConsole.Keys;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
-using OrleansPbft.Journal.Recovery;
+using OrleansPbft.Security;
 using OrleansPbft.Services;
+using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>The replicas whose equal replies made an answer final, and its place in the order.</summary>

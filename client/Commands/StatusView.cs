@@ -1,5 +1,5 @@
 using System.Text.Json;
-using OrleansPbft.Client;
+using OrleansPbft.Admin;
 using Spectre.Console;
 using Spectre.Console.Rendering;
 

@@ -3,8 +3,6 @@ using System.Globalization;
 using System.Text;
 using System.Text.Json.Serialization;
 using System.Text.Unicode;
-using OrleansPbft.Client;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

@@ -1,7 +1,8 @@
 using System.CommandLine;
 using OrleansPbft.ClientConsole.Backups;
-using OrleansPbft.Cryptography;
-using OrleansPbft.Journal.Recovery;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
+using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

@@ -1,6 +1,5 @@
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.ClientConsole.Demos;
 

@@ -1,6 +1,6 @@
+using OrleansPbft.Admin;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Demos;
 

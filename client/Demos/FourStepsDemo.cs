@@ -1,5 +1,3 @@
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ClientConsole.Demos;
 
 /// <summary>Shows one request on its way through a correct cluster.</summary>

@@ -1,5 +1,5 @@
 using System.Text.Json.Serialization;
-using OrleansPbft.Exporters;
+using OrleansPbft.Admin;
 
 namespace OrleansPbft.ClientConsole.Demos;
 

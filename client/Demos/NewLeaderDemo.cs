@@ -67,7 +67,7 @@ internal sealed class NewLeaderDemo : Demo
     private static async Task ShowChangesAsync(
         DemoStage stage,
         ViewWatch watch,
-        Client.StatusDocument before,
+        Admin.StatusDocument before,
         ObservedRequest asked
     )
     {

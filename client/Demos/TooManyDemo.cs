@@ -1,5 +1,3 @@
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ClientConsole.Demos;
 
 /// <summary>Shows a cluster with one fault more than it tolerates. It stops, but gives no wrong answers.</summary>

@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using OrleansPbft.Client;
+using OrleansPbft.Admin;
 
 namespace OrleansPbft.ClientConsole.Demos;
 

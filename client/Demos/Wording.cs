@@ -1,10 +1,9 @@
 using System.Globalization;
 using System.Text;
 using System.Text.Unicode;
-using OrleansPbft.Client;
+using OrleansPbft.Admin;
 using OrleansPbft.ClientConsole.Commands;
 using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Demos;
 

@@ -2,8 +2,8 @@ using System.CommandLine;
 using System.Globalization;
 using OrleansPbft.ClientConsole.Clusters;
 using OrleansPbft.ClientConsole.Commands;
-using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Keys;
 

@@ -1,4 +1,5 @@
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Keys;
 

@@ -1,9 +1,9 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text.Json;
-using OrleansPbft.Cryptography;
-using OrleansPbft.Journal;
-using OrleansPbft.Journal.Storage;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
+using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Keys;
 

@@ -1,4 +1,4 @@
-using OrleansPbft.Exporters;
+using OrleansPbft.Admin;
 
 namespace OrleansPbft.ClientConsole.Prompt;
 

@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text;
-using OrleansPbft.Client;
+using OrleansPbft.Admin;
 
 namespace OrleansPbft.ClientConsole.Traces;
 

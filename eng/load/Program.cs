@@ -16,8 +16,7 @@ using dotnet_etcd;
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
-using OrleansPbft.Client;
-using OrleansPbft.Services;
+using OrleansPbft;
 
 const int BundleSize = 1000;
 var (put, get, putAll) = Directory.Exists(args[0]) ? await ConnectAsync(args[0]) : ConnectToEtcd(args[0]);

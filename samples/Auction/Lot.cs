@@ -1,6 +1,6 @@
 using Microsoft.AspNetCore.Authorization;
 using Orleans.Concurrency;
-using OrleansPbft.ReplicatedGrains;
+using OrleansPbft;
 
 namespace Auction;
 

@@ -1,8 +1,5 @@
 using Auction;
-using OrleansPbft.Client;
-using OrleansPbft.Cryptography;
-using OrleansPbft.ReplicatedGrains;
-using OrleansPbft.Silo;
+using OrleansPbft;
 
 // dotnet run --project samples/Auction
 //

@@ -1,6 +1,5 @@
 using System.Globalization;
-using OrleansPbft.Client;
-using OrleansPbft.ReplicatedGrains;
+using OrleansPbft;
 
 namespace Auction;
 

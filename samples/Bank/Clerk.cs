@@ -1,4 +1,4 @@
-using OrleansPbft.ReplicatedGrains;
+using OrleansPbft;
 
 namespace Bank;
 

@@ -5,9 +5,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
-using OrleansPbft.Client;
-using OrleansPbft.Cryptography;
-using OrleansPbft.Silo;
+using OrleansPbft;
 
 // Start the silos:  dotnet run --project client -- cluster start orleans --orleans
 // Then:             dotnet run --project samples/OrleansClient -- orleans

@@ -1,5 +1,5 @@
 using Orleans.Concurrency;
-using OrleansPbft.ReplicatedGrains;
+using OrleansPbft;
 
 namespace Register;
 

@@ -1,4 +1,4 @@
-using OrleansPbft.Silo;
+using OrleansPbft;
 
 // The silo of one company. To try all four on one machine:
 //   dotnet run --project client -- cluster start register --project samples/Register

@@ -4,9 +4,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
-using OrleansPbft.Client;
-using OrleansPbft.Journal;
-using OrleansPbft.Silo;
+using OrleansPbft;
 using Warehouse;
 
 // Make a folder for each replica once:  dotnet run --project client -- keys init --access Open --out warehouse

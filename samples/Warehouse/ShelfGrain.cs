@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Text;
-using OrleansPbft.Client;
-using OrleansPbft.Silo;
+using OrleansPbft;
 
 namespace Warehouse;
 

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
-using OrleansPbft.Core;
 
-namespace OrleansPbft.Client;
+namespace OrleansPbft;
 
 /// <summary>
 /// The accepted answer to a bundle of operations. It is final: f + 1 replicas gave it, so at least one correct replica

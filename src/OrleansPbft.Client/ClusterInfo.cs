@@ -1,10 +1,12 @@
 using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
 using System.Text.Json;
+using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
 
-namespace OrleansPbft.Client;
+namespace OrleansPbft;
 
 /// <summary>
 /// What a client must know about a cluster: the keys of its replicas, and its limits. This is the answer of <c>GET

@@ -1,4 +1,4 @@
-namespace OrleansPbft.Client;
+namespace OrleansPbft;
 
 /// <summary>
 /// Submits operations and reads to the cluster, and returns what f + 1 replicas agreed on. It is a

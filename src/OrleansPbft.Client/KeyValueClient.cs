@@ -1,7 +1,4 @@
-using OrleansPbft.Core;
-using OrleansPbft.Services;
-
-namespace OrleansPbft.Client;
+namespace OrleansPbft;
 
 /// <summary>A client of a replicated <see cref="KeyValueStore"/>. Reads are linearizable, ordered or not.</summary>
 /// <remarks>

@@ -1,9 +1,9 @@
 using System.Diagnostics;
-using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Client;
+using OrleansPbft.Security;
 using OrleansPbft.Services;
 
-namespace OrleansPbft.Client;
+namespace OrleansPbft;
 
 /// <summary>
 /// A client of a cluster. It has its own key, talks to all replicas, and accepts an answer when f + 1 of them give the

@@ -1,4 +1,6 @@
-namespace OrleansPbft.Client;
+using OrleansPbft.Client;
+
+namespace OrleansPbft;
 
 /// <summary>How a <see cref="PbftClient"/> behaves.</summary>
 public sealed record PbftClientOptions

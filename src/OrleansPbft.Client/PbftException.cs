@@ -1,6 +1,6 @@
 using OrleansPbft.Core;
 
-namespace OrleansPbft.Client;
+namespace OrleansPbft;
 
 /// <summary>A request to the cluster ended without an accepted answer. The derived types say why.</summary>
 /// <param name="code">See <see cref="Code"/>.</param>

@@ -1,4 +1,6 @@
-namespace OrleansPbft.Core;
+using OrleansPbft.Core;
+
+namespace OrleansPbft;
 
 /// <summary>
 /// Everything about the protocol that can be configured. All replicas of a cluster must have the same options.

@@ -1,4 +1,4 @@
-namespace OrleansPbft.ReplicatedGrains;
+namespace OrleansPbft;
 
 /// <summary>
 /// Lets only other replicated grains call a method, or all methods of a class or interface. Every replica checks this.

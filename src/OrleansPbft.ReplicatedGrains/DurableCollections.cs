@@ -1,4 +1,4 @@
-namespace OrleansPbft.ReplicatedGrains;
+namespace OrleansPbft;
 
 /// <summary>
 /// A dictionary that is stored by entry, in the order of its keys. A call loads only the entries that it uses, and

@@ -1,9 +1,9 @@
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using OrleansPbft.Client;
-using OrleansPbft.Core;
+using OrleansPbft.ReplicatedGrains;
 
-namespace OrleansPbft.ReplicatedGrains;
+namespace OrleansPbft;
 
 /// <summary>Reads the keys, states and events of replicated grains, and manages the roles of clients.</summary>
 /// <remarks>

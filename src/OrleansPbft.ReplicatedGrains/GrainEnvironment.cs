@@ -1,7 +1,8 @@
 using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
+using OrleansPbft.ReplicatedGrains;
 
-namespace OrleansPbft.ReplicatedGrains;
+namespace OrleansPbft;
 
 /// <summary>
 /// What the build calls in place of .NET's clock and random values. In a replicated call they are the agreed ones, and

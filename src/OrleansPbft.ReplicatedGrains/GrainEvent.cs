@@ -1,8 +1,8 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Text.Json;
-using OrleansPbft.Client;
+using OrleansPbft.ReplicatedGrains;
 
-namespace OrleansPbft.ReplicatedGrains;
+namespace OrleansPbft;
 
 /// <summary>An event that a replicated grain has published, as f + 1 or more replicas confirmed it.</summary>
 public sealed class GrainEvent

@@ -1,4 +1,4 @@
-namespace OrleansPbft.ReplicatedGrains;
+namespace OrleansPbft;
 
 /// <summary>
 /// Marks the interface of a replicated grain. The replicas agree on the order of all calls, each of them executes every

@@ -1,9 +1,9 @@
 using System.Diagnostics.CodeAnalysis;
 using Orleans.Concurrency;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
+using OrleansPbft.ReplicatedGrains;
+using OrleansPbft.Testing;
 
-namespace OrleansPbft.ReplicatedGrains;
+namespace OrleansPbft;
 
 /// <summary>The base of the class behind a replicated grain's interface, in place of Orleans' <see cref="Grain"/>.</summary>
 /// <remarks>

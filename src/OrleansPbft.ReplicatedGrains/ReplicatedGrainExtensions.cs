@@ -1,6 +1,6 @@
-using OrleansPbft.Client;
+using OrleansPbft.ReplicatedGrains;
 
-namespace OrleansPbft.ReplicatedGrains;
+namespace OrleansPbft;
 
 /// <summary>Calls replicated grains from outside.</summary>
 /// <remarks>

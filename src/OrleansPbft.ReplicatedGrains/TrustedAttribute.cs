@@ -1,4 +1,4 @@
-namespace OrleansPbft.ReplicatedGrains;
+namespace OrleansPbft;
 
 /// <summary>
 /// Tells the build not to check this code, nor what it calls. You promise that it has the same result at every replica,

@@ -1,7 +1,8 @@
 using System.Diagnostics;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Benchmarks;
 

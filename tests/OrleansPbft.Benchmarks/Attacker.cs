@@ -3,10 +3,9 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Net.WebSockets;
 using System.Security.Cryptography.X509Certificates;
-using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
-using OrleansPbft.Links;
+using OrleansPbft.Security;
+using OrleansPbft.Server;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Benchmarks;

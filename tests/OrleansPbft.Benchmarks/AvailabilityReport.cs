@@ -1,4 +1,4 @@
-using OrleansPbft.Client;
+using OrleansPbft.Admin;
 using static System.FormattableString;
 
 namespace OrleansPbft.Benchmarks;

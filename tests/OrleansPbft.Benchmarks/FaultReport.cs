@@ -1,7 +1,5 @@
 using System.Diagnostics;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Admin;
 
 namespace OrleansPbft.Benchmarks;
 

@@ -1,8 +1,6 @@
 using System.Diagnostics;
 using System.Text.Json;
 using OrleansPbft.Client;
-using OrleansPbft.Cryptography;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Benchmarks;
 

@@ -1,6 +1,4 @@
 using System.Diagnostics;
-using OrleansPbft.Client;
-using OrleansPbft.Services;
 using static System.FormattableString;
 
 namespace OrleansPbft.Benchmarks;

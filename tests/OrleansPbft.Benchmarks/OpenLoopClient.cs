@@ -1,6 +1,4 @@
-using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Bench;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Benchmarks;
 

@@ -4,10 +4,10 @@ using System.Net;
 using System.Net.Sockets;
 using System.Reflection;
 using Microsoft.Extensions.Configuration;
+using OrleansPbft.Admin;
 using OrleansPbft.Client;
 using OrleansPbft.ClientConsole;
 using OrleansPbft.ClientConsole.Bench;
-using OrleansPbft.Exporters;
 
 namespace OrleansPbft.Benchmarks;
 

@@ -1,6 +1,4 @@
-using OrleansPbft.Cryptography;
-using OrleansPbft.Journal;
-using OrleansPbft.Journal.Storage;
+using OrleansPbft.Storage;
 
 namespace OrleansPbft.EndToEnd;
 

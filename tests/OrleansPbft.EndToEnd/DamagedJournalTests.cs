@@ -1,6 +1,6 @@
 using System.Text.Json;
 using OrleansPbft.Core;
-using OrleansPbft.Journal;
+using OrleansPbft.Storage;
 
 namespace OrleansPbft.EndToEnd;
 

@@ -1,6 +1,3 @@
-using OrleansPbft.Client;
-using OrleansPbft.Cryptography;
-
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>

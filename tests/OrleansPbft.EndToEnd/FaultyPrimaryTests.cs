@@ -1,6 +1,5 @@
 using System.Text;
-using OrleansPbft.Client;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Admin;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;

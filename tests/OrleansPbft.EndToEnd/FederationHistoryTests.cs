@@ -1,6 +1,6 @@
 using System.Net.Http.Json;
 using System.Text.Json;
-using OrleansPbft.Client;
+using OrleansPbft.Admin;
 
 namespace OrleansPbft.EndToEnd;
 

@@ -1,6 +1,5 @@
 using System.Net.Http.Json;
 using System.Text.Json;
-using OrleansPbft.Client;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;

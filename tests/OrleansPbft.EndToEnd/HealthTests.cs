@@ -14,7 +14,7 @@ public sealed class HealthTests : IDisposable
         using Microsoft.Extensions.DependencyInjection;
         using Microsoft.Extensions.Hosting;
 
-        return OrleansPbft.Silo.PbftHost.Run(args, silo => silo.Services.AddHostedService<Hanging>());
+        return OrleansPbft.PbftHost.Run(args, silo => silo.Services.AddHostedService<Hanging>());
 
         public sealed class Hanging : IHostedService
         {

@@ -1,6 +1,6 @@
 using System.Net;
 using System.Text.Json;
-using OrleansPbft.Client;
+using OrleansPbft.Admin;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;

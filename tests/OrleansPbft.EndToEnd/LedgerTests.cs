@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;

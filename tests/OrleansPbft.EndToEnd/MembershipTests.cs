@@ -1,4 +1,5 @@
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;

@@ -1,5 +1,4 @@
-using OrleansPbft.Client;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.EndToEnd;
 

@@ -145,7 +145,7 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
             using OrleansPbft.ReplicatedGrains;
 
             var fees = Environment.GetEnvironmentVariable("FEES") is null ? typeof(Purses.NoFee) : typeof(Purses.OneCent);
-            return OrleansPbft.Silo.PbftHost.Run(args, silo => silo.Services.AddSingleton(typeof(Purses.IFees), fees));
+            return OrleansPbft.PbftHost.Run(args, silo => silo.Services.AddSingleton(typeof(Purses.IFees), fees));
 
             namespace Purses
             {

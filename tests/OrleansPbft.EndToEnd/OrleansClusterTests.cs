@@ -2,8 +2,8 @@ using System.Net;
 using System.Net.Http.Json;
 using System.Net.Sockets;
 using System.Text.Json;
-using OrleansPbft.Client;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Admin;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.EndToEnd;
 

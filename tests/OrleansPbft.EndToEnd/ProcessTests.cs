@@ -1,8 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Net.WebSockets;
-using OrleansPbft.Client;
-using OrleansPbft.Cryptography;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;

@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.EndToEnd;
 

@@ -1,8 +1,8 @@
 using System.Globalization;
-using OrleansPbft.Client;
+using OrleansPbft.Admin;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
-using OrleansPbft.Journal.Pages;
+using OrleansPbft.Security;
+using OrleansPbft.Storage;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;

@@ -1,8 +1,5 @@
 using System.Globalization;
 using System.Text;
-using OrleansPbft.Client;
-using OrleansPbft.Cryptography;
-using OrleansPbft.Services;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;

@@ -1,6 +1,7 @@
 using System.Text.Json;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Services;
+using OrleansPbft.Storage;
 using static OrleansPbft.Tests.TestMembers;
 
 namespace OrleansPbft.Fuzzing;

@@ -1,7 +1,6 @@
 using System.Text;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
-using OrleansPbft.Core;
 using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Fuzzing;

@@ -1,10 +1,8 @@
 using System.Buffers.Binary;
 using OrleansPbft.Core;
-using OrleansPbft.Journal;
-using OrleansPbft.Journal.Format;
-using OrleansPbft.Journal.Inspection;
-using OrleansPbft.Journal.Tests;
 using OrleansPbft.Simulator.Storage;
+using OrleansPbft.Storage;
+using OrleansPbft.Storage.Tests;
 
 namespace OrleansPbft.Fuzzing;
 

@@ -1,10 +1,10 @@
 using System.Diagnostics.CodeAnalysis;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
-using OrleansPbft.Cryptography.Tests;
+using OrleansPbft.Security;
+using OrleansPbft.Security.Tests;
 using OrleansPbft.Services;
-using static OrleansPbft.Cryptography.Tests.TestCluster;
+using static OrleansPbft.Security.Tests.TestCluster;
 
 namespace OrleansPbft.Fuzzing;
 

@@ -1,9 +1,8 @@
 using System.Text;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
-using OrleansPbft.Journal.Tests;
 using OrleansPbft.Services;
+using OrleansPbft.Storage.Tests;
 using static OrleansPbft.Tests.TestMembers;
 
 namespace OrleansPbft.Fuzzing;

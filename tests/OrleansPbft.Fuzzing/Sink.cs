@@ -1,7 +1,5 @@
 using System.Collections.Immutable;
 using System.Numerics;
-using OrleansPbft.Core;
-using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Fuzzing;
 

@@ -1,9 +1,7 @@
 using Microsoft.AspNetCore.Authorization;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Concurrency;
-using OrleansPbft.Client;
-using OrleansPbft.Cryptography;
-using OrleansPbft.Silo;
+using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 

@@ -1,5 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
-using OrleansPbft.Core;
+using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 

@@ -1,5 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
-using OrleansPbft.Client;
+using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 

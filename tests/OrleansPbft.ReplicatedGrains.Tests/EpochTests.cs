@@ -4,13 +4,10 @@ using Microsoft.Extensions.Logging;
 using Orleans.TestingHost;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
-using OrleansPbft.Links.Tests;
-using OrleansPbft.Silo;
-using OrleansPbft.Silo.Clients;
-using OrleansPbft.Silo.Epochs;
-using OrleansPbft.Silo.Hosts;
-using OrleansPbft.Silo.Silos;
+using OrleansPbft.Security;
+using OrleansPbft.Server;
+using OrleansPbft.Server.Tests.Transport;
+using OrleansPbft.Services;
 using static OrleansPbft.Tests.TestMembers;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;

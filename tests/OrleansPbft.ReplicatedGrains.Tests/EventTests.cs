@@ -1,4 +1,4 @@
-using OrleansPbft.Client;
+using OrleansPbft.Testing;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Concurrency;
 using OrleansPbft.Services;
+using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 

@@ -4,9 +4,10 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Serialization.Configuration;
 using Orleans.TestingHost;
+using OrleansPbft.Admin;
 using OrleansPbft.Client;
-using OrleansPbft.Instrumentation;
-using OrleansPbft.Silo;
+using OrleansPbft.Node;
+using OrleansPbft.Server;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;

@@ -4,8 +4,8 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using Orleans.Concurrency;
-using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 

@@ -1,5 +1,4 @@
 using Orleans.Concurrency;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 

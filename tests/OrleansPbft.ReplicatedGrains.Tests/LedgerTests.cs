@@ -8,9 +8,7 @@ using Orleans.Concurrency;
 using Orleans.Serialization.Configuration;
 using Orleans.TestingHost;
 using OrleansPbft.Client;
-using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
-using OrleansPbft.Silo;
+using OrleansPbft.Server;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;

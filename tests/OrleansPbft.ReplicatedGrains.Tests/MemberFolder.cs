@@ -1,6 +1,6 @@
-using OrleansPbft.Cryptography;
-using OrleansPbft.Journal;
-using OrleansPbft.Journal.Storage;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
+using OrleansPbft.Storage;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
@@ -12,7 +13,7 @@ public sealed class OffsetTests
     [InlineData("""{"2030-12-31T00:00:00Z":"2030-12-31"}""")]
     [InlineData("""{"2030-12-31T00:00:00":null}""")]
     public void A_grain_refuses_it(string times) =>
-        Assert.Equal(Refusal, Assert.Throws<Client.PbftOperationException>(() => Echo(times)).Message);
+        Assert.Equal(Refusal, Assert.Throws<OrleansPbft.PbftOperationException>(() => Echo(times)).Message);
 
     [Fact]
     public void An_offset_is_kept() =>

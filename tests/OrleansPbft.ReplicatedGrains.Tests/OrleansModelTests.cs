@@ -4,8 +4,7 @@ using Orleans.Concurrency;
 using Orleans.Serialization.Configuration;
 using Orleans.Transactions.Abstractions;
 using OrleansPbft.Client;
-using OrleansPbft.Core;
-using OrleansPbft.Silo;
+using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 

@@ -1,4 +1,4 @@
-using OrleansPbft.Client;
+using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 

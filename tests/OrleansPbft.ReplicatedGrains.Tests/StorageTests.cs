@@ -4,7 +4,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Orleans.Concurrency;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Silo;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 

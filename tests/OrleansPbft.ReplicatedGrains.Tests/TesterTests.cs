@@ -4,9 +4,9 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using OrleansPbft.Client;
-using OrleansPbft.Core;
-using OrleansPbft.Links.Tests;
-using OrleansPbft.Silo.Replicated;
+using OrleansPbft.Server;
+using OrleansPbft.Server.Tests.Transport;
+using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 

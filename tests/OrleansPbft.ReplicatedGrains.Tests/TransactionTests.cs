@@ -4,9 +4,9 @@ using Microsoft.Extensions.Options;
 using Orleans.Concurrency;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Links.Tests;
-using OrleansPbft.Silo;
-using OrleansPbft.Silo.Hosts;
+using OrleansPbft.Server;
+using OrleansPbft.Server.Tests.Transport;
+using OrleansPbft.Testing;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;

@@ -1,5 +1,4 @@
-using OrleansPbft.Core;
-using OrleansPbft.Journal;
+using OrleansPbft.Node;
 using OrleansPbft.Simulator.Cluster;
 using OrleansPbft.Simulator.Storage;
 

@@ -1,4 +1,4 @@
-using OrleansPbft.Core;
+using OrleansPbft.Node;
 using OrleansPbft.Simulator.Cluster;
 using OrleansPbft.Simulator.Storage;
 

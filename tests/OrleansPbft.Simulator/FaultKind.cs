@@ -1,3 +1,5 @@
+using OrleansPbft.Node;
+
 namespace OrleansPbft.Simulator;
 
 /// <summary>The faults that a replica can have in a run. Normally at most f replicas have one.</summary>

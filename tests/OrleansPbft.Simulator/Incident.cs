@@ -1,4 +1,5 @@
 using OrleansPbft.Core;
+using OrleansPbft.Node;
 using OrleansPbft.Simulator.Storage;
 
 namespace OrleansPbft.Simulator;

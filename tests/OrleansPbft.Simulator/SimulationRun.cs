@@ -1,5 +1,5 @@
 using OrleansPbft.Core;
-using OrleansPbft.Services;
+using OrleansPbft.Node;
 using OrleansPbft.Simulator.Checkers;
 using OrleansPbft.Simulator.Cluster;
 using OrleansPbft.Simulator.Network;

@@ -1,5 +1,5 @@
 using System.Runtime.ExceptionServices;
-using OrleansPbft.Core;
+using OrleansPbft.Node;
 
 namespace OrleansPbft.Simulator;
 

@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 using System.Text;
-using OrleansPbft.Services;
+using OrleansPbft.Node;
 
 namespace OrleansPbft.Simulator;
 

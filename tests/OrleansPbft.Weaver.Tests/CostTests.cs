@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Numerics;
 using System.Text;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Weaver.Tests;
 

@@ -1,5 +1,3 @@
-using OrleansPbft.ReplicatedGrains;
-
 namespace OrleansPbft.Weaver.Tests;
 
 /// <summary>The build changes this project too, so each method below counts.</summary>

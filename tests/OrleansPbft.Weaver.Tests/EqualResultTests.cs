@@ -5,7 +5,6 @@ using System.Text;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using OrleansPbft.Core;
-using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Weaver.Tests;
 

@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Weaver.Tests;
 
 /// <summary>The check follows calls into other projects.</summary>

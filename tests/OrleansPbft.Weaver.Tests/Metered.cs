@@ -1,5 +1,4 @@
 using System.Globalization;
-using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Weaver.Tests;
 

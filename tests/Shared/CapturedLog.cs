@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Logging.Testing;
 using OrleansPbft.Tests;
 
-namespace OrleansPbft.Links.Tests;
+namespace OrleansPbft.Server.Tests.Transport;
 
 /// <summary>Collects what our own classes log in one host, and finds lines by a part of their text.</summary>
 internal sealed class CapturedLog : ILoggerProvider

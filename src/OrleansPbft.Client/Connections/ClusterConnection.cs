@@ -1,6 +1,8 @@
-using OrleansPbft.Cryptography;
+using OrleansPbft.Client;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
 
-namespace OrleansPbft.Client;
+namespace OrleansPbft;
 
 /// <summary>
 /// A connection to one cluster. Any number of clients can share it. It follows changes of the members by itself. Thread-safe.

@@ -1,4 +1,6 @@
-using OrleansPbft.Cryptography;
+using OrleansPbft.Admin;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 

@@ -1,8 +1,8 @@
 using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
-using OrleansPbft.Cryptography;
-using PublicKey = OrleansPbft.Cryptography.PublicKey;
+using OrleansPbft.Security;
+using PublicKey = OrleansPbft.PublicKey;
 
 namespace OrleansPbft.Client;
 

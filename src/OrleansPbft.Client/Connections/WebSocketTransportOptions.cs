@@ -1,4 +1,4 @@
-namespace OrleansPbft.Client;
+namespace OrleansPbft;
 
 /// <summary>The time-outs and limits of a <see cref="ClusterConnection"/>.</summary>
 public sealed record WebSocketTransportOptions

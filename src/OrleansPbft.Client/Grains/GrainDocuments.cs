@@ -1,7 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
 
-namespace OrleansPbft.Client;
+namespace OrleansPbft;
 
 /// <summary>Some keys of the grains of one type that exist, in the order of their UTF-8 bytes.</summary>
 /// <param name="Keys">The keys. A page of long keys has fewer than were asked for.</param>

@@ -1,11 +1,11 @@
 using System.Buffers;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
+using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
 using OrleansPbft.Services;
 
-namespace OrleansPbft.Client;
+namespace OrleansPbft;
 
 /// <summary>Reads a cluster's ledger (docs/guides/receipts.md). f + 1 replicas agree on each answer.</summary>
 /// <remarks>
@@ -106,7 +106,7 @@ public sealed class LedgerClient
             );
             foreach (
                 var result in outcome.Results.TakeWhile(
-                    static (one, i) => i == 0 || one.Status != Core.OperationStatus.ResultTooLarge
+                    static (one, i) => i == 0 || one.Status != OrleansPbft.OperationStatus.ResultTooLarge
                 )
             )
             {

@@ -3,11 +3,10 @@ using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Unicode;
-using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Client;
 using OrleansPbft.Services;
 
-namespace OrleansPbft.Client;
+namespace OrleansPbft;
 
 /// <summary>One ordered operation, as the ledger has it.</summary>
 /// <param name="Index">Its place in the ledger, from 0.</param>

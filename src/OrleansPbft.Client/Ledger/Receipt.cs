@@ -1,7 +1,7 @@
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Services;
 
-namespace OrleansPbft.Client;
+namespace OrleansPbft;
 
 /// <summary>
 /// Proves to anybody who knows the cluster that a client made a call, when, and with which result. Its text is a C2SP

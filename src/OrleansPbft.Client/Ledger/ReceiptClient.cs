@@ -1,7 +1,6 @@
 using System.Runtime.CompilerServices;
-using OrleansPbft.Core;
 
-namespace OrleansPbft.Client;
+namespace OrleansPbft;
 
 /// <summary>
 /// A client that remembers where the ledger has its last call, whether that succeeded or threw. Get one from

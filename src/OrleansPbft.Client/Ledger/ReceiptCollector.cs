@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;

@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.Client;
 

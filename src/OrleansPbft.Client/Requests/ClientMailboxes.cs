@@ -1,5 +1,4 @@
-using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.Client;
 

@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Client;
 
 /// <summary>One timer for many deadlines: it fires at the earliest. Its owner's lock guards it.</summary>

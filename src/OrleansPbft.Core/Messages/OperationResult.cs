@@ -1,7 +1,8 @@
 using System.Text;
 using System.Text.Unicode;
+using OrleansPbft.Core;
 
-namespace OrleansPbft.Core;
+namespace OrleansPbft;
 
 /// <summary>What became of one operation of a bundle.</summary>
 public enum OperationStatus : byte

@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using System.Globalization;
 
-namespace OrleansPbft.Core;
+namespace OrleansPbft;
 
 /// <summary>Identifies a client by the first 16 bytes of SHA-256 of its public key, read big-endian.</summary>
 /// <param name="Value">The 16 bytes as a number.</param>

@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 
-namespace OrleansPbft.Core;
+namespace OrleansPbft;
 
 /// <summary>
 /// Identifies a cluster by 16 bytes of a digest of its membership. Everything signed includes it, so no signature is

@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
 
-namespace OrleansPbft.Core;
+namespace OrleansPbft;
 
 /// <summary>A SHA-256 digest. Its 32 bytes are compared by value, never by reference.</summary>
 public readonly struct Digest : IEquatable<Digest>, IComparable<Digest>

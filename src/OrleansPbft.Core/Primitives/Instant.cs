@@ -1,4 +1,4 @@
-namespace OrleansPbft.Core;
+namespace OrleansPbft;
 
 /// <summary>A point in time as the host tells it: microseconds since 1970-01-01T00:00:00Z.</summary>
 /// <remarks>The core never asks for the time. A host's instants never go backwards within one process.</remarks>

@@ -1,4 +1,4 @@
-namespace OrleansPbft.Core;
+namespace OrleansPbft;
 
 /// <summary>i: one of the n replicas, 0 .. n - 1.</summary>
 /// <param name="Index">0 .. 63; <see cref="ClusterSize.MaxReplicas"/> bounds it.</param>

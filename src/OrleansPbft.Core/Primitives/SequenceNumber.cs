@@ -1,4 +1,4 @@
-namespace OrleansPbft.Core;
+namespace OrleansPbft;
 
 /// <summary>n: the place of a batch in the one order that all correct replicas execute. The first batch is 1.</summary>
 /// <param name="Value">0 (nothing yet) or more.</param>

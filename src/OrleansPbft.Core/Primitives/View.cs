@@ -1,4 +1,4 @@
-namespace OrleansPbft.Core;
+namespace OrleansPbft;
 
 /// <summary>v: a period in which one replica, <c>v mod n</c>, is the primary. Starts at 0 and only grows.</summary>
 /// <param name="Number">0 or more. One view change a second would take 292 billion years to exhaust it.</param>

@@ -1,4 +1,4 @@
-namespace OrleansPbft.Core;
+namespace OrleansPbft;
 
 /// <summary>n, and every threshold that follows from it. No other type calculates with numbers of votes.</summary>
 /// <remarks>

@@ -1,6 +1,6 @@
 using System.Numerics;
 
-namespace OrleansPbft.Core;
+namespace OrleansPbft;
 
 /// <summary>
 /// A set of replicas as 64 bits. Votes are counted with it, because a replica that is added twice counts once.

@@ -1,7 +1,8 @@
 using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
+using OrleansPbft.Core;
 
-namespace OrleansPbft.Core;
+namespace OrleansPbft;
 
 /// <summary>
 /// The service to replicate. One thread at a time calls it, in the order that all correct replicas share.

@@ -1,4 +1,4 @@
-namespace OrleansPbft.Core;
+namespace OrleansPbft;
 
 /// <summary>Everything that an operation may use besides the state. It is the same on every replica.</summary>
 /// <param name="Client">Who asked.</param>

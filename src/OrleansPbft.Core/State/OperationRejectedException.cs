@@ -1,4 +1,4 @@
-namespace OrleansPbft.Core;
+namespace OrleansPbft;
 
 /// <summary>
 /// Thrown by a service to refuse an operation that is malformed or not allowed. Every replica returns the message as

@@ -1,7 +1,8 @@
 using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
+using OrleansPbft.Core;
 
-namespace OrleansPbft.Core;
+namespace OrleansPbft;
 
 /// <summary>One entry of a service's state: a key, a version and a value.</summary>
 [Experimental("PBFT901")]

@@ -1,7 +1,8 @@
 using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
+using OrleansPbft.Core;
 
-namespace OrleansPbft.Core;
+namespace OrleansPbft;
 
 /// <summary>A service's whole state: a short header, and entries in the order of their keys.</summary>
 /// <remarks>

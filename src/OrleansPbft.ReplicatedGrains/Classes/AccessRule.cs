@@ -1,6 +1,5 @@
 using System.Reflection;
 using Microsoft.AspNetCore.Authorization;
-using OrleansPbft.Client;
 
 namespace OrleansPbft.ReplicatedGrains;
 

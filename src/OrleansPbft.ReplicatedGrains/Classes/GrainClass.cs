@@ -1,7 +1,6 @@
 using System.Reflection;
 using Orleans.Concurrency;
 using OrleansPbft.Client;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
 

@@ -1,7 +1,6 @@
 using System.Collections.Frozen;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
 

@@ -3,7 +3,6 @@ using System.Reflection;
 using System.Text.Json;
 using Orleans.Concurrency;
 using OrleansPbft.Client;
-using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;

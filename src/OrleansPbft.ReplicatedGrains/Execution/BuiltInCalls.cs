@@ -3,7 +3,6 @@ using System.Collections.Immutable;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using OrleansPbft.Client;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
 

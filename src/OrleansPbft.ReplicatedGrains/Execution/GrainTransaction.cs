@@ -1,7 +1,6 @@
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
-using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;

@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Text.Json;
-using OrleansPbft.Core;
 using OrleansPbft.ReplicatedGrains.CompilerServices;
 using OrleansPbft.Services;
 

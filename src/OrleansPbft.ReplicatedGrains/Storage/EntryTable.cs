@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text;
-using OrleansPbft.Core;
 using OrleansPbft.ReplicatedGrains.CompilerServices;
 using OrleansPbft.Services;
 

@@ -1,7 +1,5 @@
 using System.Buffers;
 using System.Text.Json;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;

@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
 using OrleansPbft.Client;
-using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;

@@ -2,9 +2,9 @@ using System.Text;
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
-using OrleansPbft.Core;
+using OrleansPbft.ReplicatedGrains;
 
-namespace OrleansPbft.ReplicatedGrains;
+namespace OrleansPbft.Testing;
 
 /// <summary>
 /// Runs replicated grains in a unit test, without a cluster. It is a client, with the limits and exceptions of a cluster

@@ -1,6 +1,5 @@
 using System.Text;
 using Microsoft.Playwright;
-using OrleansPbft.Client;
 using static Microsoft.Playwright.Assertions;
 
 namespace OrleansPbft.EndToEnd.Dashboard;

@@ -1,4 +1,3 @@
-using OrleansPbft.Services;
 using OrleansPbft.Simulator;
 using OrleansPbft.Simulator.Checkers;
 

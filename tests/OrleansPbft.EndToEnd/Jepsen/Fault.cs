@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.EndToEnd.Jepsen;
 
 /// <summary>What the nemesis can do. docs/internals/testing.md describes each.</summary>

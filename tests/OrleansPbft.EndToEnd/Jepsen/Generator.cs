@@ -1,4 +1,4 @@
-using OrleansPbft.Cryptography;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.EndToEnd.Jepsen;
 
@@ -149,7 +149,7 @@ internal sealed class Generator(int seed, FaultKind[] kinds)
     {
         if (_modes.Count == 0)
         {
-            foreach (var mode in Shuffled(OrleansPbft.Faults.Fault.Forms))
+            foreach (var mode in Shuffled(OrleansPbft.Node.Fault.Forms))
                 _modes.Enqueue(mode.Replace("<rate>", "0.3", StringComparison.Ordinal));
         }
 

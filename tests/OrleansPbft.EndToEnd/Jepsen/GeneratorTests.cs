@@ -1,4 +1,4 @@
-using OrleansPbft.Cryptography;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.EndToEnd.Jepsen;
 

@@ -1,5 +1,4 @@
 using System.Text;
-using OrleansPbft.Client;
 using OrleansPbft.Simulator;
 using OrleansPbft.Simulator.Checkers;
 using OrleansPbft.Simulator.Checkers.Linearizability;

@@ -1,9 +1,6 @@
 using System.Collections.Concurrent;
 using System.Globalization;
 using System.Text;
-using OrleansPbft.Client;
-using OrleansPbft.Cryptography;
-using OrleansPbft.Services;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;

@@ -3,8 +3,9 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using System.Text.Json;
-using OrleansPbft.Client;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Admin;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;

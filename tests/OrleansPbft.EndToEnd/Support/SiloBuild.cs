@@ -30,7 +30,7 @@ internal static class SiloBuild
                     <PackageReference Include="Microsoft.Orleans.Server" Version="{OrleansVersion()}" />
                     <ProjectReference Include="{Path.Combine(
                     Repository.Root,
-                    "src/OrleansPbft.Silo/OrleansPbft.Silo.csproj"
+                    "src/OrleansPbft.Server/OrleansPbft.Server.csproj"
                 )}" />
                   </ItemGroup>
                   <Import Project="{Path.Combine(Repository.Root, "eng/Grains.targets")}" />

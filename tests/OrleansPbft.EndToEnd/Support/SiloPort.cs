@@ -3,7 +3,7 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;

@@ -16,7 +16,7 @@ internal sealed class TransferLoad(Federation cluster, History history, TimeSpan
     public const string FirstVersion = """
         using OrleansPbft.ReplicatedGrains;
 
-        return OrleansPbft.Silo.PbftHost.Run(args);
+        return OrleansPbft.PbftHost.Run(args);
 
         public interface IAccount : IReplicatedGrain, IGrainWithStringKey
         {

@@ -1,6 +1,5 @@
 using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Tests.Support;
-using OrleansPbft.Cryptography;
 
 namespace OrleansPbft.ClientConsole.Tests;
 

@@ -3,7 +3,8 @@ using System.Text;
 using System.Text.Json;
 using OrleansPbft.ClientConsole.Clusters;
 using OrleansPbft.ClientConsole.Tests.Support;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.ClientConsole.Tests;

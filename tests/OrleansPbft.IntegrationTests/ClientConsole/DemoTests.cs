@@ -1,5 +1,5 @@
 using System.Text.Json;
-using OrleansPbft.Client;
+using OrleansPbft.Admin;
 using OrleansPbft.ClientConsole.Demos;
 using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Tests;

@@ -1,6 +1,6 @@
-using OrleansPbft.Client;
-using OrleansPbft.ClientConsole.Tests.Support;
+using OrleansPbft.Admin;
 using OrleansPbft.ClientConsole.Commands;
+using OrleansPbft.ClientConsole.Tests.Support;
 
 namespace OrleansPbft.ClientConsole.Tests;
 

@@ -1,6 +1,3 @@
-using OrleansPbft.Client;
-using OrleansPbft.Core;
-
 namespace OrleansPbft.ClientConsole.Tests;
 
 public sealed class FailuresTests

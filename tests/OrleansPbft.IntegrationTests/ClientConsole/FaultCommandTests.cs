@@ -1,4 +1,4 @@
-using OrleansPbft.Client;
+using OrleansPbft.Admin;
 using OrleansPbft.ClientConsole.Commands;
 
 namespace OrleansPbft.ClientConsole.Tests;

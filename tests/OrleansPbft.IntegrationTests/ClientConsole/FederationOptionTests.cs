@@ -1,5 +1,5 @@
 using OrleansPbft.ClientConsole.Tests.Support;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Tests;
 

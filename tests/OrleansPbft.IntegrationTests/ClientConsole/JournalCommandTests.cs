@@ -1,6 +1,6 @@
 using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Core;
-using OrleansPbft.Journal;
+using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Tests;
 

@@ -2,7 +2,7 @@ using System.Text.Json;
 using OrleansPbft.ClientConsole.Commands;
 using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Core;
-using OrleansPbft.Journal;
+using OrleansPbft.Storage;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.ClientConsole.Tests;

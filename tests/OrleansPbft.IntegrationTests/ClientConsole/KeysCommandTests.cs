@@ -1,6 +1,7 @@
-using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.ClientConsole.Commands;
-using OrleansPbft.Cryptography;
+using OrleansPbft.ClientConsole.Tests.Support;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Tests;
 

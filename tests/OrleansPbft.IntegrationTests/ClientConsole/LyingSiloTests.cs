@@ -3,7 +3,7 @@ using System.Text.RegularExpressions;
 using OrleansPbft.ClientConsole.Demos;
 using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Core;
-using OrleansPbft.Journal;
+using OrleansPbft.Storage;
 using static OrleansPbft.ClientConsole.Tests.StatusDocuments;
 
 namespace OrleansPbft.ClientConsole.Tests;

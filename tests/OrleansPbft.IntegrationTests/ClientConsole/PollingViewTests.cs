@@ -1,5 +1,5 @@
 using System.Text.Json;
-using OrleansPbft.Client;
+using OrleansPbft.Admin;
 using OrleansPbft.ClientConsole.Commands;
 using OrleansPbft.Tests;
 using static OrleansPbft.ClientConsole.Tests.StatusDocuments;

@@ -42,7 +42,7 @@ public sealed class PromptTests : IAsyncLifetime
             ["a = 1", "a = 2", "a = 42"],
             run.Output.Split('\n').Where(static line => line.StartsWith("a =", StringComparison.Ordinal))
         );
-        var status = await Client.StatusDocument.FetchAsync(
+        var status = await Admin.StatusDocument.FetchAsync(
             new Uri(_cluster.Address),
             TestContext.Current.CancellationToken
         );
@@ -121,7 +121,7 @@ public sealed class PromptTests : IAsyncLifetime
         var before = await session
             .ConnectAsync(ClusterTarget.Silo(endpoint), forever, TestContext.Current.CancellationToken)
             .InTime();
-        await new OrleansPbft.Client.KeyValueClient(before)
+        await new OrleansPbft.KeyValueClient(before)
             .GetAsync("a", cancellationToken: TestContext.Current.CancellationToken)
             .InTime();
         Assert.Same(
@@ -148,7 +148,7 @@ public sealed class PromptTests : IAsyncLifetime
 
         Assert.NotEqual(before.Cluster.Id, after.Cluster.Id);
         Assert.Contains(after.Cluster.Id.ToString(), notices.ToString(), StringComparison.Ordinal);
-        await new OrleansPbft.Client.KeyValueClient(after)
+        await new OrleansPbft.KeyValueClient(after)
             .GetAsync("a", cancellationToken: TestContext.Current.CancellationToken)
             .InTime();
     }

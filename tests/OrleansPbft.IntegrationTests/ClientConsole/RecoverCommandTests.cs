@@ -1,7 +1,8 @@
 using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
 using OrleansPbft.Services;
+using OrleansPbft.Storage;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.ClientConsole.Tests;

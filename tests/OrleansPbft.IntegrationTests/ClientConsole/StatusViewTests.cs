@@ -1,4 +1,4 @@
-using OrleansPbft.Client;
+using OrleansPbft.Admin;
 using OrleansPbft.ClientConsole.Commands;
 using static OrleansPbft.ClientConsole.Tests.StatusDocuments;
 

@@ -1,7 +1,7 @@
 using System.Text.RegularExpressions;
-using OrleansPbft.Client;
-using OrleansPbft.ClientConsole.Tests.Support;
+using OrleansPbft.Admin;
 using OrleansPbft.ClientConsole.Commands;
+using OrleansPbft.ClientConsole.Tests.Support;
 
 namespace OrleansPbft.ClientConsole.Tests;
 

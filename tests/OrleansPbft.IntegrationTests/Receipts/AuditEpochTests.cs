@@ -1,7 +1,5 @@
-using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Ledger;
-using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Services;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Receipts.Tests;

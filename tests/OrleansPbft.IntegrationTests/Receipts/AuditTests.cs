@@ -1,10 +1,9 @@
 using System.Globalization;
 using System.Security.Cryptography;
-using OrleansPbft.Client;
 using OrleansPbft.ClientConsole;
 using OrleansPbft.ClientConsole.Ledger;
 using OrleansPbft.ClientConsole.Tests.Support;
-using OrleansPbft.Silo.Tests.Support;
+using OrleansPbft.Server.Tests.Support;
 
 namespace OrleansPbft.Receipts.Tests;
 

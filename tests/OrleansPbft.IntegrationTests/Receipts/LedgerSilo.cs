@@ -3,12 +3,11 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
-using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Tests.Support;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
+using OrleansPbft.Server;
+using OrleansPbft.Server.Tests.Support;
 using OrleansPbft.Services;
-using OrleansPbft.Silo;
-using OrleansPbft.Silo.Tests.Support;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Receipts.Tests;

@@ -2,8 +2,7 @@ using System.Net;
 using System.Net.Http.Json;
 using System.Text;
 using System.Text.Json;
-using OrleansPbft.Client;
-using OrleansPbft.Silo.Tests.Support;
+using OrleansPbft.Server.Tests.Support;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Receipts.Tests;

@@ -1,7 +1,3 @@
-using OrleansPbft.Client;
-using OrleansPbft.Services;
-using OrleansPbft.Silo;
-
 namespace OrleansPbft.Receipts.Tests;
 
 /// <summary>Receipts and histories through the library.</summary>

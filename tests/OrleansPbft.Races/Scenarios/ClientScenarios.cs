@@ -1,7 +1,8 @@
 using System.Text;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Races;

@@ -1,9 +1,9 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
-using OrleansPbft.EventLoop;
-using OrleansPbft.Journal;
-using OrleansPbft.Silo.Hosts;
+using OrleansPbft.Node;
+using OrleansPbft.Security;
+using OrleansPbft.Server;
+using OrleansPbft.Storage;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Races;

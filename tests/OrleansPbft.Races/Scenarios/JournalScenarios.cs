@@ -1,7 +1,6 @@
 using OrleansPbft.Core;
-using OrleansPbft.Journal;
-using OrleansPbft.Journal.Pages;
 using OrleansPbft.Simulator.Storage;
+using OrleansPbft.Storage;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Races;

@@ -2,8 +2,8 @@ using System.Diagnostics.Metrics;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
-using OrleansPbft.Links;
+using OrleansPbft.Security;
+using OrleansPbft.Server;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Races;

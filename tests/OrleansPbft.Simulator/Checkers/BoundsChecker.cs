@@ -1,4 +1,3 @@
-using OrleansPbft.Core;
 using OrleansPbft.Simulator.Cluster;
 
 namespace OrleansPbft.Simulator.Checkers;

@@ -1,6 +1,4 @@
 using System.Text;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Simulator.Checkers;
 

@@ -1,5 +1,4 @@
 using OrleansPbft.Core;
-using OrleansPbft.Services;
 using OrleansPbft.Simulator.Cluster;
 
 namespace OrleansPbft.Simulator.Checkers;

@@ -1,6 +1,5 @@
 using OrleansPbft.Core;
-using OrleansPbft.Journal;
-using OrleansPbft.Journal.Storage;
+using OrleansPbft.Storage;
 
 namespace OrleansPbft.Simulator.Cluster;
 

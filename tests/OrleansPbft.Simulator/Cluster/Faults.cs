@@ -1,3 +1,5 @@
+using OrleansPbft.Node;
+
 namespace OrleansPbft.Simulator.Cluster;
 
 /// <summary>Groups the kinds of faults.</summary>

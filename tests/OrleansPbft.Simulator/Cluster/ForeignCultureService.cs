@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Globalization;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulator.Cluster;
 

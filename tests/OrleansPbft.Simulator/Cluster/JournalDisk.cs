@@ -1,6 +1,7 @@
 using OrleansPbft.Core;
-using OrleansPbft.Journal;
+using OrleansPbft.Node;
 using OrleansPbft.Simulator.Storage;
+using OrleansPbft.Storage;
 
 namespace OrleansPbft.Simulator.Cluster;
 

@@ -1,4 +1,3 @@
-using OrleansPbft.Core;
 using OrleansPbft.Simulator.Network;
 
 namespace OrleansPbft.Simulator.Cluster;

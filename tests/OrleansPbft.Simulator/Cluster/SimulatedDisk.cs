@@ -1,5 +1,5 @@
 using OrleansPbft.Core;
-using OrleansPbft.Journal;
+using OrleansPbft.Storage;
 
 namespace OrleansPbft.Simulator.Cluster;
 

@@ -1,11 +1,10 @@
 using System.Diagnostics.CodeAnalysis;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
-using OrleansPbft.EventLoop;
-using OrleansPbft.Journal;
-using OrleansPbft.Journal.Pages;
+using OrleansPbft.Node;
+using OrleansPbft.Security;
 using OrleansPbft.Simulator.Network;
 using OrleansPbft.Simulator.Storage;
+using OrleansPbft.Storage;
 
 namespace OrleansPbft.Simulator.Cluster;
 

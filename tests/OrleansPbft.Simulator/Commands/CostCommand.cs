@@ -1,5 +1,4 @@
 using System.CommandLine;
-using OrleansPbft.Core;
 using OrleansPbft.Simulator.Costs;
 
 namespace OrleansPbft.Simulator.Commands;

@@ -2,7 +2,6 @@ using System.CommandLine;
 using System.Text;
 using System.Text.Unicode;
 using OrleansPbft.Core;
-using OrleansPbft.Services;
 using OrleansPbft.Simulator.Generals;
 
 namespace OrleansPbft.Simulator.Commands;

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulator.Commands;
 

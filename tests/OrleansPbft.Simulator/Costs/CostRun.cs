@@ -1,7 +1,7 @@
 using System.Globalization;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
-using OrleansPbft.Services;
+using OrleansPbft.Node;
+using OrleansPbft.Security;
 using OrleansPbft.Simulator.Cluster;
 using OrleansPbft.Simulator.Network;
 

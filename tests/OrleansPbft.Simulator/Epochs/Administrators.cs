@@ -1,6 +1,6 @@
 using System.Globalization;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Simulator.Epochs;
 

@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using System.Diagnostics.CodeAnalysis;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Services;
 using OrleansPbft.Simulator.Checkers;
 
 namespace OrleansPbft.Simulator.Epochs;

@@ -1,3 +1,4 @@
+using OrleansPbft.Node;
 using OrleansPbft.Simulator.Network;
 using OrleansPbft.Simulator.Storage;
 

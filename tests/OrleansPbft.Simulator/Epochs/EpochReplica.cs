@@ -1,9 +1,10 @@
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
-using OrleansPbft.EventLoop;
-using OrleansPbft.Journal;
+using OrleansPbft.Node;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
 using OrleansPbft.Simulator.Cluster;
 using OrleansPbft.Simulator.Storage;
+using OrleansPbft.Storage;
 
 namespace OrleansPbft.Simulator.Epochs;
 

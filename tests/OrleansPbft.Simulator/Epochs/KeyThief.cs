@@ -1,6 +1,7 @@
 using System.Numerics;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Simulator.Epochs;
 

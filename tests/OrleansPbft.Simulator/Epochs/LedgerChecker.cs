@@ -1,7 +1,6 @@
 using System.Security.Cryptography;
-using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Simulator.Epochs;
 

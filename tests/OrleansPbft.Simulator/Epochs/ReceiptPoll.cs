@@ -1,6 +1,8 @@
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Node;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Simulator.Epochs;
 

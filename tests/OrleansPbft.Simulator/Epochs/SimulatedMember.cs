@@ -1,8 +1,9 @@
 using System.Text;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
-using OrleansPbft.Journal;
+using OrleansPbft.Node;
+using OrleansPbft.Services;
 using OrleansPbft.Simulator.Storage;
+using OrleansPbft.Storage;
 
 namespace OrleansPbft.Simulator.Epochs;
 

@@ -1,6 +1,6 @@
 using System.Text;
 using OrleansPbft.Core;
-using OrleansPbft.Services;
+using OrleansPbft.Node;
 using OrleansPbft.Simulator.Cluster;
 using OrleansPbft.Simulator.Network;
 

@@ -1,5 +1,5 @@
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
 using OrleansPbft.Simulator.Cluster;
 
 namespace OrleansPbft.Simulator.Network;

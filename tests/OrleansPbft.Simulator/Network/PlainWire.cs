@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using System.Runtime.InteropServices;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
 using OrleansPbft.Simulator.Cluster;
 
 namespace OrleansPbft.Simulator.Network;

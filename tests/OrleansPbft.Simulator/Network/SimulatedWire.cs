@@ -1,5 +1,5 @@
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.Simulator.Network;
 

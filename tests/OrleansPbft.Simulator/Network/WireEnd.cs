@@ -1,4 +1,4 @@
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.Simulator.Network;
 

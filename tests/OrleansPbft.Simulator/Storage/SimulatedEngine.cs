@@ -1,8 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using OrleansPbft.Core;
-using OrleansPbft.Journal.Pages;
-using OrleansPbft.Journal.Storage;
+using OrleansPbft.Storage;
 
 namespace OrleansPbft.Simulator.Storage;
 

@@ -1,4 +1,4 @@
-using OrleansPbft.Journal.Storage;
+using OrleansPbft.Storage;
 
 namespace OrleansPbft.Simulator.Storage;
 

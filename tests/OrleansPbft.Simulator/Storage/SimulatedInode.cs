@@ -1,3 +1,5 @@
+using OrleansPbft.Node;
+
 namespace OrleansPbft.Simulator.Storage;
 
 /// <summary>

@@ -1,5 +1,5 @@
-using OrleansPbft.Journal.Pages;
-using OrleansPbft.Journal.Storage;
+using OrleansPbft.Node;
+using OrleansPbft.Storage;
 
 namespace OrleansPbft.Simulator.Storage;
 

@@ -1,5 +1,5 @@
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Services;
 using OrleansPbft.Tests;
 using static OrleansPbft.Tests.TestMembers;
 

@@ -1,4 +1,5 @@
 using System.Text;
+using OrleansPbft.Admin;
 
 namespace OrleansPbft.Client.Tests;
 

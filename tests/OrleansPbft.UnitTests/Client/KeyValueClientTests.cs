@@ -1,8 +1,6 @@
 using System.Buffers;
 using System.Text;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
-using OperationStatus = OrleansPbft.Core.OperationStatus;
+using OperationStatus = OrleansPbft.OperationStatus;
 
 namespace OrleansPbft.Client.Tests;
 

@@ -1,6 +1,5 @@
-using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
-using OrleansPbft.Cryptography.Tests;
+using OrleansPbft.Services;
+using OrleansPbft.Services.Tests.Configuration;
 using static OrleansPbft.Tests.TestMembers;
 
 namespace OrleansPbft.Client.Tests;

@@ -1,4 +1,3 @@
-using OrleansPbft.Core;
 using OrleansPbft.Simulator;
 
 namespace OrleansPbft.Services.Tests;

@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Text;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Services.Tests;
 

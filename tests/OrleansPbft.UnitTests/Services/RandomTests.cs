@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Services.Tests;
 
 /// <summary>The random numbers of an operation.</summary>

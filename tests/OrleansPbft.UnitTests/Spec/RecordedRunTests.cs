@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 using OrleansPbft.Simulator;
 using OrleansPbft.Simulator.Cluster;
 using OrleansPbft.Simulator.Epochs;
-using OrleansPbft.Simulation.Tests;
+using OrleansPbft.Simulator.Tests;
 
 namespace OrleansPbft.Spec.Tests;
 

@@ -1,8 +1,5 @@
 using System.Collections.Immutable;
-using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Bench;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Tests.Bench;
 

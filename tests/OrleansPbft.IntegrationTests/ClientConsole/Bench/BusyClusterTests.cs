@@ -1,4 +1,3 @@
-using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Bench;
 
 namespace OrleansPbft.ClientConsole.Tests.Bench;

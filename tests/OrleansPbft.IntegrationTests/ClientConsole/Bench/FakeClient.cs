@@ -1,7 +1,4 @@
 using System.Collections.Immutable;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Tests.Bench;
 

@@ -1,6 +1,5 @@
 using System.Threading.Channels;
 using OrleansPbft.Benchmarks;
-using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Bench;
 using OrleansPbft.Tests;
 

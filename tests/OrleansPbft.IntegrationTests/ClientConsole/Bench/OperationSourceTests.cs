@@ -1,5 +1,4 @@
 using OrleansPbft.ClientConsole.Bench;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Tests.Bench;
 

@@ -1,6 +1,5 @@
-using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
-using OrleansPbft.Links;
+using OrleansPbft.Security;
+using OrleansPbft.Server;
 
 namespace OrleansPbft.ClientConsole.Tests.Support;
 

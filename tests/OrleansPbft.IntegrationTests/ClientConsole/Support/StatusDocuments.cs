@@ -1,4 +1,4 @@
-using OrleansPbft.Client;
+using OrleansPbft.Admin;
 
 namespace OrleansPbft.ClientConsole.Tests;
 

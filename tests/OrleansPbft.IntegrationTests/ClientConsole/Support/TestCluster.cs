@@ -4,10 +4,8 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
-using OrleansPbft.Client;
-using OrleansPbft.Links;
-using OrleansPbft.Silo;
-using OrleansPbft.Silo.Api;
+using OrleansPbft.Admin;
+using OrleansPbft.Server;
 
 namespace OrleansPbft.ClientConsole.Tests.Support;
 

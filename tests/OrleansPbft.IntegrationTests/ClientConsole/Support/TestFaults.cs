@@ -1,8 +1,8 @@
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
-using OrleansPbft.Client;
-using OrleansPbft.Silo;
+using OrleansPbft.Admin;
+using OrleansPbft.Server;
 
 namespace OrleansPbft.ClientConsole.Tests.Support;
 

@@ -2,8 +2,8 @@ using System.Text.Json;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
-using OrleansPbft.Client;
-using OrleansPbft.Instrumentation;
+using OrleansPbft.Admin;
+using OrleansPbft.Node;
 
 namespace OrleansPbft.ClientConsole.Tests.Support;
 

@@ -1,5 +1,3 @@
-using OrleansPbft.Services;
-
 namespace OrleansPbft.Simulator.Checkers.Linearizability;
 
 /// <summary>One request as its client saw it: what it asked for, when, and which results it got at what time.</summary>

@@ -1,6 +1,6 @@
 using System.Text;
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Client.Tests;

@@ -1,5 +1,6 @@
 using OrleansPbft.Core;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Client.Tests;

@@ -1,4 +1,4 @@
-using OrleansPbft.Cryptography;
+using OrleansPbft.Services;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Core.Tests;

@@ -1,5 +1,4 @@
 using System.Buffers;
-using OrleansPbft.Services;
 using static OrleansPbft.Core.Tests.StoreCluster;
 
 namespace OrleansPbft.Core.Tests;

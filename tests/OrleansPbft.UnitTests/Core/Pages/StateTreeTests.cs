@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Text;
-using OrleansPbft.Services;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Core.Tests;

@@ -1,6 +1,5 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
-using OrleansPbft.Services;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Core.Tests;

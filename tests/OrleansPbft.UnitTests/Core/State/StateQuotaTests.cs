@@ -1,6 +1,5 @@
-using OrleansPbft.Cryptography;
-using OrleansPbft.Cryptography.Tests;
 using OrleansPbft.Services;
+using OrleansPbft.Services.Tests.Configuration;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Core.Tests;

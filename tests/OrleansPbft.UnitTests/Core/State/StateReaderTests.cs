@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using OrleansPbft.Cryptography;
+using OrleansPbft.Storage;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Core.Tests;
@@ -79,7 +79,7 @@ public sealed class StateReaderTests
     public void A_state_of_another_cluster_is_not_restored()
     {
         var snapshot = Snapshot(20);
-        var another = new ReplicatedState(StateUnderTest.Options, new(43), new Services.KeyValueStore());
+        var another = new ReplicatedState(StateUnderTest.Options, new(43), new OrleansPbft.KeyValueStore());
 
         Assert.False(another.Restore(Build([.. snapshot.ReadAll()], snapshot)!));
         Assert.Equal(SequenceNumber.Zero, another.LastExecuted);
@@ -132,7 +132,7 @@ public sealed class StateReaderTests
     /// <summary>A service with the same states as the key-value store.</summary>
     private sealed class Renamed : IStateMachine
     {
-        private readonly Services.KeyValueStore _store = new();
+        private readonly OrleansPbft.KeyValueStore _store = new();
 
         public string Name => "KeyValueStore/2";
 

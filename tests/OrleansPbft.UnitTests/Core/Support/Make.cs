@@ -60,7 +60,7 @@ internal static class Make
     public static Vote Commit(PrePrepare proposal, int sender) =>
         new(VotePhase.Commit, proposal.View, proposal.Sequence, proposal.Digest, new(sender));
 
-    public static Digest Digest(string text) => Core.Digest.Of(Encoding.UTF8.GetBytes(text));
+    public static Digest Digest(string text) => OrleansPbft.Digest.Of(Encoding.UTF8.GetBytes(text));
 
     public static byte[] Bytes(string text) => Encoding.UTF8.GetBytes(text);
 }

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Core.Tests;
 

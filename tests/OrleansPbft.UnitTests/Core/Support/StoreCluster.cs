@@ -1,5 +1,4 @@
 using System.Text;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Core.Tests;
 

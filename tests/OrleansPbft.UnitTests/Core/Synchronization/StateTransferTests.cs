@@ -1,4 +1,3 @@
-using OrleansPbft.Services;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Core.Tests;

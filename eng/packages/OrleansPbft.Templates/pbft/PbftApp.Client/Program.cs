@@ -1,5 +1,4 @@
-using OrleansPbft.Client;
-using OrleansPbft.ReplicatedGrains;
+using OrleansPbft;
 using PbftApp.Grains;
 
 // This program plays three people, each with a key file of its own. Start it in the same folder as the silo.

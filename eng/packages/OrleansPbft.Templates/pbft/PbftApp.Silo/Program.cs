@@ -1,5 +1,4 @@
-using OrleansPbft.Cryptography;
-using OrleansPbft.Silo;
+using OrleansPbft;
 
 // Whoever has the role authority's key gives clients their names and roles. For a local cluster it is made here.
 // The ledger retains the last 256 MiB of calls, and gives receipts for them.

@@ -1,4 +1,5 @@
-using OrleansPbft.ReplicatedGrains;
+using OrleansPbft;
+using OrleansPbft.Testing;
 using PbftApp.Grains;
 
 namespace PbftApp.Tests;

@@ -1,0 +1,354 @@
+using OrleansPbft.Core;
+using static System.FormattableString;
+
+namespace OrleansPbft.Admin;
+
+/// <summary>Something that needs an operator's attention.</summary>
+/// <param name="Code">Its kind, for programs. docs/guides/health.md lists all.</param>
+/// <param name="Replica">The replica to look at; null for the whole cluster.</param>
+/// <param name="Cause">What is wrong. It may quote a replica.</param>
+internal sealed record Finding(string Code, int? Replica, string Cause, string Remedy)
+{
+    /// <summary>True if the cluster does not work. Otherwise it still tolerates this.</summary>
+    public bool IsError { get; init; }
+}
+
+/// <summary>Finds causes and remedies in what replicas report. A faulty one can cause a false finding.</summary>
+internal static class Doctor
+{
+    private const double SlowFlushSeconds = 0.1;
+    private const double QuotaWarning = 0.8;
+    private const long MinFreeBytes = 64L << 20; // for the next segment, a start, and a flush of the pages
+    private const long AmpleFreeBytes = 10L << 30;
+
+    private const string HistoryRemedy =
+        "Other members may have lost acknowledged writes, as by starting from old copies of their journals. Stop this replica's silo and keep its journal, "
+        + "or the next checkpoint replaces its state. If it has writes that the cluster lacks, recover from it (docs/guides/backups.md).";
+
+    /// <summary>The share of the tolerated skew from which a clock is reported: 5 s of 30.</summary>
+    private const double SkewWarning = 1.0 / 6;
+
+    /// <summary>How long a flush may last before its replica is not ready.</summary>
+    public static readonly TimeSpan HungFlush = TimeSpan.FromSeconds(5);
+
+    /// <summary>Examines all replicas, or the one of a federation that was asked, with what it has heard of the others.</summary>
+    /// <returns>The errors, and then the warnings. None if all is well.</returns>
+    public static List<Finding> Examine(StatusDocument status)
+    {
+        List<Finding> found =
+        [
+            .. ExaminePrograms(status),
+            .. ExamineHistories(status),
+            .. status.Replicas.SelectMany(one => ExamineReplica(status, one)),
+            .. status.Replicas.SelectMany(one => ExaminePeers(status, one)),
+        ];
+        found = [.. found.DistinctBy(static one => (one.Code, one.Replica, one.Code == "link" ? one.Cause : null))];
+        if (status.FindContradiction() is { } contradiction)
+            found.Add(
+                new(
+                    "diverged",
+                    null,
+                    contradiction,
+                    "At the next checkpoint the minority fetches the state of the others. Run this again then, to see which grains differed."
+                )
+            );
+        if (status.FaultTolerance is null or < 0 || !status.Replicas.Any(static one => one.Health?.IsReady == true))
+        {
+            found.Insert(0, DescribeOutage(status, hasCause: found.Count > 0));
+            return found;
+        }
+
+        var unexplained = status.Replicas.Where(one =>
+            one.Health is { IsReady: false }
+            && !found.Exists(other => other.Replica == one.Id)
+            && !ExaminePeers(status, one).Any(static other => other.Code == "link")
+        );
+        found.AddRange([
+            .. unexplained.Select(static one => new Finding(
+                "not-ready",
+                one.Id,
+                one.Health!.Detail,
+                "It should catch up by itself. If it does not, read its log, and check whether its machine is overloaded."
+            )),
+        ]);
+        return found;
+    }
+
+    /// <summary>Examines the clock, the state and the disk of one replica's machine.</summary>
+    public static IEnumerable<Finding> ExamineMachine(int replica, ReplicaHealthDocument health)
+    {
+        if (ExamineClock(replica, health.ClockOffsetSeconds, health) is { } clock)
+            yield return clock;
+        if (health.IsAheadOfQuorum)
+            yield return new("history", replica, health.Detail, HistoryRemedy);
+        // If this clock is behind, the agreed time only seems to be ahead.
+        var ahead = health.AgreedTimeOffsetSeconds + health.ClockOffsetSeconds;
+        if (health is { IsReady: true, AgreedTimeOffsetSeconds: > 0 } && ahead > health.MaxClockSkewSeconds)
+        {
+            yield return new(
+                "agreed-time",
+                replica,
+                $"Replica {replica} says that the agreed time is {Duration(ahead)} ahead of the clocks, because they were once wrong together. It never goes back, so time stands still for grains until then.",
+                "If the other replicas say so too: wait, or found the cluster again with 'pbft cluster recover' and its option --reset-time, as docs/guides/backups.md shows."
+            );
+        }
+
+        if (health.Storage is { } storage && storage.SizeBytes >= storage.QuotaBytes * QuotaWarning)
+        {
+            yield return new(
+                "quota",
+                null,
+                Invariant($"The state takes {storage.SizeBytes >> 20:N0} of {storage.QuotaBytes >> 20:N0} MiB. ")
+                    + (
+                        storage.SizeBytes >= storage.QuotaBytes
+                            ? "It is full: calls that would make it larger are refused."
+                            : "Once it is full, calls that would make it larger will be refused."
+                    ),
+                "Delete something. Or make sure that each disk has room, and raise MaxStateMiB (docs/guides/storage.md)."
+            );
+        }
+
+        if (health.Storage is { IsDamaged: true } or { Repairs: > 0 })
+        {
+            yield return new(
+                "damaged",
+                replica,
+                health.Storage.IsDamaged
+                    ? $"Replica {replica} has found damaged pages of its state, and is fetching them from the others."
+                    : $"Replica {replica} had damaged pages of its state, and has repaired them.",
+                "Check that machine's disk and memory."
+                    + (
+                        health.Storage.IsDamaged
+                            ? " If the repair does not end, no other replica has the pages either: see docs/guides/backups.md."
+                            : ""
+                    )
+            );
+        }
+
+        if (health.Disk is not { } disk)
+            yield break;
+        if (
+            disk is { AvailableBytes: { } free, CapacityBytes: { } size }
+            && free < Math.Clamp(size / 10, MinFreeBytes, AmpleFreeBytes)
+        )
+        {
+            yield return new(
+                "disk-space",
+                replica,
+                Invariant(
+                    $"The disk of replica {replica} has only {free >> 20:N0} MiB left, of {size >> 20:N0}. The replica stops voting when it is full."
+                ),
+                "Free some space, or enlarge the volume. Delete nothing in the journal's directory."
+            );
+        }
+
+        if (disk.FlushWaitSeconds > HungFlush.TotalSeconds || disk.FlushSeconds > SlowFlushSeconds)
+        {
+            yield return new(
+                "disk-slow",
+                replica,
+                disk.FlushWaitSeconds > HungFlush.TotalSeconds
+                    ? $"Replica {replica} has waited for its disk for {Duration(disk.FlushWaitSeconds)}, and does not vote meanwhile."
+                    : Invariant(
+                        $"The disk of replica {replica} takes {disk.FlushSeconds * 1000:N0} ms for a flush. Each of its votes waits for one, and all clients wait while it is the primary."
+                    ),
+                "Look for errors of the device and for other programs that use it, or move the journal to a faster disk."
+            );
+        }
+    }
+
+    private static Finding DescribeOutage(StatusDocument status, bool hasCause)
+    {
+        var detail = status
+            .Replicas.Select(static one => one.Health)
+            .Where(static one => one?.IsReady == false)
+            .MaxBy(static one => one!.FaultTolerance)
+            ?.Detail;
+        return new(
+            "unavailable",
+            null,
+            $"{(status.Replicas.Length == status.N ? "The cluster cannot execute requests." : "This silo is not ready.")} {detail}".TrimEnd(),
+            hasCause
+                ? "Fix what is listed below, and stop no other replica. If a quorum cannot come back, see docs/guides/backups.md."
+                : "If the silos have just started, ask again in a few seconds. Otherwise read their logs, and check whether their machines are overloaded."
+        )
+        {
+            IsError = true,
+        };
+    }
+
+    private static IEnumerable<Finding> ExaminePrograms(StatusDocument status)
+    {
+        var known = status.Replicas.Where(static one => one.Program is not null).ToArray();
+        // A replica that votes has the agreed program, once there is one.
+        var usual = known
+            .GroupBy(static one => one.Program)
+            .MaxBy(static same => (same.Count(static one => one.Health is not null), same.Count()))
+            ?.Key;
+        return from one in known
+            where one.Program != usual
+            select new Finding(
+                "program",
+                one.Id,
+                $"Replica {one.Id} has another program than its peers. {one.HaltedBecause}".TrimEnd(),
+                "Start the same build at all members. To change the program, follow docs/guides/upgrades.md."
+            );
+    }
+
+    /// <summary>In one history the agreed time never goes back, so a later batch cannot have an earlier time.</summary>
+    private static IEnumerable<Finding> ExamineHistories(StatusDocument status) =>
+        from one in status.Replicas
+        let others = status
+            .Replicas.Where(other => other.LastExecuted < one.LastExecuted && other.AgreedTime > one.AgreedTime)
+            .Select(static other => other.Id)
+            .ToArray()
+        where others.Length > 0
+        select new Finding(
+            "history",
+            one.Id,
+            $"Replica {one.Id} has executed up to {one.LastExecuted}, in another history than replica {string.Join(", ", others)}.",
+            HistoryRemedy
+        );
+
+    private static IEnumerable<Finding> ExamineReplica(StatusDocument status, ReplicaStatusDocument replica)
+    {
+        var id = replica.Id;
+        if (ExamineState(status, replica) is { } stopped)
+            yield return stopped;
+        if (replica.Fault is { } fault)
+            yield return new(
+                "fault",
+                id,
+                $"Replica {id} has an injected fault: {fault}.",
+                $"Heal it: pbft fault {id} heal"
+            );
+        if (replica.Evidence is [.., var evidence])
+        {
+            yield return new(
+                "accusation",
+                id,
+                $"Replica {id} has evidence that a peer is faulty: {evidence}",
+                "The accused counts as failed until the next epoch. Have its member examine its machine. Then replace its keys, or the member (docs/guides/members.md)."
+            );
+        }
+
+        if (replica.Health is not { } health)
+            yield break;
+        foreach (
+            var finding in ExamineMachine(id, health)
+                .Where(one => replica.State != ReplicaStatusDocument.OutOfSpace || one.Code != "disk-slow")
+        )
+            yield return finding;
+        if (health.Divergence is { } divergence)
+        {
+            var where =
+                divergence.Names is { Length: > 0 } names ? $", probably in {names}."
+                : replica.State == nameof(ReplicaCondition.Diverged)
+                    ? ". It is fetching theirs, and can then name the grains that differ."
+                : ". Its operator's 'pbft doctor --endpoint' names the grains that differed.";
+            yield return new(
+                "diverged",
+                id,
+                $"Replica {id} had another state than its peers at sequence number {divergence.Sequence}{where}",
+                "It repairs itself, but the cluster halts if that happens to more than f at once. Make that code deterministic (docs/guides/determinism.md), or check that machine's memory and disk."
+            );
+        }
+    }
+
+    private static Finding? ExamineState(StatusDocument status, ReplicaStatusDocument replica)
+    {
+        var (id, why) = (replica.Id, replica.HaltedBecause);
+        return replica.State switch
+        {
+            ReplicaStatusDocument.Halted => new(
+                "halted",
+                id,
+                $"Replica {id} has halted: {why}",
+                "Read its log, and restart its silo."
+            ),
+            ReplicaStatusDocument.OutOfSpace => new(
+                "disk-space",
+                id,
+                $"The disk of replica {id} is full, so it does not vote.",
+                "Free some space, or enlarge the volume. It then continues by itself."
+            ),
+            ReplicaStatusDocument.Inactive when ExaminePrograms(status).Any(one => one.Replica == id) => null,
+            ReplicaStatusDocument.Inactive => new(
+                "inactive",
+                id,
+                $"Replica {id} does not vote. {why}",
+                "Its log has more, and docs/guides/members.md explains each case."
+            ),
+            _ when replica.Health is null => new(
+                "unreachable",
+                id,
+                $"Replica {id} does not answer. {why}".TrimEnd(),
+                "Start its silo. If that runs, check the network and the firewall on the way to it."
+            ),
+            _ => null,
+        };
+    }
+
+    /// <summary>Finds what only the peers of a replica show: broken links, and faults of those that were not asked.</summary>
+    private static IEnumerable<Finding> ExaminePeers(StatusDocument status, ReplicaStatusDocument replica)
+    {
+        if (!IsSending(replica))
+            yield break;
+        foreach (var peer in replica.Health!.Peers)
+        {
+            var reported = status.Replicas.FirstOrDefault(one => one.Id == peer.Id);
+            if (reported is not null && !IsSending(reported))
+                continue; // it has a finding of its own
+            var link =
+                peer.State == PeerHealthDocument.Silent ? $"Replica {replica.Id} hears nothing from replica {peer.Id}. "
+                : peer.State == PeerHealthDocument.OneWay && reported is null
+                    ? $"Replica {peer.Id} hears nothing from replica {replica.Id}. "
+                : "";
+            if ($"{link}{peer.LinkProblem}".TrimEnd() is { Length: > 0 } cause)
+                yield return new(
+                    "link",
+                    peer.Id,
+                    cause,
+                    "Check that both silos run, once each, and that each machine reaches the other's address in cluster.json."
+                );
+            if (reported is not null)
+                continue;
+            if (ExamineClock(peer.Id, peer.ClockOffsetSeconds ?? 0, replica.Health) is { } clock)
+                yield return clock;
+            else if (
+                link.Length == 0
+                && peer.State is not (PeerHealthDocument.Available or PeerHealthDocument.ClockSkew)
+            )
+                yield return new(
+                    "not-ready",
+                    peer.Id,
+                    $"Replica {peer.Id} does not count for a quorum: {peer.State}.",
+                    "Ask all replicas, with --config and your member's folder."
+                );
+        }
+    }
+
+    private static bool IsSending(ReplicaStatusDocument replica) =>
+        replica is { Fault: null, HaltedBecause: null, Health: { } health }
+        && !(health.Disk?.FlushWaitSeconds > HungFlush.TotalSeconds);
+
+    private static Finding? ExamineClock(int replica, double offset, ReplicaHealthDocument health) =>
+        Math.Abs(offset) <= health.MaxClockSkewSeconds * SkewWarning
+            ? null
+            : new(
+                "clock",
+                replica,
+                $"The clock of replica {replica} is {Duration(Math.Abs(offset))} {(offset > 0 ? "ahead of" : "behind")} the median of all. "
+                    + $"A replica cannot vote with peers that are more than {Duration(health.MaxClockSkewSeconds)} from it.",
+                "Synchronize the clock of that machine, for example with NTP. The silo needs no restart."
+            );
+
+    private static string Duration(double seconds) =>
+        seconds switch
+        {
+            < 120 => Invariant($"{seconds:0} s"),
+            < 7200 => Invariant($"{seconds / 60:0} min"),
+            < 172_800 => Invariant($"{seconds / 3600:0} h"),
+            _ => Invariant($"{seconds / 86_400:N0} days"),
+        };
+}

@@ -1,0 +1,141 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Globalization;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using OrleansPbft.Client;
+
+namespace OrleansPbft.Admin;
+
+/// <summary>The JSON of <c>GET /v1/faults</c>: which replicas have injected faults.</summary>
+[Experimental("PBFT902")]
+public sealed record FaultsDocument
+{
+    /// <summary>Where a silo serves it.</summary>
+    public const string Path = "/v1/faults";
+
+    /// <summary>How many replicas have injected faults.</summary>
+    public required int Faulty { get; init; }
+
+    /// <summary>f: how many the cluster tolerates.</summary>
+    public required int Tolerated { get; init; }
+
+    /// <summary>A warning for people if more than f are faulty; else null.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.Never)]
+    public required string? Warning { get; init; }
+
+    /// <summary>The replicas in the order of their ids.</summary>
+    public required FaultDocument[] Replicas { get; init; }
+
+    /// <summary>All modes of faults, as people write them.</summary>
+    public required string[] Modes { get; init; }
+
+    /// <summary>Asks a silo which replicas have injected faults.</summary>
+    /// <param name="endpoint">The silo's address, such as http://127.0.0.1:5080.</param>
+    /// <param name="cancellationToken">Cancels the request.</param>
+    /// <exception cref="PbftRefusedException">Fault injection is disabled there.</exception>
+    /// <exception cref="PbftConnectionException">Nobody answers there, or the answer is not this document.</exception>
+    public static Task<FaultsDocument> FetchAsync(Uri endpoint, CancellationToken cancellationToken = default) =>
+        SiloHttp.GetAsync(endpoint, Path, FaultJson.Default.FaultsDocument, cancellationToken);
+}
+
+/// <summary>The JSON of <c>GET /v1/replicas/{id}/fault</c>: one replica's injected fault.</summary>
+[Experimental("PBFT902")]
+public sealed record FaultDocument
+{
+    /// <summary>i.</summary>
+    public required int Replica { get; init; }
+
+    /// <summary>What it does wrong, such as <c>lie</c> or <c>drop:0.3</c>; null if nothing.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.Never)]
+    public required string? Mode { get; init; }
+
+    /// <summary>How often it did something wrong since the fault was injected.</summary>
+    public required long Acts { get; init; }
+
+    internal static FaultDocument None(int replica) =>
+        new()
+        {
+            Replica = replica,
+            Mode = null,
+            Acts = 0,
+        };
+}
+
+/// <summary>The body of <c>POST /v1/replicas/{id}/fault</c>.</summary>
+[Experimental("PBFT902")]
+public sealed record FaultRequest
+{
+    /// <summary>
+    /// The fault, such as <c>lie</c>, <c>drop:0.3</c>, or <c>censor:</c> with a client's id in 32 hexadecimal digits.
+    /// </summary>
+    public required string Mode { get; init; }
+}
+
+/// <summary>
+/// The JSON that answers <c>POST</c> and <c>DELETE /v1/replicas/{id}/fault</c>: the faults after the change.
+/// </summary>
+[Experimental("PBFT902")]
+public sealed record FaultAnswer
+{
+    /// <summary>i.</summary>
+    public required int Replica { get; init; }
+
+    /// <summary>What it does wrong now; null if it was healed.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.Never)]
+    public required string? Mode { get; init; }
+
+    /// <summary>How many replicas have injected faults now.</summary>
+    public required int Faulty { get; init; }
+
+    /// <summary>f: how many the cluster tolerates.</summary>
+    public required int Tolerated { get; init; }
+
+    /// <summary>A warning for people if more than f are faulty; else null.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.Never)]
+    public required string? Warning { get; init; }
+
+    /// <summary>Injects a fault into a replica, or clears it.</summary>
+    /// <param name="endpoint">The silo's address, such as http://127.0.0.1:5080.</param>
+    /// <param name="replica">i.</param>
+    /// <param name="mode">What it shall do wrong, as in <see cref="FaultRequest.Mode"/>; null heals it.</param>
+    /// <param name="cancellationToken">Cancels the request.</param>
+    /// <exception cref="PbftRefusedException">
+    /// The token is wrong (401), fault injection is disabled there (403), there is no such replica (404), or no
+    /// such mode (400).
+    /// </exception>
+    /// <exception cref="PbftConnectionException">Nobody answers there, or the answer is not this document.</exception>
+    public static async Task<FaultAnswer> SetAsync(
+        Uri endpoint,
+        int replica,
+        string? mode,
+        CancellationToken cancellationToken = default
+    )
+    {
+        var path = string.Create(CultureInfo.InvariantCulture, $"/v1/replicas/{replica}/fault");
+        var json = mode is null
+            ? null
+            : JsonSerializer.SerializeToUtf8Bytes(new() { Mode = mode }, FaultJson.Default.FaultRequest);
+        var answer = await SiloHttp.AskAsync(
+            mode is null ? HttpMethod.Delete : HttpMethod.Post,
+            endpoint,
+            path,
+            json,
+            cancellationToken
+        );
+        return SiloHttp.Read(answer, FaultJson.Default.FaultAnswer, endpoint, path);
+    }
+}
+
+/// <summary>Reads and writes the JSON of injected faults. It writes members that are null.</summary>
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    DefaultIgnoreCondition = JsonIgnoreCondition.Never,
+    AllowDuplicateProperties = false,
+    RespectNullableAnnotations = true,
+    RespectRequiredConstructorParameters = true
+)]
+[JsonSerializable(typeof(FaultRequest))]
+[JsonSerializable(typeof(FaultAnswer))]
+[JsonSerializable(typeof(FaultDocument))]
+[JsonSerializable(typeof(FaultsDocument))]
+internal sealed partial class FaultJson : JsonSerializerContext;

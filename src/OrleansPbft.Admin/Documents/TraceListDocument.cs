@@ -1,0 +1,82 @@
+using System.Diagnostics.CodeAnalysis;
+using OrleansPbft.Client;
+
+namespace OrleansPbft.Admin;
+
+/// <summary>The JSON of <c>GET /v1/traces</c>: the newest traces that a silo keeps.</summary>
+[Experimental("PBFT902")]
+public sealed record TraceListDocument
+{
+    /// <summary>Where a silo serves it. A single trace is at this path plus <c>/{id}</c>.</summary>
+    public const string Path = "/v1/traces";
+
+    /// <summary>How many traces are listed by default.</summary>
+    public const int LimitDefault = 50;
+
+    /// <summary>The replicas of the silo that answers. It knows only what these saw.</summary>
+    public required int[] Hosted { get; init; }
+
+    /// <summary>The traces, newest first.</summary>
+    public required TraceSummaryDocument[] Items { get; init; }
+
+    /// <summary>Asks a silo for the newest traces it keeps.</summary>
+    /// <param name="endpoint">The silo's address, such as http://127.0.0.1:5080.</param>
+    /// <param name="limit">The most traces to list.</param>
+    /// <param name="cancellationToken">Cancels the request.</param>
+    /// <exception cref="PbftRefusedException">The silo refuses, because it records nothing.</exception>
+    /// <exception cref="PbftConnectionException">Nobody answers there, or the answer is not this document.</exception>
+    public static async Task<TraceListDocument> FetchAsync(
+        Uri endpoint,
+        int limit = LimitDefault,
+        CancellationToken cancellationToken = default
+    )
+    {
+        var path = FormattableString.Invariant($"{Path}?limit={limit}");
+        return await SiloHttp.GetAsync(endpoint, path, TraceJson.Default.TraceListDocument, cancellationToken);
+    }
+}
+
+/// <summary>One trace in the list of <c>GET /v1/traces</c>.</summary>
+[Experimental("PBFT902")]
+public sealed record TraceSummaryDocument
+{
+    /// <summary>The id for <c>GET /v1/traces/{id}</c>, as in <see cref="TraceDocument.Id"/>.</summary>
+    public required string Id { get; init; }
+
+    /// <summary>
+    /// One of <see cref="TraceDocument.RequestKind"/>, <see cref="TraceDocument.ViewChangeKind"/>,
+    /// <see cref="TraceDocument.CheckpointKind"/>.
+    /// </summary>
+    public required string Kind { get; init; }
+
+    /// <summary>When it began: UTC, by the silo's clock, in microseconds.</summary>
+    public required DateTime Start { get; init; }
+
+    /// <summary>From <see cref="Start"/> to the last known event, in microseconds. It can still grow.</summary>
+    public required long DurationUs { get; init; }
+
+    /// <summary>
+    /// The last view in which the batch was proposed. For a view change this is the new view, and for a checkpoint 0.
+    /// </summary>
+    public required long View { get; init; }
+
+    /// <summary>n; 0 for a view change.</summary>
+    public required long Sequence { get; init; }
+
+    /// <summary>How many requests the batch holds; null if this is not a batch.</summary>
+    public int? Requests { get; init; }
+
+    /// <summary>The first eight digits of the id of the first request's client; null if there is none.</summary>
+    public string? Client { get; init; }
+
+    /// <summary>How many messages are missing or contradict the others.</summary>
+    public required int Anomalies { get; init; }
+
+    /// <summary>
+    /// True if a quorum of the cluster has finished it. If this silo has fewer replicas, all of them must have.
+    /// </summary>
+    public required bool Complete { get; init; }
+
+    /// <summary>A title for people.</summary>
+    public required string Title { get; init; }
+}

@@ -1,0 +1,78 @@
+using System.Reflection;
+using OpenTelemetry.Resources;
+using OrleansPbft.Client;
+
+namespace OrleansPbft.Admin;
+
+/// <summary>The OpenTelemetry resource: the attributes on all traces, metrics and logs of a process.</summary>
+/// <param name="ServiceName">The attribute <c>service.name</c>, unless <c>OTEL_SERVICE_NAME</c> gives another.</param>
+internal sealed record TelemetryResource(string ServiceName)
+{
+    /// <summary>The name of a silo.</summary>
+    public const string Silo = "orleanspbft-silo";
+
+    /// <summary>The name of the console.</summary>
+    public const string Console = "orleanspbft-client";
+
+    /// <summary>The attribute that names the cluster.</summary>
+    public const string ClusterAttribute = "pbft.cluster";
+
+    /// <summary>The attribute that names the silo's member.</summary>
+    public const string MemberAttribute = "pbft.member";
+
+    /// <summary>The attribute <c>service.instance.id</c>. By default each process gets a new random one.</summary>
+    public string InstanceId { get; init; } = Guid.NewGuid().ToString();
+
+    /// <summary>
+    /// The replica of this process. Null if it has none or several. Then each span and measurement names its replica.
+    /// </summary>
+    public int? Replica { get; init; }
+
+    /// <summary>The cluster's id; null if every start makes a new one.</summary>
+    public string? Cluster { get; init; }
+
+    /// <summary>The name of this silo's member, which is the same in all epochs; null in a local cluster.</summary>
+    public string? Member { get; init; }
+
+    /// <summary>The resource of a silo. It stays the same after a restart, and in a new epoch.</summary>
+    public static TelemetryResource OfSilo(string cluster, string? member) =>
+        new(Silo)
+        {
+            InstanceId = member is null ? cluster : $"{cluster}/{member}",
+            Cluster = cluster,
+            Member = member,
+        };
+
+    /// <summary>The resource for the spans of one replica of this process, for example <c>replica-2</c>.</summary>
+    public TelemetryResource OfReplica(int replica) =>
+        this with
+        {
+            ServiceName = $"replica-{replica}",
+            InstanceId = Replica == replica ? InstanceId : $"{InstanceId}/replica-{replica}",
+            Replica = replica,
+        };
+
+    /// <summary>
+    /// Adds all attributes to a resource. The environment variables <c>OTEL_SERVICE_NAME</c> and
+    /// <c>OTEL_RESOURCE_ATTRIBUTES</c> override them, except the name of a replica.
+    /// </summary>
+    internal void Describe(ResourceBuilder resource)
+    {
+        var version = typeof(TelemetryResource)
+            .Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()
+            ?.InformationalVersion.Split('+')[0];
+        resource
+            .Clear()
+            .AddTelemetrySdk()
+            .AddService(ServiceName, serviceVersion: version, serviceInstanceId: InstanceId);
+        if (Replica is { } replica)
+            resource.AddAttributes([new(PbftTelemetry.Replica, (long)replica)]);
+        if (Cluster is { } cluster)
+            resource.AddAttributes([new(ClusterAttribute, cluster)]);
+        if (Member is { } member)
+            resource.AddAttributes([new(MemberAttribute, member)]);
+        resource.AddEnvironmentVariableDetector();
+        if (ServiceName == $"replica-{Replica}")
+            resource.AddAttributes([new("service.name", ServiceName)]);
+    }
+}

@@ -1,0 +1,110 @@
+using System.Security.Cryptography.X509Certificates;
+using System.Text.Json;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Admin;
+
+/// <summary>Asks every replica of a federation for its status, over TLS that accepts only the replica's key.</summary>
+internal static class FederationStatus
+{
+    /// <summary>The state of a replica that does not answer.</summary>
+    public const string Unreachable = "Unreachable";
+
+    private const int MaxDocumentBytes = 1 << 20;
+
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
+
+    /// <summary>Asks all. With <paramref name="keys"/> of a member's client, the answers also have what only members may know.</summary>
+    public static async Task<StatusDocument> FetchAsync(
+        ClusterConfiguration configuration,
+        KeyPair? keys,
+        CancellationToken cancellationToken
+    )
+    {
+        var size = configuration.Membership.Cluster;
+        using var certificate = keys is null ? null : TlsCertificate.Create(keys);
+        var answers = await Task.WhenAll(
+            Enumerable
+                .Range(0, size.Replicas)
+                .Select(i => AskAsync(configuration, new(i), certificate, cancellationToken))
+        );
+        if (answers.All(static answer => answer.Status is null))
+        {
+            throw new PbftConnectionException(
+                $"No replica answers. {string.Join(' ', answers.Select(static answer => answer.Problem))}",
+                mayHaveExecuted: false
+            );
+        }
+
+        // This is the highest view that f + 1 replicas have reached, so at least one correct replica has. If fewer
+        // answer, it is the lowest of their views.
+        var views = answers
+            .Where(static answer => answer.Status is not null)
+            .Select(static answer => answer.Status!.View)
+            .OrderDescending()
+            .ToArray();
+        var view = new View(views[Math.Min(size.MaxFaulty, views.Length - 1)]);
+        return new()
+        {
+            ClusterId = configuration.Membership.ClusterId.ToString(),
+            N = size.Replicas,
+            F = size.MaxFaulty,
+            Quorum = size.Quorum,
+            Service = configuration.AllServices,
+            Epoch = configuration.Epoch,
+            View = view.Number,
+            Primary = size.PrimaryOf(view).Index,
+            Replicas = [.. answers.Select(DescribeReplica)],
+        };
+
+        ReplicaStatusDocument DescribeReplica((ReplicaStatusDocument? Status, string? Problem) answer, int id)
+        {
+            var unreachable = ReplicaStatusDocument.Without(id, Unreachable) with { HaltedBecause = answer.Problem };
+            return (answer.Status ?? unreachable) with { Member = configuration.Members[id].Name };
+        }
+    }
+
+    /// <summary>Reads the answer of a replica that may lie. Null if it is not that replica's status.</summary>
+    /// <exception cref="JsonException">It is no status.</exception>
+    internal static ReplicaStatusDocument? Read(byte[] json, ReplicaId replica) =>
+        JsonSerializer.Deserialize(json, StatusJson.Default.ReplicaStatusDocument)
+            is { View: >= 0 and <= WireLimits.MaxNumber } status
+        && status.Id == replica.Index
+        && !status.Evidence.Contains(null)
+        && status.Health?.Peers.Contains(null) != true
+            ? status
+            : null;
+
+    private static async Task<(ReplicaStatusDocument? Status, string? Problem)> AskAsync(
+        ClusterConfiguration configuration,
+        ReplicaId replica,
+        X509Certificate2? certificate,
+        CancellationToken cancellationToken
+    )
+    {
+        var member = configuration.Members[replica.Index];
+        var name = $"replica {replica.Index} at {member.Address}";
+        var tls = new PinnedTls(member.IdentityKey, name, certificate);
+        using var handler = tls.CreateHandler(Timeout);
+        using var http = new HttpClient(handler) { Timeout = Timeout, MaxResponseContentBufferSize = MaxDocumentBytes };
+        try
+        {
+            var json = await http.GetByteArrayAsync(
+                new Uri($"https://{member.Address}/v1/replicas/{replica.Index}"),
+                cancellationToken
+            );
+            return Read(json, replica) is { } status ? (status, null) : (null, $"{name} answers for another replica.");
+        }
+        catch (Exception e) when (e is HttpRequestException or JsonException)
+        {
+            return (null, tls.Problem ?? $"{name} cannot be reached: {e.GetBaseException().Message.TrimEnd('.')}.");
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            return (null, $"{name} did not answer within {Timeout.TotalSeconds:0} s.");
+        }
+    }
+}

@@ -1,0 +1,67 @@
+namespace OrleansPbft.Node;
+
+/// <summary>The waiting envelopes of one origin, in order. Not thread-safe.</summary>
+internal class Lane(LaneBounds bounds)
+{
+    private readonly Queue<IncomingEnvelope> _envelopes = [];
+
+    /// <summary>How many wait.</summary>
+    public int Count { get; private set; }
+
+    public bool IsBelowHalf => 2 * Count < bounds.Count && 2 * Bytes < bounds.Bytes;
+
+    protected LaneBounds Bounds => bounds;
+
+    protected long Bytes { get; private set; }
+
+    /// <summary>Adds an envelope if there is room.</summary>
+    public bool TryAdd(in IncomingEnvelope envelope)
+    {
+        if (Count >= bounds.Count || Bytes + envelope.Bytes.Length > bounds.Bytes || !TryEnqueue(envelope))
+            return false;
+        Count++;
+        Bytes += envelope.Bytes.Length;
+        return true;
+    }
+
+    /// <summary>Takes the next envelope. Returns false if none waits.</summary>
+    public bool TryTake(out IncomingEnvelope envelope)
+    {
+        if (!TryDequeue(out envelope))
+            return false;
+        Count--;
+        Bytes -= envelope.Bytes.Length;
+        return true;
+    }
+
+    protected virtual bool TryEnqueue(in IncomingEnvelope envelope)
+    {
+        _envelopes.Enqueue(envelope);
+        return true;
+    }
+
+    protected virtual bool TryDequeue(out IncomingEnvelope envelope) => _envelopes.TryDequeue(out envelope);
+}
+
+/// <summary>How much from one origin may wait to be verified.</summary>
+/// <param name="Count">The most envelopes.</param>
+/// <param name="Bytes">The most bytes of all these envelopes.</param>
+/// <param name="Origin">Who fills the lane.</param>
+/// <param name="Main">For requests that a peer passes on: the lane of what it says itself.</param>
+internal readonly record struct LaneBounds(int Count, long Bytes, LaneOrigin Origin = LaneOrigin.Own, int? Main = null);
+
+/// <summary>Who fills a lane.</summary>
+internal enum LaneOrigin : byte
+{
+    /// <summary>This replica itself. It needs everything that it says to itself.</summary>
+    Own,
+
+    /// <summary>
+    /// One peer, which may be faulty. Its envelopes are verified no faster than a correct peer can have something to
+    /// say.
+    /// </summary>
+    Peer,
+
+    /// <summary>Any number of clients, which share the lane evenly.</summary>
+    Clients,
+}

@@ -1,0 +1,162 @@
+using System.Runtime.InteropServices;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Node;
+
+/// <summary>Turns the input and output of a correct replica into those of a faulty one.</summary>
+/// <remarks>
+/// <para>
+/// It decorates the host's input and output, so the state machines stay correct. This base class changes nothing, and
+/// each mode overrides what it does wrong.
+/// </para>
+/// <para>The same calls and the same seed give the same envelopes. Its memory is bounded. Not thread-safe.</para>
+/// </remarks>
+internal abstract class Behaviour(BehaviourContext context)
+{
+    /// <summary>Modes that affect messages at random affect 300 in 1,000.</summary>
+    protected const int SomePerMille = 300;
+
+    private readonly List<Reply> _replies = [];
+
+    /// <summary>How often it did something that a correct replica does not do.</summary>
+    public long Acts { get; private set; }
+
+    /// <summary>How long everything that it sends to others is held back. The host keeps the order.</summary>
+    public virtual TimeSpan Delay => TimeSpan.Zero;
+
+    /// <summary>True if the host should stop driving its machines.</summary>
+    public virtual bool IsPaused => false;
+
+    protected BehaviourContext Context { get; } = context;
+
+    /// <summary>Makes the behaviour for a fault.</summary>
+    public static Behaviour Of(Fault fault, BehaviourContext context) =>
+        fault.Mode switch
+        {
+            FaultMode.Silent => new Silent(context),
+            FaultMode.Stuck => new Stuck(context),
+            FaultMode.Wrong => new Wrong(context),
+            FaultMode.Lie => new Lie(context),
+            FaultMode.Equivocate => new Equivocate(context),
+            FaultMode.Slow => new Slow(context),
+            FaultMode.Censor => new Censor(context, fault.Client),
+            FaultMode.Forge => new Forge(context),
+            FaultMode.Replay => new Replay(context),
+            FaultMode.Corrupt => new Corrupt(context),
+            FaultMode.Drop => new Drop(context, fault.Rate),
+            FaultMode.Crash => new Crash(context),
+            _ => throw new ArgumentException($"{fault.Mode} is not a fault.", nameof(fault)),
+        };
+
+    /// <summary>Called for each envelope from a peer or a client, before it is authenticated.</summary>
+    public virtual void OnReceived(ReadOnlyMemory<byte> envelope) { }
+
+    /// <summary>False if the input is hidden from the <see cref="Replica"/> and its <see cref="Leader"/>.</summary>
+    public virtual bool Accepts(in Input input) => true;
+
+    /// <summary>Adds the envelopes that leave instead of a message.</summary>
+    /// <param name="to">The receivers that the correct machine chose.</param>
+    public void Send(ReplicaSet to, in Effect effect, ICollection<PeerEnvelope> envelopes)
+    {
+        // A replica never lies to itself.
+        if (to.Contains(Context.Self))
+            envelopes.Add(new(Context.Self, Context.Signer.Sign(effect)));
+        var others = to.Without(Context.Self);
+        if (others.Count > 0)
+            Distort(others, effect, envelopes);
+    }
+
+    /// <summary>Adds the envelopes that leave instead of another party's envelope that is relayed.</summary>
+    public void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, ICollection<PeerEnvelope> envelopes) =>
+        DistortRelay(to, envelope, envelopes);
+
+    /// <summary>Adds the envelopes that leave instead of replies. They are authenticated together.</summary>
+    public void Reply(ReadOnlySpan<Reply> replies, ICollection<ClientEnvelope> envelopes)
+    {
+        _replies.Clear();
+        foreach (var reply in replies)
+        {
+            if (Distort(reply) is { } distorted)
+                _replies.Add(distorted);
+        }
+
+        if (_replies.Count == 0)
+            return;
+        var sent = CollectionsMarshal.AsSpan(_replies);
+        var signedReplies = Context.Signer.Sign(sent);
+        for (var i = 0; i < signedReplies.Length; i++)
+        {
+            if (OnLeaving(signedReplies[i]) is { } leaving)
+                envelopes.Add(new(sent[i].Request.Client, leaving));
+        }
+
+        AddReplies(sent, envelopes);
+    }
+
+    /// <summary>Adds the envelopes that leave instead of replies to reads.</summary>
+    public void Reply(ReadOnlySpan<ReadReply> replies, ICollection<ClientEnvelope> envelopes)
+    {
+        var sent = new List<ReadReply>(replies.Length);
+        foreach (var reply in replies)
+        {
+            if (Distort(reply) is { } distorted)
+                sent.Add(distorted);
+        }
+
+        if (sent.Count == 0)
+            return;
+        var signedReplies = Context.Signer.Sign(CollectionsMarshal.AsSpan(sent));
+        for (var i = 0; i < signedReplies.Length; i++)
+        {
+            if (OnLeaving(signedReplies[i]) is { } leaving)
+                envelopes.Add(new(sent[i].Client, leaving));
+        }
+    }
+
+    /// <summary>Adds the envelopes that go to other replicas instead of a message.</summary>
+    protected virtual void Distort(ReplicaSet to, in Effect effect, ICollection<PeerEnvelope> envelopes)
+    {
+        var honest = Context.Signer.Sign(effect);
+        foreach (var peer in to)
+            Post(peer, honest, envelopes);
+    }
+
+    /// <summary>Adds the envelopes that go to a peer instead of another party's envelope.</summary>
+    protected virtual void DistortRelay(
+        ReplicaId to,
+        ReadOnlyMemory<byte> envelope,
+        ICollection<PeerEnvelope> envelopes
+    ) => Post(to, envelope, envelopes);
+
+    /// <summary>What a client gets instead of a reply; null for nothing.</summary>
+    protected virtual Reply? Distort(Reply reply) => reply;
+
+    /// <summary>What a client gets instead of a reply to a read; null for nothing.</summary>
+    protected virtual ReadReply? Distort(ReadReply reply) => reply;
+
+    /// <summary>Adds envelopes that clients get in addition to the replies that were just sent.</summary>
+    protected virtual void AddReplies(ReadOnlySpan<Reply> sent, ICollection<ClientEnvelope> envelopes) { }
+
+    /// <summary>
+    /// Called last for every envelope to others. Returns the envelope, another one to send instead, or null to lose it.
+    /// </summary>
+    protected virtual ReadOnlyMemory<byte>? OnLeaving(ReadOnlyMemory<byte> envelope) => envelope;
+
+    /// <summary>Sends an envelope, unless <see cref="OnLeaving"/> loses it.</summary>
+    protected void Post(ReplicaId to, ReadOnlyMemory<byte> envelope, ICollection<PeerEnvelope> envelopes)
+    {
+        if (OnLeaving(envelope) is { } leaving)
+            envelopes.Add(new(to, leaving));
+    }
+
+    /// <summary>The position of a peer among the others, counted from this replica: 1 to n - 1.</summary>
+    protected int DistanceTo(ReplicaId peer) =>
+        (peer.Index - Context.Self.Index + Context.Cluster.Replicas) % Context.Cluster.Replicas;
+
+    /// <summary>Counts an action that no correct replica takes.</summary>
+    protected void Act()
+    {
+        Acts++;
+        Context.OnActed?.Invoke();
+    }
+}

@@ -1,0 +1,12 @@
+namespace OrleansPbft.Node;
+
+/// <summary>What a faulty replica knows about itself.</summary>
+/// <param name="Random">Makes its choices. The same seed and the same messages give the same lies.</param>
+internal sealed record BehaviourContext(ReplicaId Self, ClusterSize Cluster, IFaultSigner Signer, Prng Random)
+{
+    /// <summary>The time-out that <see cref="FaultMode.Slow"/> stays just below.</summary>
+    public TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(2);
+
+    /// <summary>Called each time the replica does something that a correct one does not do; may be null.</summary>
+    public Action? OnActed { get; init; }
+}

@@ -1,0 +1,144 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Globalization;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Node;
+
+/// <summary>
+/// What a replica should do wrong: a mode, and its argument if it needs one. Written as <c>lie</c>, <c>drop:0.3</c> or
+/// <c>censor:&lt;client&gt;</c>.
+/// </summary>
+internal sealed record Fault
+{
+    private static readonly string[] Names =
+    [
+        .. Enum.GetValues<FaultMode>().Where(static mode => mode != FaultMode.None).Select(NameOf),
+    ];
+
+    private Fault(FaultMode mode) => Mode = mode;
+
+    /// <summary>How the modes are written, with their arguments.</summary>
+    public static IReadOnlyList<string> Forms { get; } =
+    [
+        .. Names.Select(static name =>
+            name switch
+            {
+                "censor" => "censor:<client>",
+                "drop" => "drop:<rate>",
+                _ => name,
+            }
+        ),
+    ];
+
+    public FaultMode Mode { get; }
+
+    /// <summary>The client whose requests are dropped. Only for <see cref="FaultMode.Censor"/>.</summary>
+    public ClientId Client { get; private init; }
+
+    /// <summary>The share of its messages that is lost, 0 to 1. Only for <see cref="FaultMode.Drop"/>.</summary>
+    public double Rate { get; private init; }
+
+    /// <summary>Makes a fault whose mode needs no argument.</summary>
+    /// <exception cref="ArgumentException">The mode needs a client or a rate, or is not valid.</exception>
+    public static Fault Of(FaultMode mode) =>
+        mode is > FaultMode.None and <= FaultMode.Crash and not (FaultMode.Censor or FaultMode.Drop)
+            ? new(mode)
+            : throw new ArgumentException($"{mode} is not a mode without an argument.", nameof(mode));
+
+    /// <summary>Makes a fault that drops one client's requests.</summary>
+    public static Fault Censor(ClientId client) => new(FaultMode.Censor) { Client = client };
+
+    /// <summary>Makes a fault that loses a share of what the replica sends.</summary>
+    /// <exception cref="ArgumentOutOfRangeException">The rate is not from 0 to 1.</exception>
+    public static Fault Drop(double rate) =>
+        rate is >= 0 and <= 1
+            ? new(FaultMode.Drop) { Rate = rate }
+            : throw new ArgumentOutOfRangeException(nameof(rate), rate, "The rate must be from 0 to 1.");
+
+    /// <summary>Reads what <see cref="ToString"/> writes.</summary>
+    /// <param name="problem">Why the text is invalid. For an unknown mode it lists the valid ones.</param>
+    public static bool TryParse(
+        string? text,
+        [NotNullWhen(true)] out Fault? fault,
+        [NotNullWhen(false)] out string? problem
+    )
+    {
+        text = (text ?? "").Trim();
+        var colon = text.IndexOf(':', StringComparison.Ordinal);
+        var name = colon < 0 ? text : text[..colon];
+        var argument = colon < 0 ? null : text[(colon + 1)..];
+        var index = Array.FindIndex(Names, known => known.Equals(name, StringComparison.OrdinalIgnoreCase));
+        (fault, problem) = index < 0 ? (null, DescribeUnknown(name)) : Read((FaultMode)(index + 1), argument);
+        return fault is not null;
+    }
+
+    /// <summary>
+    /// The fault as people write it: <c>lie</c>, <c>drop:0.3</c>, or <c>censor:</c> and 32 hexadecimal digits.
+    /// </summary>
+    public override string ToString() =>
+        Mode switch
+        {
+            FaultMode.Censor => $"{NameOf(Mode)}:{Client}",
+            FaultMode.Drop => string.Create(CultureInfo.InvariantCulture, $"{NameOf(Mode)}:{Rate:R}"),
+            _ => NameOf(Mode),
+        };
+
+    private static (Fault? Fault, string? Problem) Read(FaultMode mode, string? argument)
+    {
+        var invariant = CultureInfo.InvariantCulture;
+        switch (mode)
+        {
+            case FaultMode.Censor:
+                var isId = UInt128.TryParse(argument, NumberStyles.AllowHexSpecifier, invariant, out var client);
+                return isId && argument!.Length == 2 * ClientId.Bytes
+                    ? (Censor(new(client)), null)
+                    : (null, "censor needs the client's id: censor: and 32 hexadecimal digits.");
+            case FaultMode.Drop:
+                var isNumber = double.TryParse(argument, NumberStyles.AllowDecimalPoint, invariant, out var rate);
+                return isNumber && rate <= 1
+                    ? (Drop(rate), null)
+                    : (null, "drop needs a rate from 0 to 1, for example drop:0.3.");
+            default:
+                return argument is null
+                    ? (Of(mode), null)
+                    : (null, $"{NameOf(mode)} takes no argument: leave out ':{argument}'.");
+        }
+    }
+
+    private static string DescribeUnknown(string name)
+    {
+        var nearest = name.Length == 0 ? null : Names.MinBy(known => Distance(known, name));
+        var suggestion =
+            nearest is not null && Distance(nearest, name) <= 1 + (nearest.Length / 3)
+                ? $" Did you mean {nearest}?"
+                : "";
+        return $"'{name}' is not a fault mode.{suggestion} The modes are {string.Join(", ", Forms)}.";
+    }
+
+    /// <summary>The Levenshtein distance, ignoring case.</summary>
+    private static int Distance(string known, string written)
+    {
+        if (written.Length > 2 * known.Length)
+            return written.Length; // no near match; this bounds the work for long input
+        var row = Enumerable.Range(0, known.Length + 1).ToArray();
+        foreach (var letter in written)
+        {
+            var diagonal = row[0]++;
+            for (var k = 1; k < row.Length; k++)
+            {
+                var changed = diagonal + (char.ToLowerInvariant(letter) == known[k - 1] ? 0 : 1);
+                diagonal = row[k];
+                row[k] = Math.Min(changed, Math.Min(row[k], row[k - 1]) + 1);
+            }
+        }
+
+        return row[^1];
+    }
+
+    [SuppressMessage(
+        "Globalization",
+        "CA1308:Normalize strings to uppercase",
+        Justification = "These names are shown, and written in lower case."
+    )]
+    private static string NameOf(FaultMode mode) => mode.ToString().ToLowerInvariant();
+}

@@ -1,0 +1,30 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Node;
+
+/// <summary>
+/// Authenticates the messages of a faulty replica. It has only its own key, but may sign anything with it.
+/// </summary>
+internal interface IFaultSigner
+{
+    /// <summary>Authenticates a vote or message that the correct machine sends.</summary>
+    byte[] Sign(in Effect effect);
+
+    /// <summary>Authenticates a vote of this replica.</summary>
+    byte[] Sign(in Vote vote);
+
+    /// <summary>Authenticates a message of this replica to peers.</summary>
+    byte[] Sign(IPeerMessage message);
+
+    /// <summary>Authenticates replies of this replica. The envelopes are in the order of the replies.</summary>
+    byte[][] Sign(ReadOnlySpan<Reply> replies);
+
+    /// <summary>Authenticates this replica's replies to reads. The envelopes are in the order of the replies.</summary>
+    byte[][] Sign(ReadOnlySpan<ReadReply> replies);
+
+    /// <summary>Authenticates a vote in another replica's name, with this replica's key.</summary>
+    byte[] Forge(in Vote vote);
+
+    /// <summary>Authenticates a reply in another replica's name, with this replica's key.</summary>
+    byte[] Forge(Reply reply);
+}

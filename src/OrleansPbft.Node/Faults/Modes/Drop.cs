@@ -1,0 +1,13 @@
+namespace OrleansPbft.Node;
+
+/// <summary><see cref="FaultMode.Drop"/>: loses a share of the envelopes at random.</summary>
+internal sealed class Drop(BehaviourContext context, double rate) : Behaviour(context)
+{
+    protected override ReadOnlyMemory<byte>? OnLeaving(ReadOnlyMemory<byte> envelope)
+    {
+        if (!Context.Random.Happens(rate))
+            return envelope;
+        Act();
+        return null;
+    }
+}

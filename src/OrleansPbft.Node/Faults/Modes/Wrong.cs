@@ -1,0 +1,50 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Node;
+
+/// <summary><see cref="FaultMode.Wrong"/>: wrong or invalid results, and wrong digests of the state.</summary>
+internal sealed class Wrong(BehaviourContext context) : Behaviour(context)
+{
+    // Announces more results than there are bytes.
+    private static readonly byte[] Malformed = [.. Enumerable.Repeat((byte)0xFF, 16)];
+
+    protected override void Distort(ReplicaSet to, in Effect effect, ICollection<PeerEnvelope> envelopes)
+    {
+        if (effect.IsVote || effect.Message is not Checkpoint checkpoint)
+        {
+            base.Distort(to, effect, envelopes);
+            return;
+        }
+
+        Act();
+        var wrong = Context.Signer.Sign(checkpoint with { Digest = ValueCorruptor.Of(checkpoint.Digest) });
+        foreach (var peer in to)
+            Post(peer, wrong, envelopes);
+    }
+
+    protected override Reply? Distort(Reply reply)
+    {
+        Act();
+        return Context.Random.Between(0, 4) switch
+        {
+            0 => reply with { Sequence = reply.Sequence.Plus(1) },
+            1 => reply with { Status = ReplyStatus.SessionExpired, Results = default },
+            2 => reply with { View = reply.View.Next, Status = ReplyStatus.NotPrimary, Results = default },
+            3 => reply.With(Malformed),
+            _ => reply.With(ValueCorruptor.Of(reply.Results)),
+        };
+    }
+
+    protected override ReadReply? Distort(ReadReply reply)
+    {
+        Act();
+        return Context.Random.Between(0, 4) switch
+        {
+            0 => reply.At(reply.Executed.Plus(1), reply.Prepared.Plus(1)), // claims to have executed more than it has
+            1 => reply.At(new(WireLimits.MaxNumber), new(WireLimits.MaxNumber)),
+            2 => reply.At(reply.Executed, SequenceNumber.Zero),
+            3 => reply.With(Malformed),
+            _ => reply.With(ValueCorruptor.Of(reply.Results)),
+        };
+    }
+}

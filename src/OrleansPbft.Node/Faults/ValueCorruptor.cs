@@ -1,0 +1,44 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Node;
+
+/// <summary>Falsifies values deterministically, so that Byzantine replicas can agree with each other.</summary>
+internal static class ValueCorruptor
+{
+    /// <summary>Makes a digest that differs from <paramref name="truth"/>.</summary>
+    /// <param name="variant">Which false digest to make. Each number from 0 to 127 gives another one.</param>
+    public static Digest Of(Digest truth, int variant = 0)
+    {
+        Span<byte> bytes = stackalloc byte[Digest.Bytes];
+        truth.CopyTo(bytes);
+        bytes[0] ^= 1;
+        bytes[1] ^= (byte)variant;
+        return new(bytes);
+    }
+
+    /// <summary>Makes results that differ from <paramref name="truth"/>. Often they can still be decoded.</summary>
+    /// <param name="variant">Which false results to make. Each number from 0 to 254 gives others.</param>
+    public static byte[] Of(ReadOnlyMemory<byte> truth, int variant = 0)
+    {
+        if (truth.IsEmpty)
+            return [(byte)(variant + 1)];
+        var bytes = truth.ToArray();
+        bytes[^1] ^= (byte)(variant + 1);
+        return bytes;
+    }
+
+    /// <summary>Makes a reply to a read with other results.</summary>
+    public static ReadReply With(this ReadReply reply, ReadOnlyMemory<byte> results) =>
+        new(reply.View, reply.Client, reply.Number, reply.Executed, reply.Prepared, reply.Status, results, reply.Sender);
+
+    /// <summary>Makes a reply to a read that claims other sequence numbers.</summary>
+    public static ReadReply At(this ReadReply reply, SequenceNumber executed, SequenceNumber prepared) =>
+        new(reply.View, reply.Client, reply.Number, executed, prepared, reply.Status, reply.Results, reply.Sender);
+
+    /// <summary>Makes a reply with other results.</summary>
+    public static Reply With(this Reply reply, ReadOnlyMemory<byte> results) =>
+        new(reply.View, reply.Request, reply.Sequence, reply.Status, results, reply.Sender)
+        {
+            RequestDigest = reply.RequestDigest,
+        };
+}

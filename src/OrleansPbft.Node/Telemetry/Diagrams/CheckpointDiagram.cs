@@ -1,0 +1,58 @@
+using OrleansPbft.Admin;
+
+namespace OrleansPbft.Node;
+
+/// <summary>Draws a checkpoint: PBFT 4.3.</summary>
+internal static class CheckpointDiagram
+{
+    /// <summary>Draws the checkpoint at one sequence number from the timelines of all replicas.</summary>
+    /// <param name="timelines">By replica; null if it is in another process, or has no record of it.</param>
+    public static Diagram Draw(DiagramScope scope, long sequence, CheckpointTimeline?[] timelines)
+    {
+        var known = timelines.OfType<CheckpointTimeline>().ToArray();
+        var agreed = DiagramScope.MostCommon(
+            known.Where(static one => one.StableAt != 0).Select(static one => one.StableDigest)
+        );
+        if (agreed == 0)
+            agreed = DiagramScope.MostCommon(
+                known.Where(static one => one.Checkpoints.Own.At != 0).Select(static one => one.Checkpoints.Own.Content)
+            );
+        var stableAt = known.Aggregate(0L, static (first, one) => DiagramScope.Earlier(first, one.StableAt));
+        var diagram = new Diagram(scope)
+        {
+            Id = $"c{sequence}",
+            Kind = TraceDocument.CheckpointKind,
+            View = 0,
+            Sequence = sequence,
+            Title = $"checkpoint at n {sequence}",
+            Digest = DigestStart.Show(agreed),
+            Complete = known.Count(static one => one.StableAt != 0) >= scope.CompletionQuorum,
+        };
+        for (var from = 0; from < timelines.Length; from++)
+        {
+            for (var to = 0; to < timelines.Length; to++)
+            {
+                if (to != from)
+                    diagram.Arrows.AddBetween(
+                        "checkpoint",
+                        from,
+                        to,
+                        timelines[from]?.Checkpoints,
+                        timelines[to]?.Checkpoints,
+                        dueAt: stableAt,
+                        findLie: FindLie
+                    );
+            }
+
+            if (timelines[from] is { } own)
+                diagram.AddPhase(from, "stabilise", own.TakenAt, own.StableAt);
+        }
+
+        return diagram;
+
+        string? FindLie(ReceivedMessage arrival) =>
+            arrival.Contradicts ? "gave two digests of its state"
+            : agreed != 0 && arrival.Content != agreed ? "a different digest of the state than the others"
+            : null;
+    }
+}

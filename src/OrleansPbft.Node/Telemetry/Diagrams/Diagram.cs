@@ -1,0 +1,182 @@
+using OrleansPbft.Admin;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Node;
+
+/// <summary>
+/// Builds a message sequence diagram. Its properties are those of <see cref="TraceDocument"/>, and times are in
+/// microseconds since 1970.
+/// </summary>
+internal sealed class Diagram(DiagramScope scope)
+{
+    // A diagram shows only the newest events.
+    private const int MaxEvents = 64;
+
+    private readonly List<(int Replica, string Phase, long Began, long Ended)> _phases = [];
+
+    public ArrowBuilder Arrows { get; } = new(scope);
+
+    public required string Id { get; init; }
+
+    public required string Kind { get; init; }
+
+    public required long View { get; init; }
+
+    public required long Sequence { get; init; }
+
+    public required string Title { get; init; }
+
+    public int? Primary { get; init; }
+
+    public string? Digest { get; init; }
+
+    public int? Requests { get; init; }
+
+    public string? Client { get; init; }
+
+    public string? TraceId { get; init; }
+
+    public required bool Complete { get; init; }
+
+    /// <summary>Adds a phase of a replica. Adds nothing if the phase did not begin.</summary>
+    public void AddPhase(int replica, string phase, long began, long ended)
+    {
+        if (began != 0)
+            _phases.Add((replica, phase, ended == 0 ? began : Math.Min(began, ended), ended));
+    }
+
+    /// <summary>Makes the document, with the events that happened during the diagram.</summary>
+    public TraceDocument ToDocument(ReadOnlySpan<RecordedEvent> events)
+    {
+        var (start, end) = Span();
+        return new()
+        {
+            Id = Id,
+            Kind = Kind,
+            Title = Title,
+            Start = new Instant(start).ToDateTimeOffset().UtcDateTime,
+            DurationUs = end - start,
+            Replicas = scope.Cluster.Replicas,
+            Tolerated = scope.Cluster.MaxFaulty,
+            Quorum = scope.Cluster.Quorum,
+            Hosted = scope.Hosted.ToIndexes(),
+            View = View,
+            Primary = Primary,
+            Sequence = Sequence,
+            Digest = Digest,
+            Requests = Requests,
+            Client = Client,
+            TraceId = TraceId,
+            Complete = Complete,
+            Messages =
+            [
+                .. Arrows
+                    .All.Select(arrow => Describe(arrow, start))
+                    .OrderBy(static one => one.SentUs ?? one.ArrivedUs ?? long.MaxValue)
+                    .ThenBy(static one => one.ArrivedUs ?? long.MaxValue)
+                    .ThenBy(static one => one.Kind, StringComparer.Ordinal)
+                    .ThenBy(static one => one.From)
+                    .ThenBy(static one => one.To),
+            ],
+            Phases =
+            [
+                .. _phases
+                    .OrderBy(static one => one.Replica)
+                    .ThenBy(static one => one.Began)
+                    .Select(one => Describe(one, start)),
+            ],
+            Events = [.. EventsIn(events, start, end).TakeLast(MaxEvents)],
+        };
+    }
+
+    /// <summary>Makes the entry for a list of diagrams.</summary>
+    public TraceSummaryDocument ToSummary()
+    {
+        var (start, end) = Span();
+        return new()
+        {
+            Id = Id,
+            Kind = Kind,
+            Start = new Instant(start).ToDateTimeOffset().UtcDateTime,
+            DurationUs = end - start,
+            View = View,
+            Sequence = Sequence,
+            Requests = Requests,
+            Client = Client,
+            Anomalies = Arrows.All.Count(static arrow =>
+                arrow.Mark is TraceMessageDocument.Missing or TraceMessageDocument.Lying
+            ),
+            Complete = Complete,
+            Title = Title,
+        };
+    }
+
+    private (long Start, long End) Span()
+    {
+        var (start, end) = (long.MaxValue, 0L);
+        foreach (var arrow in Arrows.All)
+            Include(arrow.Sent, arrow.Arrived);
+        foreach (var phase in _phases)
+            Include(phase.Began, phase.Ended);
+        return end == 0 ? (scope.Now, scope.Now) : (start, end);
+
+        void Include(long one, long other)
+        {
+            foreach (var time in (ReadOnlySpan<long>)[one, other])
+            {
+                if (time != 0)
+                    (start, end) = (Math.Min(start, time), Math.Max(end, time));
+            }
+        }
+    }
+
+    private List<TraceEventDocument> EventsIn(ReadOnlySpan<RecordedEvent> events, long start, long end)
+    {
+        var found = new List<TraceEventDocument>();
+        foreach (var what in events)
+        {
+            if ((what.At >= start && what.At <= end) || IsAboutThis(what))
+                found.Add(
+                    new()
+                    {
+                        Replica = what.Replica,
+                        AtUs = what.At - start,
+                        Text = EventFormatter.Say(what),
+                    }
+                );
+        }
+
+        return found;
+    }
+
+    /// <summary>True for the events that belong to this diagram even if they were recorded after its end.</summary>
+    private bool IsAboutThis(in RecordedEvent what) =>
+        what.Kind switch
+        {
+            EventKind.Accused => Sequence != 0 && what.Sequence == Sequence,
+            EventKind.ViewEntered or EventKind.Rotated => Kind == TraceDocument.ViewChangeKind && what.View == View,
+            EventKind.CheckpointStable => Kind == TraceDocument.CheckpointKind && what.Sequence == Sequence,
+            _ => false,
+        };
+
+    private static TraceMessageDocument Describe(in Arrow arrow, long start) =>
+        new()
+        {
+            Kind = arrow.Kind,
+            From = arrow.From,
+            To = arrow.To,
+            SentUs = arrow.Sent == 0 ? null : arrow.Sent - start,
+            ArrivedUs = arrow.Arrived == 0 ? null : arrow.Arrived - start,
+            Mark = arrow.Mark,
+            Note = arrow.Note,
+        };
+
+    private static TracePhaseDocument Describe((int Replica, string Phase, long Began, long Ended) phase, long start) =>
+        new()
+        {
+            Replica = phase.Replica,
+            Phase = phase.Phase,
+            BeganUs = phase.Began - start,
+            EndedUs = phase.Ended == 0 ? null : phase.Ended - start,
+        };
+}

@@ -1,0 +1,362 @@
+using System.Diagnostics;
+using OrleansPbft.Admin;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Node;
+
+/// <summary>
+/// Draws one sequence number on its way through the three phases, as figure 1 of the PBFT paper does.
+/// </summary>
+internal sealed class SlotDiagram
+{
+    private readonly DiagramScope _scope;
+    private readonly SlotTimeline?[] _slots;
+    private readonly ViewTimeline?[] _views;
+    private readonly RequestArrival[] _requests;
+    private readonly SlotTimeline[] _known;
+    private readonly View _view;
+    private readonly int _primary;
+    private readonly ulong _agreed;
+
+    private SlotDiagram(
+        DiagramScope scope,
+        SlotTimeline?[] slots,
+        Func<int, RequestId, RequestArrival> findRequest,
+        Func<long, ViewTimeline?[]> viewsOf
+    )
+    {
+        _scope = scope;
+        _slots = slots;
+        _known = [.. slots.OfType<SlotTimeline>()];
+        _view = FindView();
+        _primary = scope.Cluster.PrimaryOf(_view).Index;
+        _agreed = FindDigest();
+        Batch = slots.FirstOrDefault(slot => slot is { Requests: not null } && slot.Digest == _agreed);
+        _requests = new RequestArrival[slots.Length];
+        for (var i = 0; Batch is { Requests: > 0 } && i < slots.Length; i++)
+        {
+            var isKept = slots[i] is { ExecutedAt: not 0 } slot && slot.First.Id == Batch.First.Id;
+            _requests[i] =
+                isKept ? slots[i]!.First
+                : scope.IsHosted(i) ? findRequest(i, Batch.First.Id)
+                : default;
+        }
+
+        var isProposed = _known.Any(slot =>
+            IsOfView(slot.Proposals.Own.At, slot.Proposals.Own.View) || ProposalTo(slot).At != 0
+        );
+        _views = _view.Number == 0 || isProposed ? [] : viewsOf(_view.Number);
+    }
+
+    /// <summary>The timeline of a replica that knows the batch; null if none does.</summary>
+    private SlotTimeline? Batch { get; }
+
+    /// <summary>Draws one sequence number from the timelines of all replicas.</summary>
+    /// <param name="slots">By replica; null if it is in another process, or has no record of it.</param>
+    /// <param name="findRequest">Finds how a request reached a replica.</param>
+    /// <param name="viewsOf">Finds what each replica knows about the change to a view.</param>
+    public static Diagram Draw(
+        DiagramScope scope,
+        long sequence,
+        SlotTimeline?[] slots,
+        Func<int, RequestId, RequestArrival> findRequest,
+        Func<long, ViewTimeline?[]> viewsOf
+    ) => new SlotDiagram(scope, slots, findRequest, viewsOf).Draw(sequence);
+
+    private Diagram Draw(long sequence)
+    {
+        var client = Batch is { Requests: > 0 } ? Batch.First.Id.Client.ToString()[..8] : null;
+        var diagram = new Diagram(_scope)
+        {
+            Id = $"n{sequence}",
+            Kind = TraceDocument.RequestKind,
+            View = _view.Number,
+            Sequence = sequence,
+            Title = $"n {sequence} in view {_view.Number}: {DescribeBatch(client)}",
+            Primary = _primary,
+            Digest = DigestStart.Show(_agreed),
+            Requests = Batch?.Requests,
+            Client = client,
+            TraceId = _known
+                .Select(static slot => SampledTraceOf(slot.TraceParent))
+                .FirstOrDefault(static id => id is not null),
+            Complete = _known.Count(static slot => slot.ExecutedAt != 0) >= _scope.CompletionQuorum,
+        };
+        AddRequests(diagram.Arrows);
+        for (var to = 0; to < _slots.Length; to++)
+        {
+            if (to == _primary)
+                continue;
+            if (_views.Length == 0)
+                AddProposal(diagram.Arrows, to);
+            else
+                ViewChangeDiagram.AddNewView(
+                    diagram.Arrows,
+                    _primary,
+                    to,
+                    _views,
+                    $"carries n {sequence} over from the view before"
+                );
+        }
+
+        // The primary sends no PREPARE: its PRE-PREPARE is its vote.
+        AddVotes(
+            diagram.Arrows,
+            "prepare",
+            static slot => slot.Prepares,
+            FirstOf(static slot => slot.PrePreparedAt),
+            except: _primary
+        );
+        AddVotes(diagram.Arrows, "commit", static slot => slot.Commits, FirstOf(static slot => slot.PreparedAt));
+        AddReplies(diagram.Arrows);
+        for (var i = 0; i < _slots.Length; i++)
+        {
+            if (_slots[i] is { } slot)
+                AddPhases(diagram, i, slot);
+        }
+
+        return diagram;
+    }
+
+    /// <summary>
+    /// Finds the last view in which a replica here accepted or committed the slot. If none did, finds the view of its
+    /// proposal.
+    /// </summary>
+    private View FindView()
+    {
+        var views = _known
+            .Where(static slot => slot.PrePreparedAt != 0 || slot.CommittedAt != 0)
+            .Select(static slot => slot.View)
+            .ToArray();
+        if (views.Length > 0)
+            return new(views.Max());
+        return new(_known.Select(static slot => Math.Max(slot.View, slot.Proposals.Own.View)).DefaultIfEmpty().Max());
+    }
+
+    /// <summary>
+    /// Finds the digest that was committed. If none was, finds the one that most replicas accepted, or at least
+    /// received.
+    /// </summary>
+    private ulong FindDigest()
+    {
+        var committed = DiagramScope.MostCommon(
+            _known.Where(static slot => slot.CommittedAt != 0).Select(static slot => slot.Digest)
+        );
+        if (committed != 0)
+            return committed;
+        var accepted = DiagramScope.MostCommon(
+            _known
+                .Where(slot => slot.PrePreparedAt != 0 && slot.View == _view.Number)
+                .Select(static slot => slot.Digest)
+        );
+        return accepted != 0
+            ? accepted
+            : DiagramScope.MostCommon(
+                _known
+                    .Select(ProposalTo)
+                    .Where(static proposal => proposal.At != 0)
+                    .Select(static proposal => proposal.Content)
+            );
+    }
+
+    private string DescribeBatch(string? client) =>
+        Batch?.Requests switch
+        {
+            null => "an unknown batch",
+            0 => "an empty batch, to fill a gap",
+            1 => $"1 request of {client}{Called}",
+            _ => $"{Batch.Requests} requests, the first of {client}{Called}",
+        };
+
+    /// <summary>The grain method that the first request calls, if any. The key may be confidential.</summary>
+    private string Called => GrainCall.NameIn(Batch!.Operation, withKey: false) is { } name ? $": {name}" : "";
+
+    private static string? SampledTraceOf(string? traceParent) =>
+        ActivityContext.TryParse(traceParent, null, out var trace) && trace.TraceFlags.HasFlag(ActivityTraceFlags.Recorded)
+            ? trace.TraceId.ToString()
+            : null;
+
+    private bool IsOfView(long at, long view) => at != 0 && view == _view.Number;
+
+    /// <summary>The proposal as a replica received it; default if it did not.</summary>
+    private ReceivedMessage ProposalTo(SlotTimeline slot)
+    {
+        var proposal = slot.Proposals.Peers[_primary];
+        return IsOfView(proposal.At, proposal.View) ? proposal : default;
+    }
+
+    private long FirstOf(Func<SlotTimeline, long> timeOf) =>
+        _known
+            .Where(slot => slot.View == _view.Number)
+            .Aggregate(0L, (first, slot) => DiagramScope.Earlier(first, timeOf(slot)));
+
+    /// <summary>True if a replica finished the slot in an earlier view. It recorded nothing after that.</summary>
+    private bool IsDoneBefore(int replica) => _slots[replica]?.IsOverBefore(_view.Number) == true;
+
+    private void AddRequests(ArrowBuilder arrows)
+    {
+        for (var i = 0; i < _requests.Length; i++)
+        {
+            var request = _requests[i];
+            if (request.FromClientAt != 0)
+                arrows.Add("request", TraceMessageDocument.Client, i, 0, request.FromClientAt);
+            if (request.RelayedAt != 0)
+            {
+                var at = _requests[request.RelayedTo];
+                if (at.ForwardedBy.Contains(new(i)))
+                    arrows.Add(
+                        "forward",
+                        i,
+                        request.RelayedTo,
+                        request.RelayedAt,
+                        Math.Max(request.RelayedAt, at.ForwardedAt)
+                    );
+                else
+                    arrows.AddAwaited("forward", i, request.RelayedTo, request.RelayedAt);
+            }
+
+            foreach (var sender in request.ForwardedBy)
+            {
+                if (!_scope.IsHosted(sender.Index))
+                    arrows.Add("forward", sender.Index, i, 0, request.ForwardedAt, TraceMessageDocument.Unseen);
+            }
+        }
+    }
+
+    private void AddProposal(ArrowBuilder arrows, int to)
+    {
+        var proposal = _slots[to] is { } slot ? ProposalTo(slot) : default;
+        if (proposal.At == 0 && IsDoneBefore(to))
+            return;
+        var from = proposal.From;
+        if (proposal.At == 0 || from == _primary || (uint)from >= (uint)_slots.Length)
+        {
+            arrows.AddBetween(
+                "pre-prepare",
+                _primary,
+                to,
+                _slots[_primary]?.Proposals,
+                _slots[to]?.Proposals,
+                _view.Number,
+                findLie: FindLie
+            );
+            return;
+        }
+
+        // The replica got a copy from another backup.
+        arrows.AddAwaited(
+            "pre-prepare",
+            _primary,
+            to,
+            _slots[_primary]?.Proposals.Own is { } own && own.View == _view.Number ? own.At : 0
+        );
+        var lie = FindLie(proposal);
+        var mark = lie is not null ? TraceMessageDocument.Lying : TraceMessageDocument.Resent;
+        arrows.Add(
+            "pre-prepare",
+            from,
+            to,
+            _slots[from]?.Proposals.Peers[to].ResentAt ?? 0,
+            proposal.At,
+            mark,
+            lie ?? "relayed, because the primary's own had not arrived"
+        );
+
+        string? FindLie(ReceivedMessage arrival) =>
+            arrival.Contradicts ? "made two proposals for one sequence number"
+            : arrival.Content != _agreed ? "a different proposal than the others got"
+            : null;
+    }
+
+    private void AddVotes(
+        ArrowBuilder arrows,
+        string kind,
+        Func<SlotTimeline, MessageExchange> votesOf,
+        long dueAt,
+        int except = -1
+    )
+    {
+        for (var from = 0; from < _slots.Length; from++)
+        {
+            if (from == except)
+                continue;
+            var own = _slots[from] is { } sender ? votesOf(sender) : null;
+            for (var to = 0; to < _slots.Length; to++)
+            {
+                if (to == from || IsDoneBefore(to))
+                    continue;
+                var other = _slots[to] is { } receiver ? votesOf(receiver) : null;
+                arrows.AddBetween(kind, from, to, own, other, _view.Number, IsDoneBefore(from) ? 0 : dueAt, FindLie);
+            }
+        }
+
+        string? FindLie(ReceivedMessage arrival) =>
+            arrival.Contradicts ? "voted for two digests"
+            : _agreed != 0 && arrival.Content != _agreed ? "voted for a different digest"
+            : null;
+    }
+
+    /// <summary>
+    /// Adds the replies. If one replica replied, all replicas here should. All correct replies are equal, so a
+    /// different one is false.
+    /// </summary>
+    private void AddReplies(ArrowBuilder arrows)
+    {
+        if (_known.All(static slot => slot.RepliedAt == 0))
+            return;
+        var result = DiagramScope.MostCommon(
+            _known
+                .Where(static slot => slot is { RepliedAt: not 0, ReplyFate: ReplyFate.Sent })
+                .Select(static slot => slot.ReplyHash)
+        );
+        var dueAt = _known.Aggregate(0L, static (first, slot) => DiagramScope.Earlier(first, slot.RepliedAt));
+        for (var i = 0; i < _slots.Length; i++)
+        {
+            if (_slots[i] is { RepliedAt: not 0 } slot)
+            {
+                var (mark, note) = MarkOf(slot, result);
+                arrows.Add("reply", i, TraceMessageDocument.Client, slot.RepliedAt, 0, mark, note);
+            }
+            else if (_scope.IsHosted(i) && _scope.IsOverdue(dueAt))
+            {
+                arrows.Add(
+                    "reply",
+                    i,
+                    TraceMessageDocument.Client,
+                    0,
+                    0,
+                    TraceMessageDocument.Missing,
+                    "it was never sent"
+                );
+            }
+        }
+    }
+
+    private static (string? Mark, string? Note) MarkOf(SlotTimeline slot, int result) =>
+        slot.ReplyFate switch
+        {
+            ReplyFate.Withheld => (TraceMessageDocument.Missing, "withheld by an injected fault"),
+            ReplyFate.Altered => (TraceMessageDocument.Lying, "falsified by an injected fault"),
+            _ when slot.ReplyHash != result => (TraceMessageDocument.Lying, "a different result than the others"),
+            _ => (null, null),
+        };
+
+    private void AddPhases(Diagram diagram, int replica, SlotTimeline slot)
+    {
+        var proposal = slot.Proposals.Peers[_scope.Cluster.PrimaryOf(new(slot.View)).Index];
+        var began = proposal.At != 0 && proposal.View == slot.View ? proposal.At : slot.PrePreparedAt;
+        // At the primary, the phase includes the wait to be ordered.
+        if (replica == _primary)
+            began = DiagramScope.Earlier(began, _requests[replica].ArrivedAt);
+        diagram.AddPhase(replica, "pre-prepare", began, slot.PrePreparedAt);
+        var isCommittedUnprepared = slot is { PreparedAt: 0, CommittedAt: not 0 }; // by the votes of others
+        if (!isCommittedUnprepared)
+            diagram.AddPhase(replica, "prepare", slot.PrePreparedAt, slot.PreparedAt);
+        var commitBegan = isCommittedUnprepared ? slot.PrePreparedAt : slot.PreparedAt;
+        diagram.AddPhase(replica, "commit", commitBegan, slot.CommittedAt);
+        diagram.AddPhase(replica, "execute", slot.CommittedAt, slot.ExecutedAt);
+        if (slot is { ExecutedAt: not 0, RepliedAt: not 0 })
+            diagram.AddPhase(replica, "reply", slot.ExecutedAt, slot.RepliedAt);
+    }
+}

@@ -1,0 +1,99 @@
+using OrleansPbft.Admin;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Node;
+
+/// <summary>Draws the change to a view: PBFT 4.4.</summary>
+internal static class ViewChangeDiagram
+{
+    /// <summary>Draws the change to one view from the timelines of all replicas.</summary>
+    /// <param name="timelines">By replica; null if it is in another process, or has no record of it.</param>
+    public static Diagram Draw(DiagramScope scope, View view, ViewTimeline?[] timelines)
+    {
+        var known = timelines.OfType<ViewTimeline>().ToArray();
+        var primary = scope.Cluster.PrimaryOf(view).Index;
+        var diagram = new Diagram(scope)
+        {
+            Id = $"v{view.Number}",
+            Kind = TraceDocument.ViewChangeKind,
+            View = view.Number,
+            Sequence = 0,
+            Title = TitleOf(view, primary, known),
+            Primary = primary,
+            Complete = known.Count(static one => one.EnteredAt != 0) >= scope.CompletionQuorum,
+        };
+        var enteredAt = known.Aggregate(0L, static (first, one) => DiagramScope.Earlier(first, one.EnteredAt));
+        for (var from = 0; from < timelines.Length; from++)
+        {
+            var own = timelines[from];
+            var content = own?.ViewChanges.Own.Content ?? 0;
+            if (content == 0)
+                content = DiagramScope.MostCommon(
+                    known
+                        .Select(one => one.ViewChanges.Peers[from])
+                        .Where(static one => one.At != 0)
+                        .Select(static one => one.Content)
+                );
+            for (var to = 0; to < timelines.Length; to++)
+            {
+                if (to == from)
+                    continue;
+                diagram.Arrows.AddBetween("suspect", from, to, own?.Suspects, timelines[to]?.Suspects);
+                diagram.Arrows.AddBetween(
+                    "view-change",
+                    from,
+                    to,
+                    own?.ViewChanges,
+                    timelines[to]?.ViewChanges,
+                    dueAt: enteredAt,
+                    findLie: FindLie
+                );
+                if (from == primary)
+                    AddNewView(diagram.Arrows, from, to, timelines, note: null);
+            }
+
+            if (own is null)
+                continue;
+            diagram.AddPhase(from, "suspect", own.Suspicion.At, own.StartedAt);
+            diagram.AddPhase(from, "change", own.StartedAt, own.EnteredAt);
+
+            string? FindLie(ReceivedMessage arrival) =>
+                arrival.Contradicts || (content != 0 && arrival.Content != content)
+                    ? "tells others something different"
+                    : null;
+        }
+
+        return diagram;
+    }
+
+    /// <summary>Adds the NEW-VIEW to one replica.</summary>
+    /// <param name="note">A remark if the message arrived normally; null for none.</param>
+    public static void AddNewView(ArrowBuilder arrows, int primary, int to, ViewTimeline?[] timelines, string? note)
+    {
+        var (own, other) = (timelines[primary]?.NewViews, timelines[to]?.NewViews);
+        if (
+            note is not null
+            && own is not null
+            && other?.Peers[primary] is { At: not 0 } arrival
+            && arrival.From == primary
+        )
+        {
+            arrows.Add("new-view", primary, to, own.Own.At, arrival.At, note: note);
+        }
+        else
+        {
+            arrows.AddBetween("new-view", primary, to, own, other);
+        }
+    }
+
+    private static string TitleOf(View view, int primary, ViewTimeline[] known)
+    {
+        if (known.All(static one => one.StartedAt == 0))
+            return $"view {view.Number - 1} suspected, but not left so far";
+        var cause = DiagramScope.MostCommon(
+            known.Where(static one => one.Suspicion.At != 0).Select(static one => one.Suspicion.Cause)
+        );
+        var why = cause == SuspicionCause.None ? "" : $": {EventFormatter.Say(cause)}";
+        return $"change to view {view.Number}, led by replica {primary}{why}";
+    }
+}

@@ -1,0 +1,131 @@
+using OrleansPbft.Admin;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Node;
+
+/// <summary>Turns events into sentences.</summary>
+internal static class EventFormatter
+{
+    /// <summary>Makes the document of an event for the HTTP API.</summary>
+    public static EventDocument Describe(in RecordedEvent what) =>
+        new()
+        {
+            Id = what.Id,
+            At = new Instant(what.At).ToDateTimeOffset().UtcDateTime,
+            Replica = what.Replica,
+            Kind = what.Kind.ToString(),
+            View = what.View,
+            Sequence = what.Sequence,
+            About = IsAboutAnother(what.Kind) ? what.About : null,
+            Severity = SeverityOf(what.Kind),
+            Text = $"replica {what.Replica} {Say(what)}",
+        };
+
+    /// <summary>Describes an event, as a sentence without its subject.</summary>
+    public static string Say(in RecordedEvent what)
+    {
+        var text = SayOnce(what);
+        return what.Suppressed > 0 ? $"{text} (and {what.Suppressed} more like this since the last report)" : text;
+    }
+
+    /// <summary>Describes why a replica suspects its view.</summary>
+    public static string Say(SuspicionCause cause) =>
+        cause switch
+        {
+            SuspicionCause.NoProgress => "nothing was executed although requests wait",
+            SuspicionCause.TermEnded => "its primary's term is over",
+            SuspicionCause.Equivocation => "its primary was caught equivocating",
+            SuspicionCause.NewViewOverdue => "it did not begin or make progress in time",
+            SuspicionCause.PrimaryResigned => "its primary has resigned",
+            SuspicionCause.PrimaryGone => "its primary's process is gone",
+            SuspicionCause.PrimarySilent => "nothing comes from its primary",
+            _ => "for no known reason",
+        };
+
+    /// <summary>Describes what a replica did wrong.</summary>
+    public static string Say(EvidenceKind kind) =>
+        kind switch
+        {
+            EvidenceKind.EquivocatingProposal => "two proposals for one sequence number",
+            EvidenceKind.EquivocatingVote => "two votes in one phase",
+            EvidenceKind.ProposalByBackup => "a proposal in a view that it does not lead",
+            EvidenceKind.PrepareByPrimary => "a PREPARE for its own proposal",
+            EvidenceKind.EquivocatingCheckpoint => "two digests of its state at one checkpoint",
+            EvidenceKind.EquivocatingViewChange => "two VIEW-CHANGEs for one view",
+            EvidenceKind.WrongNewView => "a NEW-VIEW that does not follow from its VIEW-CHANGEs",
+            EvidenceKind.WrongChunk => "a chunk of state that does not match its digest",
+            EvidenceKind.UnverifiedRequest => "a proposal with a request that its client did not sign",
+            _ => "what no correct replica does",
+        };
+
+    private static string SayOnce(in RecordedEvent what) =>
+        what.Kind switch
+        {
+            EventKind.CheckpointStable => $"has a stable checkpoint at n {what.Sequence}",
+            EventKind.RefusedBusy => $"refused a request because {what.Amount} are waiting",
+            EventKind.Deferred =>
+                $"deferred {what.Amount} of the requests at n {what.Sequence} to a later batch, because client {what.Detail} had caused enough work in this one",
+            EventKind.Resent => $"resent messages to replica {what.About}, which lacked them",
+            EventKind.TransferStarted => $"fetches the state at n {what.Sequence} from its peers",
+            EventKind.TransferCompleted => $"has fetched the state at n {what.Sequence}: {what.Amount} bytes",
+            EventKind.StateDamaged => $"cannot read a page of its state, and verifies all at n {what.Sequence}",
+            EventKind.StateRepaired =>
+                $"has repaired its state at n {what.Sequence}, with {what.Amount} pages from its peers",
+            EventKind.DonorDropped => $"no longer asks replica {what.About} for the state at n {what.Sequence}",
+            EventKind.StateDiverged =>
+                $"has a different state at n {what.Sequence} than a quorum certified, and neither votes nor replies until it is repaired",
+            EventKind.Suspected => $"suspects view {what.View}: {Say(what.SuspicionCause)}",
+            EventKind.ViewGivenUp => $"has given up view {what.View}, and leaves it once a quorum has",
+            EventKind.ViewChangeStarted => $"left its view and changes to view {what.View}",
+            EventKind.ViewEntered => $"entered view {what.View}, led by replica {what.About}",
+            EventKind.Rotated => $"entered view {what.View}, led by replica {what.About}, in the planned rotation",
+            EventKind.BatchFetched => $"asks replica {what.About} for the batch at n {what.Sequence}",
+            EventKind.StatesDiffer =>
+                $"sees that more than f replicas have different states at n {what.Sequence}, so the window cannot move. "
+                    + "Probably an operation since the last stable checkpoint is not deterministic: it may use only the command, its state and the context",
+            EventKind.DifferenceFound =>
+                $"had other values at n {what.Sequence} than the others, probably in {what.Detail}. "
+                    + "If the machine is sound, the code that writes them is not deterministic: it may use only its arguments, its state and the context",
+            EventKind.Accused => $"accuses replica {what.About} of {Say((EvidenceKind)what.Amount)}{Place(what)}",
+            EventKind.MadeFaulty => $"has an injected fault: {what.Detail}",
+            EventKind.Healed => "was healed",
+            EventKind.AnsweredDifferently =>
+                $"answered operation {what.Amount} of a request at n {what.Sequence} differently from replica {what.About}. "
+                    + "If neither is faulty, the service is not deterministic: it may use only the command, its state and the context",
+            EventKind.Halted => $"halted: {what.Detail}",
+            _ => "did something",
+        };
+
+    private static string Place(in RecordedEvent what) =>
+        what.Sequence > 0 ? $", at n {what.Sequence} in view {what.View}" : $", in view {what.View}";
+
+    private static bool IsAboutAnother(EventKind kind) =>
+        kind
+            is EventKind.Accused
+                or EventKind.Suspected
+                or EventKind.ViewEntered
+                or EventKind.Rotated
+                or EventKind.Resent
+                or EventKind.DonorDropped
+                or EventKind.AnsweredDifferently;
+
+    private static string SeverityOf(EventKind kind) =>
+        kind switch
+        {
+            EventKind.StateDiverged
+            or EventKind.StateDamaged
+            or EventKind.StatesDiffer
+            or EventKind.DifferenceFound
+            or EventKind.Accused
+            or EventKind.MadeFaulty
+            or EventKind.AnsweredDifferently
+            or EventKind.Halted => EventDocument.Fault,
+            EventKind.RefusedBusy
+            or EventKind.TransferStarted
+            or EventKind.DonorDropped
+            or EventKind.Suspected
+            or EventKind.ViewGivenUp
+            or EventKind.ViewChangeStarted => EventDocument.Warning,
+            _ => EventDocument.Info,
+        };
+}

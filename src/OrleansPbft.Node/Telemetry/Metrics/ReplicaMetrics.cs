@@ -1,0 +1,333 @@
+using System.Diagnostics.Metrics;
+using OrleansPbft.Admin;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Node;
+
+/// <summary>
+/// The values of one replica's gauges. They are not read from its status, because that waits for the replica's loop and
+/// hashes its state. They are as of the last iteration of that loop.
+/// </summary>
+/// <param name="Pending">Requests that wait to be executed.</param>
+/// <param name="InFlight">Sequence numbers that were proposed or voted on, and are not executed yet.</param>
+/// <param name="Received">Envelopes that wait to be verified.</param>
+/// <param name="Verified">Verified inputs that wait for the machine.</param>
+/// <param name="Outgoing">Effects that wait to be authenticated.</param>
+internal sealed record ReplicaGauges(
+    int Replica,
+    string State,
+    long View,
+    long LastExecuted,
+    long StableCheckpoint,
+    long Pending,
+    long InFlight,
+    long Sessions,
+    long Received,
+    long Verified,
+    long Outgoing,
+    PeerProgress Peers
+);
+
+/// <summary>
+/// All metrics of the replicas of one process (docs/reference/telemetry.md). An instrument that nobody listens to costs
+/// nothing.
+/// </summary>
+internal sealed class ReplicaMetrics : IDisposable
+{
+    private static readonly string[] IgnoreNames = Enum.GetNames<IgnoreReason>();
+
+    // The tags of all replicas and peers, made once so that recording allocates nothing.
+    private static readonly KeyValuePair<string, object?>[] ReplicaTags = TagsOf(PbftTelemetry.Replica);
+    private static readonly KeyValuePair<string, object?>[] PeerTags = TagsOf(PbftTelemetry.Peer);
+
+    private readonly Histogram<double> _phases;
+    private readonly Histogram<long> _batchSizes;
+    private readonly Counter<long> _rejected;
+    private readonly Counter<long> _ignored;
+    private readonly Counter<long> _busy;
+    private readonly Counter<long> _deferred;
+    private readonly Counter<long> _accusations;
+    private readonly Counter<long> _resent;
+    private readonly Counter<long> _suspicions;
+    private readonly Counter<long> _viewChanges;
+    private readonly Histogram<double> _viewChangeDurations;
+    private readonly Histogram<double> _checkpoints;
+    private readonly Histogram<double> _transfers;
+    private readonly Counter<long> _transferred;
+
+    public ReplicaMetrics()
+    {
+        _phases = Seconds(
+            "pbft.phase.duration",
+            "How long a slot was in a phase, by phase: pre-prepare, prepare, commit, execute."
+        );
+        _batchSizes = Meter.CreateHistogram(
+            "pbft.batch.size",
+            "{request}",
+            "Requests in an executed batch.",
+            tags: null,
+            advice: MetricBuckets.Counts
+        );
+        _rejected = Counter(
+            "pbft.envelopes.rejected",
+            "{envelope}",
+            "Envelopes dropped before the protocol saw them, by reason."
+        );
+        _ignored = Counter("pbft.inputs.ignored", "{input}", "Authentic inputs without effect, by reason.");
+        _busy = Counter("pbft.requests.refused", "{request}", "Requests and reads answered Busy.");
+        _deferred = Counter(
+            "pbft.requests.deferred",
+            "{request}",
+            "Times that a request had to wait for a later batch, because its client had caused enough work."
+        );
+        _accusations = Counter(
+            "pbft.accusations",
+            "{accusation}",
+            "Evidence of what no correct replica sends, by kind."
+        );
+        _resent = Counter(
+            "pbft.messages.resent",
+            "{message}",
+            "Messages sent again to a peer that lacked them, by peer."
+        );
+        _suspicions = Counter("pbft.suspicions", "{suspicion}", "Times that a replica suspected its view, by cause.");
+        _viewChanges = Counter("pbft.view_changes", "{change}", "Times that a replica left a view, by cause.");
+        _viewChangeDurations = Seconds(
+            "pbft.view_change.duration",
+            "From leaving a view to the beginning of the next."
+        );
+        _checkpoints = Seconds("pbft.checkpoint.duration", "From taking a checkpoint to its being stable.");
+        _transfers = Seconds("pbft.state_transfer.duration", "How long state transfers took.");
+        _transferred = Counter(
+            "pbft.state_transfer.received",
+            "By",
+            "Bytes of chunks that completed state transfers took."
+        );
+    }
+
+    /// <summary>The meter that publishes them.</summary>
+    public Meter Meter { get; } = new(PbftTelemetry.Name);
+
+    /// <summary>True if somebody listens to the durations of phases.</summary>
+    public bool TimesPhases => _phases.Enabled;
+
+    /// <summary>Adds the gauges, which are read on demand.</summary>
+    /// <param name="leaders">Reads how many requests wait at the leaders of this process.</param>
+    public void Observe(Func<IEnumerable<ReplicaGauges>> replicas, Func<IEnumerable<(int Replica, int Queued)>> leaders)
+    {
+        Gauge("pbft.view", "{view}", "v: the view a replica is in, or changes to.", static replica => replica.View);
+        Gauge("pbft.last_executed", "{sequence}", "The last sequence number executed.", static replica =>
+            replica.LastExecuted
+        );
+        Gauge("pbft.stable_checkpoint", "{sequence}", "h: the last stable checkpoint.", static replica =>
+            replica.StableCheckpoint
+        );
+        Gauge("pbft.pending", "{request}", "Requests that wait to be executed.", static replica => replica.Pending);
+        Gauge(
+            "pbft.in_flight",
+            "{sequence}",
+            "Sequence numbers proposed or voted on and not executed.",
+            static replica => replica.InFlight
+        );
+        Gauge("pbft.sessions", "{session}", "Open sessions of clients.", static replica => replica.Sessions);
+        Meter.CreateObservableGauge(
+            "pbft.replica.state",
+            () =>
+                replicas()
+                    .Select(static replica => new Measurement<long>(
+                        1,
+                        ReplicaTags[replica.Replica],
+                        new("pbft.state", replica.State)
+                    ))
+                    .DefaultIfEmpty(
+                        new(1, new KeyValuePair<string, object?>("pbft.state", ReplicaStatusDocument.Inactive))
+                    ),
+            "{replica}",
+            "1 for the state that a replica is in: Normal, Behind, ViewChanging, Diverged, OutOfSpace, Halted. Inactive if the silo runs none."
+        );
+        Meter.CreateObservableGauge(
+            "pbft.peer.lag",
+            () => replicas().SelectMany(LagsOf),
+            "{sequence}",
+            "How far a peer is behind, as far as it said, by peer."
+        );
+        Meter.CreateObservableGauge(
+            "pbft.queue.depth",
+            () =>
+                replicas()
+                    .SelectMany(QueuesOf)
+                    .Concat(leaders().Select(static leader => QueueOf(leader.Replica, "order", leader.Queued))),
+            "{item}",
+            "Queue lengths: received (to verify), verified (to process), outgoing (to sign), requests (to order)."
+        );
+
+        void Gauge(string name, string unit, string description, Func<ReplicaGauges, long> read) =>
+            Meter.CreateObservableGauge(
+                name,
+                () => replicas().Select(replica => new Measurement<long>(read(replica), ReplicaTags[replica.Replica])),
+                unit,
+                description
+            );
+    }
+
+    /// <summary>Adds the gauges of health, which are read on demand.</summary>
+    public void ObserveHealth(Func<IEnumerable<(int Replica, ReplicaHealthDocument Health)>> replicas)
+    {
+        Gauge("pbft.replica.ready", "{replica}", "1 while a replica can vote and has a quorum, else 0.", static one =>
+            one.IsReady ? 1 : 0
+        );
+        Gauge(
+            "pbft.fault_tolerance",
+            "{replica}",
+            "How many more replicas may fail. Negative without a quorum.",
+            static one => one.FaultTolerance
+        );
+        Gauge(
+            "pbft.clock.offset",
+            "s",
+            "How far a replica's clock is ahead of the median of all. Negative if it is behind.",
+            static one => one.ClockOffsetSeconds
+        );
+        Gauge(
+            "pbft.agreed_time.offset",
+            "s",
+            "How far the agreed time is ahead of a replica's clock, or 0.",
+            static one => one.AgreedTimeOffsetSeconds
+        );
+        Gauge("pbft.state.size", "By", "The size of the state, as it counts against the quota.", static one =>
+            one.Storage?.SizeBytes
+        );
+        Gauge("pbft.state.quota", "By", "The size from which the state may not grow.", static one =>
+            one.Storage?.QuotaBytes
+        );
+        Gauge("pbft.ledger.size", "By", "The size of the ledger's retained entries.", static one =>
+            one.Storage?.Ledger?.SizeBytes
+        );
+        Gauge("pbft.ledger.retention", "By", "The size beyond which the oldest entries are dropped.", static one =>
+            one.Storage?.Ledger?.RetentionBytes
+        );
+        Gauge("pbft.ledger.appended", "{entry}", "How many entries the ledger has ever had.", static one =>
+            one.Storage?.Ledger?.Count
+        );
+        Gauge("pbft.ledger.dropped", "{entry}", "How many of them are no longer retained.", static one =>
+            one.Storage?.Ledger?.First
+        );
+        Gauge(
+            "pbft.state.repairs",
+            "{repair}",
+            "How often damaged pages were found in this epoch, counting a repair under way.",
+            static one => one.Storage is { } storage ? storage.Repairs + (storage.IsDamaged ? 1 : 0) : null
+        );
+        Gauge(
+            "pbft.state.transfer.remaining",
+            "By",
+            "How much of the state is still to be fetched or verified, or 0.",
+            static one => one.Storage?.TransferBytes - one.Storage?.TransferredBytes ?? 0
+        );
+        Gauge("pbft.journal.disk.available", "By", "Free space on the journal's disk.", static one =>
+            one.Disk?.AvailableBytes
+        );
+        Gauge("pbft.journal.disk.capacity", "By", "The size of the journal's disk.", static one =>
+            one.Disk?.CapacityBytes
+        );
+        Gauge("pbft.journal.flush.wait", "s", "How long the flush under way has lasted, or 0.", static one =>
+            one.Disk?.FlushWaitSeconds
+        );
+        Meter.CreateObservableGauge(
+            "pbft.peer.available",
+            () =>
+                from one in replicas()
+                from peer in one.Health.Peers
+                select new Measurement<long>(
+                    peer.State == PeerHealthDocument.Available ? 1 : 0,
+                    ReplicaTags[one.Replica],
+                    PeerTags[peer.Id]
+                ),
+            "{replica}",
+            "1 while a peer counts for a replica's quorum, else 0, by peer."
+        );
+
+        void Gauge(string name, string unit, string description, Func<ReplicaHealthDocument, double?> read) =>
+            Meter.CreateObservableGauge(
+                name,
+                () =>
+                    from one in replicas()
+                    let value = read(one.Health)
+                    where value is not null
+                    select new Measurement<double>(value.Value, ReplicaTags[one.Replica]),
+                unit,
+                description
+            );
+    }
+
+    public void OnPhase(int replica, string phase, TimeSpan duration) =>
+        _phases.Record(duration.TotalSeconds, ReplicaTags[replica], new("pbft.phase", phase));
+
+    public void OnExecuted(int replica, long requests) => _batchSizes.Record(requests, ReplicaTags[replica]);
+
+    public void OnRejected(int replica, string reason) =>
+        _rejected.Add(1, ReplicaTags[replica], new(PbftTelemetry.Reason, reason));
+
+    public void OnIgnored(int replica, IgnoreReason reason) =>
+        _ignored.Add(1, ReplicaTags[replica], new(PbftTelemetry.Reason, IgnoreNames[(int)reason]));
+
+    public void OnRefusedBusy(int replica) => _busy.Add(1, ReplicaTags[replica]);
+
+    public void OnDeferred(int replica, long requests) => _deferred.Add(requests, ReplicaTags[replica]);
+
+    public void OnAccusation(int replica, EvidenceKind kind) =>
+        _accusations.Add(1, ReplicaTags[replica], new("pbft.evidence", kind.ToString()));
+
+    public void OnResent(int replica, int peer, long messages) =>
+        _resent.Add(messages, ReplicaTags[replica], PeerTags[peer]);
+
+    public void OnSuspected(int replica, SuspicionCause cause) =>
+        _suspicions.Add(1, ReplicaTags[replica], new(PbftTelemetry.Cause, cause.ToString()));
+
+    public void OnViewChange(int replica, string cause) =>
+        _viewChanges.Add(1, ReplicaTags[replica], new(PbftTelemetry.Cause, cause));
+
+    public void OnViewEntered(int replica, TimeSpan duration) =>
+        _viewChangeDurations.Record(duration.TotalSeconds, ReplicaTags[replica]);
+
+    public void OnCheckpoint(int replica, TimeSpan duration) =>
+        _checkpoints.Record(duration.TotalSeconds, ReplicaTags[replica]);
+
+    public void OnTransfer(int replica, TimeSpan duration, long bytes)
+    {
+        _transfers.Record(duration.TotalSeconds, ReplicaTags[replica]);
+        if (bytes > 0)
+            _transferred.Add(bytes, ReplicaTags[replica]);
+    }
+
+    public void Dispose() => Meter.Dispose();
+
+    private static KeyValuePair<string, object?>[] TagsOf(string name) =>
+        [.. Enumerable.Range(0, ClusterSize.MaxReplicas).Select(id => new KeyValuePair<string, object?>(name, id))];
+
+    private static IEnumerable<Measurement<long>> LagsOf(ReplicaGauges replica) =>
+        from peer in Enumerable.Range(0, replica.Peers.Count)
+        where peer != replica.Replica
+        select new Measurement<long>(
+            replica.Peers.LagOf(peer, replica.LastExecuted),
+            ReplicaTags[replica.Replica],
+            PeerTags[peer]
+        );
+
+    private static IEnumerable<Measurement<long>> QueuesOf(ReplicaGauges replica) =>
+        [
+            QueueOf(replica.Replica, "received", replica.Received),
+            QueueOf(replica.Replica, "verified", replica.Verified),
+            QueueOf(replica.Replica, "outgoing", replica.Outgoing),
+        ];
+
+    private static Measurement<long> QueueOf(int replica, string queue, long depth) =>
+        new(depth, ReplicaTags[replica], new("pbft.queue", queue));
+
+    private Histogram<double> Seconds(string name, string description) =>
+        Meter.CreateHistogram(name, "s", description, tags: null, advice: MetricBuckets.Seconds);
+
+    private Counter<long> Counter(string name, string unit, string description) =>
+        Meter.CreateCounter<long>(name, unit, description);
+}

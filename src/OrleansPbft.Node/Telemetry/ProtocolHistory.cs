@@ -1,0 +1,224 @@
+using System.Collections.Immutable;
+using System.Globalization;
+using Microsoft.Extensions.Logging;
+using OrleansPbft.Admin;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Node;
+
+/// <summary>
+/// The recent history of this process's replicas: message sequence diagrams, events, and rates. The protocol does not
+/// depend on it.
+/// </summary>
+/// <remarks>Thread-safe, and bounded in size.</remarks>
+internal sealed class ProtocolHistory
+{
+    /// <summary>How many of the newest sequence numbers are kept.</summary>
+    public const int SlotsKept = ReplicaTimelines.SlotsKept;
+
+    /// <summary>How many of the newest view changes are kept.</summary>
+    public const int ViewChangesKept = ReplicaTimelines.ViewChangesKept;
+
+    /// <summary>How many of the newest checkpoints are kept.</summary>
+    public const int CheckpointsKept = ReplicaTimelines.CheckpointsKept;
+
+    /// <summary>How many of the newest events are kept, for all replicas here together.</summary>
+    public const int EventsKept = 1024;
+
+    private readonly ClusterSize _cluster;
+    private readonly ReplicaSet _hosted;
+    private readonly HostClock _clock;
+    private readonly ReplicaTimelines?[] _timelines; // by replica; null for replicas of other processes
+    private readonly EventLog _events = new(EventsKept);
+    private readonly RateReport _rates;
+    private readonly AnswerComparison _answers = new();
+    private readonly ReplicaEvents[] _differences; // by replica, also those of other processes
+
+    /// <summary>Allocates everything that the history will need.</summary>
+    /// <param name="isKept">Whether to keep a history. Spans and metrics work without one.</param>
+    internal ProtocolHistory(ProtocolOptions options, ImmutableArray<ReplicaId> hosted, bool isKept, TimeProvider time)
+    {
+        _cluster = options.Cluster;
+        _clock = new(time);
+        _timelines = new ReplicaTimelines?[_cluster.Replicas];
+        IsKept = isKept;
+        foreach (var replica in hosted)
+        {
+            _hosted = _hosted.With(replica);
+            _timelines[replica.Index] = new(replica, options, forDiagrams: isKept);
+        }
+
+        _differences =
+        [
+            .. Enumerable.Range(0, _cluster.Replicas).Select(replica => new ReplicaEvents(new(replica), _events)),
+        ];
+        ComparesOwn = isKept && hosted.Length > 1;
+        _rates = new([.. _timelines.Select(static one => one?.Rates).OfType<ReplicaRates>()]);
+    }
+
+    /// <summary>Whether a history is kept, as <c>Pbft:Telemetry:Recorder</c> says.</summary>
+    public bool IsKept { get; }
+
+    /// <summary>The number of the newest event; 0 if there is none.</summary>
+    public long LastEvent => _events.Last;
+
+    private DiagramScope Scope => new(_cluster, _hosted, _clock.Now.Microseconds);
+
+    /// <summary>Lists the newest traces.</summary>
+    /// <param name="kind">The <see cref="TraceDocument.Kind"/> to list; null for all.</param>
+    public TraceListDocument List(int limit, string? kind = null)
+    {
+        var found = Collect()
+            .Where(one => kind is null || one.Kind == kind)
+            .OrderByDescending(static one => one.Began)
+            .ThenByDescending(static one => one.Key)
+            .Take(limit);
+        var scope = Scope;
+        return new()
+        {
+            Hosted = _hosted.ToIndexes(),
+            Items = [.. found.Select(one => Draw(scope, one.Kind, one.Key).ToSummary())],
+        };
+    }
+
+    /// <summary>Finds one trace; null if it is unknown or no longer kept.</summary>
+    /// <param name="id">
+    /// A <see cref="TraceDocument.Id"/>, or <see cref="TraceDocument.Last"/> for the newest batch that holds a request.
+    /// </param>
+    public TraceDocument? Find(string id)
+    {
+        if (id == TraceDocument.Last)
+            return FindNewest() is { } newest ? Find(newest.Id) : null;
+        if (!TryParse(id, out var kind, out var key) || !IsKnown(kind, key))
+            return null;
+        return Draw(Scope, kind, key).ToDocument(_events.Newest(EventsKept));
+    }
+
+    /// <summary>Finds the newest batch that holds a request; null if there is none.</summary>
+    public TraceSummaryDocument? FindNewest()
+    {
+        var scope = Scope;
+        var keys = Collect()
+            .Where(static one => one.Kind == TraceDocument.RequestKind)
+            .Select(static one => one.Key)
+            .OrderDescending();
+        return keys.Select(key => Draw(scope, TraceDocument.RequestKind, key).ToSummary())
+            .FirstOrDefault(static one => one.Requests is not 0);
+    }
+
+    /// <summary>Gets the newest events, newest last.</summary>
+    public EventDocument[] NewestEvents(int limit) => Describe(_events.Newest(limit));
+
+    /// <summary>Gets the events after a given one, oldest first, as far as they are still kept.</summary>
+    /// <param name="id">The number of the given event; 0 for all.</param>
+    /// <param name="limit">The most events to get. If there are more, these are the oldest.</param>
+    public EventDocument[] EventsAfter(long id, int limit) => Describe(_events.After(id, limit));
+
+    /// <summary>Measures the throughput and latency of this process's replicas.</summary>
+    public LiveDocument Measure() => _rates.Measure(_clock.Now);
+
+    /// <summary>
+    /// Measures how long the flushes of one replica's journal took in the last ten seconds; null if there were none.
+    /// </summary>
+    public LatencyDocument? MeasureFlushes(int replica) =>
+        _timelines[replica]?.Rates is { } rates ? RateReport.MeasureFlushes(rates, _clock.Now) : null;
+
+    /// <summary>Whether the replicas here compare their answers. One replica alone has nothing to compare.</summary>
+    internal bool ComparesOwn { get; }
+
+    /// <summary>
+    /// Compares a reply with the first one to the same request. If they differ, an event names the operation.
+    /// </summary>
+    internal void Compare(Reply reply, ILogger log)
+    {
+        if (!IsKept || _answers.Compare(reply) is not { } difference)
+            return;
+        var (operation, other) = difference;
+        var isRecorded = _differences[reply.Sender.Index]
+            .Add(
+                EventKind.AnsweredDifferently,
+                _clock.Now,
+                reply.View.Number,
+                reply.Sequence.Value,
+                other.Index,
+                operation
+            );
+        // A replica that lies must not fill the log.
+        if (isRecorded)
+            log.AnsweredDifferently(reply.Sender, operation, reply.Sequence, other);
+    }
+
+    /// <summary>The timelines of a replica of this process.</summary>
+    internal ReplicaTimelines TimelinesOf(ReplicaId replica) => _timelines[replica.Index]!;
+
+    /// <summary>Records the events of a replica of this process; null if no history is kept.</summary>
+    internal ReplicaEvents? EventsOf(ReplicaId replica) => IsKept ? new(replica, _events) : null;
+
+    private static EventDocument[] Describe(RecordedEvent[] events) =>
+        [.. events.Select(static one => EventFormatter.Describe(one))];
+
+    /// <summary>Reads an id such as n17, v3 or c128.</summary>
+    private static bool TryParse(string id, out string kind, out long key)
+    {
+        kind = id switch
+        {
+            ['n', ..] => TraceDocument.RequestKind,
+            ['v', ..] => TraceDocument.ViewChangeKind,
+            ['c', ..] => TraceDocument.CheckpointKind,
+            _ => "",
+        };
+        key = 0;
+        return kind.Length > 0 && long.TryParse(id.AsSpan(1), NumberStyles.None, CultureInfo.InvariantCulture, out key);
+    }
+
+    /// <summary>Lists everything that can be drawn, and when it began at the first replica here.</summary>
+    private IEnumerable<(string Kind, long Key, long Began)> Collect()
+    {
+        if (!IsKept)
+            return [];
+        var slots = new List<(long Key, long Began)>();
+        var views = new List<(long Key, long Began)>();
+        var checkpoints = new List<(long Key, long Began)>();
+        foreach (var replica in _timelines)
+            replica?.CollectTo(slots, views, checkpoints);
+        return Join(TraceDocument.RequestKind, slots, SlotsKept)
+            .Concat(Join(TraceDocument.ViewChangeKind, views, ViewChangesKept))
+            .Concat(Join(TraceDocument.CheckpointKind, checkpoints, CheckpointsKept));
+
+        static IEnumerable<(string Kind, long Key, long Began)> Join(
+            string kind,
+            List<(long Key, long Began)> found,
+            int most
+        ) =>
+            found
+                .GroupBy(static one => one.Key)
+                .Select(group => (kind, Key: group.Key, Began: group.Min(static one => one.Began)))
+                .OrderByDescending(static one => one.Key)
+                .Take(most);
+    }
+
+    private bool IsKnown(string kind, long key) =>
+        IsKept
+        && kind switch
+        {
+            TraceDocument.RequestKind => _timelines.Any(replica => replica?.CopySlot(key) is { BeganAt: not 0 }),
+            TraceDocument.ViewChangeKind => _timelines.Any(replica => replica?.CopyView(key) is { BeganAt: not 0 }),
+            _ => _timelines.Any(replica => replica?.CopyCheckpoint(key) is { BeganAt: not 0 }),
+        };
+
+    private Diagram Draw(DiagramScope scope, string kind, long key) =>
+        kind switch
+        {
+            TraceDocument.RequestKind => SlotDiagram.Draw(
+                scope,
+                key,
+                [.. _timelines.Select(replica => replica?.CopySlot(key))],
+                (replica, id) => _timelines[replica]?.FindRequest(id) ?? default,
+                CopyViews
+            ),
+            TraceDocument.ViewChangeKind => ViewChangeDiagram.Draw(scope, new(key), CopyViews(key)),
+            _ => CheckpointDiagram.Draw(scope, key, [.. _timelines.Select(replica => replica?.CopyCheckpoint(key))]),
+        };
+
+    private ViewTimeline?[] CopyViews(long view) => [.. _timelines.Select(replica => replica?.CopyView(view))];
+}

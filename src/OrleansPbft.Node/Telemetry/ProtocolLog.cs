@@ -1,0 +1,229 @@
+using Microsoft.Extensions.Logging;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Node;
+
+/// <summary>The log messages of the protocol. Their numbers are in the 2000s.</summary>
+internal static partial class ProtocolLog
+{
+    /// <summary>Logs an event if its kind has a log message.</summary>
+    public static void Write(this ILogger log, ReplicaId replica, in ProtocolEvent what)
+    {
+        switch (what.Kind)
+        {
+            case ProtocolEventKind.CheckpointStable:
+                log.CheckpointStable(replica, what.Sequence, what.Digest);
+                break;
+            case ProtocolEventKind.TransferStarted:
+                log.TransferStarted(replica, what.Sequence);
+                break;
+            case ProtocolEventKind.TransferCompleted:
+                log.TransferCompleted(replica, what.Sequence, what.FetchedBytes);
+                break;
+            case ProtocolEventKind.StateDamaged:
+                log.StateDamaged(replica, what.Sequence);
+                break;
+            case ProtocolEventKind.StateRepaired:
+                log.StateRepaired(replica, what.Sequence, what.FetchedPages);
+                break;
+            case ProtocolEventKind.DonorDropped:
+                log.DonorDropped(replica, what.About, what.Sequence);
+                break;
+            case ProtocolEventKind.Suspected:
+                log.Suspected(replica, what.View, what.About, what.SuspicionCause);
+                break;
+            case ProtocolEventKind.ViewGivenUp:
+                log.ViewGivenUp(replica, what.View);
+                break;
+            case ProtocolEventKind.ViewChangeStarted:
+                log.ViewChangeStarted(replica, what.View);
+                break;
+            case ProtocolEventKind.ViewEntered:
+                log.ViewEntered(replica, what.View, what.About, what.Sequence, what.Reproposals);
+                break;
+            case ProtocolEventKind.StatesDiffer:
+                log.StatesDiffer(replica, what.Sequence);
+                break;
+            case ProtocolEventKind.DifferenceFound:
+                log.DifferenceFound(replica, what.Sequence, what.Detail);
+                break;
+            case ProtocolEventKind.StateDiverged:
+                log.StateDiverged(replica, what.Sequence, what.Digest);
+                break;
+        }
+    }
+
+    [LoggerMessage(
+        2002,
+        LogLevel.Critical,
+        "{Replica} has state {Digest} at {Sequence}, but a quorum certified another. It neither votes nor replies until it is repaired. "
+            + "If it has a journal, it has kept a copy in a subdirectory diverged-first or diverged-last"
+    )]
+    private static partial void StateDiverged(
+        this ILogger log,
+        ReplicaId replica,
+        SequenceNumber sequence,
+        Digest digest
+    );
+
+    [LoggerMessage(
+        2018,
+        LogLevel.Critical,
+        "{Replica} sees that more than f replicas have different states at {Sequence}. Is the service deterministic?"
+    )]
+    private static partial void StatesDiffer(this ILogger log, ReplicaId replica, SequenceNumber sequence);
+
+    [LoggerMessage(
+        2019,
+        LogLevel.Error,
+        "{Replica} had other values at {Sequence} than the others, probably in {Names}. Is that code deterministic?"
+    )]
+    private static partial void DifferenceFound(
+        this ILogger log,
+        ReplicaId replica,
+        SequenceNumber sequence,
+        string? names
+    );
+
+    [LoggerMessage(
+        2017,
+        LogLevel.Error,
+        "{Replica} answered operation {Operation} of a request at {Sequence} differently from {Other}. Is the service deterministic?"
+    )]
+    public static partial void AnsweredDifferently(
+        this ILogger log,
+        ReplicaId replica,
+        int operation,
+        SequenceNumber sequence,
+        ReplicaId other
+    );
+
+    [LoggerMessage(2003, LogLevel.Warning, "{Replica} fetches the state at {Sequence} from its peers")]
+    private static partial void TransferStarted(this ILogger log, ReplicaId replica, SequenceNumber sequence);
+
+    [LoggerMessage(2005, LogLevel.Debug, "{Replica} has stable checkpoint {Sequence} with digest {Digest}")]
+    private static partial void CheckpointStable(
+        this ILogger log,
+        ReplicaId replica,
+        SequenceNumber sequence,
+        Digest digest
+    );
+
+    [LoggerMessage(2006, LogLevel.Information, "{Replica} has fetched the state at {Sequence}, {Bytes} bytes")]
+    private static partial void TransferCompleted(
+        this ILogger log,
+        ReplicaId replica,
+        SequenceNumber sequence,
+        long bytes
+    );
+
+    [LoggerMessage(
+        2023,
+        LogLevel.Error,
+        "{Replica} cannot read a page of its state. It verifies all pages at {Sequence}, and fetches what it lacks. Check this machine's disk"
+    )]
+    private static partial void StateDamaged(this ILogger log, ReplicaId replica, SequenceNumber sequence);
+
+    [LoggerMessage(
+        2024,
+        LogLevel.Warning,
+        "{Replica} has repaired its state at {Sequence}, with {Pages} pages from the others"
+    )]
+    private static partial void StateRepaired(this ILogger log, ReplicaId replica, SequenceNumber sequence, long pages);
+
+    [LoggerMessage(2007, LogLevel.Debug, "{Replica} no longer asks {Donor} for the state at {Sequence}")]
+    private static partial void DonorDropped(
+        this ILogger log,
+        ReplicaId replica,
+        ReplicaId donor,
+        SequenceNumber sequence
+    );
+
+    /// <summary>Logs a replica's view and last sequence number after it has read its journal.</summary>
+    public static void Began(
+        this ILogger log,
+        ReplicaId replica,
+        View view,
+        ReplicaId primary,
+        SequenceNumber sequence
+    ) =>
+        log.LogViewChange(
+            new(2020, nameof(Began)),
+            LogLevel.Information,
+            "{Replica} begins in {View}, whose primary is {Primary}, after {Sequence}",
+            replica,
+            view,
+            primary,
+            sequence
+        );
+
+    /// <summary>Logs that a view has begun because the last primary's term was over.</summary>
+    public static void Rotated(this ILogger log, ReplicaId replica, View view, ReplicaId primary) =>
+        log.LogViewChange(
+            new(2022, nameof(Rotated)),
+            LogLevel.Debug,
+            "{Replica} is in {View} after the planned rotation to {Primary}",
+            replica,
+            view,
+            primary
+        );
+
+    private static void Suspected(
+        this ILogger log,
+        ReplicaId replica,
+        View view,
+        ReplicaId primary,
+        SuspicionCause cause
+    ) =>
+        log.LogViewChange(
+            new(2008, nameof(Suspected)),
+            LogLevel.Warning,
+            "{Replica} suspects {View}, whose primary is {Primary}: {Cause}",
+            replica,
+            view,
+            primary,
+            cause
+        );
+
+    private static void ViewGivenUp(this ILogger log, ReplicaId replica, View view) =>
+        log.LogViewChange(
+            new(2021, nameof(ViewGivenUp)),
+            LogLevel.Warning,
+            "{Replica} has given up {View}, and leaves it once a quorum has",
+            replica,
+            view
+        );
+
+    private static void ViewChangeStarted(this ILogger log, ReplicaId replica, View view) =>
+        log.LogViewChange(
+            new(2009, nameof(ViewChangeStarted)),
+            LogLevel.Warning,
+            "{Replica} changes to {View}",
+            replica,
+            view
+        );
+
+    private static void ViewEntered(
+        this ILogger log,
+        ReplicaId replica,
+        View view,
+        ReplicaId primary,
+        SequenceNumber start,
+        long reproposals
+    ) =>
+        log.LogViewChange(
+            new(2010, nameof(ViewEntered)),
+            LogLevel.Information,
+            "{Replica} is in {View}, whose primary is {Primary}. It starts after {Start} and proposes {Reproposals} batches again",
+            [replica, view, primary, start, reproposals]
+        );
+
+    /// <summary>
+    /// Logs without generated code, which has 25 methods for each message. Compiling those took 40 % of a process's
+    /// first view change (ADR 0031). This path is already compiled by then, because <see cref="Began"/> uses it.
+    /// </summary>
+#pragma warning disable CA1848, CA2254 // Generated messages are what this avoids. The callers' templates are constant, and they log only a few times in a view.
+    private static void LogViewChange(this ILogger log, EventId id, LogLevel level, string template, params object[] values) =>
+        log.Log(level, id, template, values);
+#pragma warning restore CA1848, CA2254
+}

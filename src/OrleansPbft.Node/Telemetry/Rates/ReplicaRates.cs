@@ -1,0 +1,117 @@
+using HdrHistogram;
+using OrleansPbft.Admin;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Node;
+
+/// <summary>
+/// Counts what one replica executed in each second of the last two minutes, and how long requests, phases and flushes
+/// took. It allocates only at the start.
+/// </summary>
+/// <param name="gate">
+/// The lock of its timelines. Callers of the Add methods must hold it, except for flushes. All other members take it
+/// themselves.
+/// </param>
+internal sealed class ReplicaRates(ReplicaId replica, Lock gate)
+{
+    // How many seconds are kept, including the current one: two minutes of work and latencies, but less of phases and
+    // flushes.
+    private const int SecondsKept = 128;
+    private const int PhaseSecondsKept = 16;
+
+    private readonly SecondOfWork[] _seconds = new SecondOfWork[SecondsKept];
+    private readonly DurationWindow _latencies = new(SecondsKept);
+    private readonly DurationWindow[] _phases =
+    [
+        .. LivePhaseDocument.Phases.Select(static _ => new DurationWindow(PhaseSecondsKept)),
+    ];
+    private readonly DurationWindow _flushes = new(PhaseSecondsKept);
+    private long _executed;
+
+    public int Replica => replica.Index;
+
+    /// <summary>The last executed sequence number that held a request.</summary>
+    public long Executed
+    {
+        get
+        {
+            lock (gate)
+                return _executed;
+        }
+    }
+
+    /// <summary>Counts an executed batch.</summary>
+    public void AddBatch(long sequence, long nowUs, int requests, long operations)
+    {
+        _executed = Math.Max(_executed, sequence);
+        var number = nowUs / 1_000_000;
+        ref var second = ref _seconds[number % SecondsKept];
+        if (second.Number != number)
+            second = new() { Number = number };
+        second.Batches++;
+        second.Requests += requests;
+        second.Operations += operations;
+    }
+
+    /// <summary>Counts the time from a request's arrival to its execution.</summary>
+    public void AddRequest(long nowUs, long tookUs) => _latencies.Add(nowUs, tookUs);
+
+    /// <summary>Counts the duration of one of the <see cref="LivePhaseDocument.Phases"/>.</summary>
+    public void AddPhase(int phase, long nowUs, long tookUs) => _phases[phase].Add(nowUs, tookUs);
+
+    /// <summary>Counts the duration of a journal flush. Takes the lock itself.</summary>
+    public void AddFlush(Instant began, Instant ended)
+    {
+        lock (gate)
+            _flushes.Add(ended.Microseconds, ended.Microseconds - began.Microseconds);
+    }
+
+    /// <summary>Gets what was executed in one second.</summary>
+    public SecondOfWork WorkOf(long number)
+    {
+        lock (gate)
+        {
+            var second = _seconds[number % SecondsKept];
+            return second.Number == number ? second : new() { Number = number };
+        }
+    }
+
+    /// <summary>Adds the latencies of requests in some seconds to a sum.</summary>
+    public void SumLatenciesTo(LongHistogram sum, long first, long last)
+    {
+        lock (gate)
+            _latencies.SumTo(sum, first, last);
+    }
+
+    /// <summary>
+    /// Adds the durations of one of the <see cref="LivePhaseDocument.Phases"/> in some seconds to a sum.
+    /// </summary>
+    public void SumPhaseTo(LongHistogram sum, int phase, long first, long last)
+    {
+        lock (gate)
+            _phases[phase].SumTo(sum, first, last);
+    }
+
+    /// <summary>Adds the durations of flushes in some seconds to a sum.</summary>
+    public void SumFlushesTo(LongHistogram sum, long first, long last)
+    {
+        lock (gate)
+            _flushes.SumTo(sum, first, last);
+    }
+
+    /// <summary>What was executed in one second.</summary>
+    internal struct SecondOfWork
+    {
+        /// <summary>The second, counted from 1970.</summary>
+        public long Number;
+
+        /// <summary>Batches that held at least one request.</summary>
+        public long Batches;
+
+        /// <summary>Requests in them.</summary>
+        public long Requests;
+
+        /// <summary>Operations in those requests.</summary>
+        public long Operations;
+    }
+}

@@ -1,0 +1,323 @@
+using System.Diagnostics;
+using Microsoft.Extensions.Logging;
+using OrleansPbft.Admin;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Node;
+
+/// <summary>
+/// Observes everything that one replica receives, does and sends. It records that in the replica's timelines, and
+/// writes spans, metrics, events and log lines from them.
+/// </summary>
+/// <remarks>If no history is kept and nobody listens, it costs only a few comparisons.</remarks>
+internal sealed class ReplicaObserver : ILoopObserver
+{
+    // The most links in one span, to requests that it delayed.
+    private const int MaxLinks = 32;
+
+    private readonly ReplicaId _id;
+    private readonly Replica _machine;
+    private readonly ClusterSize _cluster;
+    private readonly int _checkpointInterval;
+    private readonly ActivitySource _source;
+    private readonly ReplicaTimelines _timelines;
+    private readonly ReplicaEvents? _events;
+    private readonly ProtocolHistory _history;
+    private readonly ReplicaMetrics _metrics;
+    private readonly HostClock _clock;
+    private readonly ILogger _log;
+    private readonly RequestTraces _requests;
+    private readonly MaintenanceSpans _maintenance;
+
+    // In the current iteration of the loop: which slots were executed, and when.
+    private readonly List<(long After, long Last, long Began, long Ended)> _executions = [];
+    private SequenceNumber _executedBefore; // the last executed number before the current step
+    private View? _rotatesTo;
+    private (Instant Began, Instant Ended)? _recovered;
+
+    /// <summary>Prepares to observe a replica that has not started yet.</summary>
+    public ReplicaObserver(
+        ReplicaId id,
+        Replica machine,
+        ClusterId cluster,
+        ProtocolOptions options,
+        ProtocolHistory history,
+        ReplicaMetrics metrics,
+        HostClock clock,
+        ILogger log
+    )
+    {
+        _id = id;
+        _machine = machine;
+        _cluster = options.Cluster;
+        _checkpointInterval = options.CheckpointInterval;
+        _source = PbftTelemetry.SourceOf(id);
+        _timelines = history.TimelinesOf(id);
+        _events = history.EventsOf(id);
+        _history = history;
+        _metrics = metrics;
+        _clock = clock;
+        _log = log;
+        _requests = new(_source, beginsTraces: false);
+        _maintenance = new(_timelines, cluster, metrics, AddLinksTo);
+        Peers = new(options.Cluster.Replicas);
+        Leader = new(_timelines, _events, clock);
+    }
+
+    /// <summary>Observes the replica's leader.</summary>
+    public LeaderObserver Leader { get; }
+
+    /// <summary>The progress of the peers.</summary>
+    public PeerProgress Peers { get; }
+
+    // True if a history, a metric or a span needs the durations of phases.
+    private bool TimesSlots => _events is not null || _metrics.TimesPhases || _source.HasListeners();
+
+    /// <summary>
+    /// Records how long the replica took to recover from its journal. The span is written at the replica's first
+    /// step, because nobody listens before.
+    /// </summary>
+    public void OnRecovered(Instant began, Instant ended) => _recovered = (began, ended);
+
+    /// <summary>Records an injected fault, or its end if <paramref name="fault"/> is null.</summary>
+    public void OnFaultSet(string? fault) =>
+        _events?.Add(
+            fault is null ? EventKind.Healed : EventKind.MadeFaulty,
+            _clock.Now,
+            _timelines.View,
+            detail: fault
+        );
+
+    public void OnHalted(Exception reason) =>
+        _events?.Add(
+            EventKind.Halted,
+            _clock.Now,
+            _timelines.View,
+            detail: $"{reason.GetType().Name}: {reason.Message}"
+        );
+
+    public void OnStepping(in Arrival arrival)
+    {
+        _executedBefore = _machine.LastExecuted;
+        if (arrival.Input.Kind != InputKind.Request)
+            Peers.OnInput(arrival.Input);
+        else if (arrival.TraceParent is not null)
+            _requests.OnArrived(arrival.Input.Request, arrival.TraceParent, arrival.At);
+        if (TimesSlots)
+            _timelines.OnArrived(arrival, _machine.View, _executedBefore);
+    }
+
+    public void OnStepped(Instant now, in Arrival arrival, ReadOnlySpan<Effect> effects)
+    {
+        if (arrival.Input.Kind != InputKind.None && _machine.LastExecuted > _executedBefore)
+            OnExecuted(_executedBefore, _machine.LastExecuted, now, _clock.Now);
+        if (_recovered is not { } recovered)
+            return;
+        _recovered = null;
+        _log.Began(_id, _machine.View, _cluster.PrimaryOf(_machine.View), _machine.LastExecuted);
+        if (_machine.LastExecuted > default(SequenceNumber))
+            _maintenance.OnRecovered(
+                recovered.Began,
+                recovered.Ended,
+                _machine.LastExecuted,
+                _machine.StableCheckpoint
+            );
+    }
+
+    public void OnFlushed(Instant began, Instant ended) => _timelines.Rates?.AddFlush(began, ended);
+
+    public string? OnPerforming(Instant now, in Effect effect)
+    {
+        switch (effect.Kind)
+        {
+            case EffectKind.Relay:
+                return OnForwarding(effect.Request, effect.To, now);
+            case EffectKind.Order:
+                return _requests.TraceParentOf(effect.Request);
+            case EffectKind.Accuse:
+                OnAccused(effect.Evidence, now);
+                break;
+            case EffectKind.Report:
+                OnReported(effect.Event, now);
+                break;
+        }
+
+        return null;
+    }
+
+    public void OnSending(Instant now, ReplicaSet to, in Effect effect) => _timelines.OnSent(effect, now);
+
+    public void OnReplied(Instant now, ReadOnlySpan<Reply> replies, ReplyFate fate)
+    {
+        if (_history.ComparesOwn && fate == ReplyFate.Sent)
+        {
+            foreach (var reply in replies)
+                _history.Compare(reply, _log);
+        }
+
+        if (!TimesSlots || _timelines.OnReplied(replies, fate, _clock.Now) is not { } traced)
+            return;
+        foreach (var phase in traced)
+            SlotSpans.Write(_id, SpanNames.Reply, ActivityKind.Internal, phase);
+    }
+
+    public void OnDrained() => _executions.Clear();
+
+    /// <summary>Records the slots that one step executed. Their reports come later.</summary>
+    public void OnExecuted(SequenceNumber after, SequenceNumber last, Instant began, Instant ended) =>
+        _executions.Add((after.Value, last.Value, began.Microseconds, ended.Microseconds));
+
+    /// <summary>Handles a report of the machine.</summary>
+    public void OnReported(in ProtocolEvent what, Instant now)
+    {
+        switch (what.Kind)
+        {
+            case ProtocolEventKind.None or ProtocolEventKind.Proposed:
+                return;
+            case ProtocolEventKind.PrePrepared
+            or ProtocolEventKind.Prepared
+            or ProtocolEventKind.Committed
+            or ProtocolEventKind.Executed:
+                if (TimesSlots)
+                    OnPhaseEnded(what, now);
+                if (what.Kind == ProtocolEventKind.Executed)
+                    OnBatchExecuted(what, now);
+                return;
+            case ProtocolEventKind.Ignored:
+                _metrics.OnIgnored(_id.Index, what.IgnoreReason);
+                return;
+            case ProtocolEventKind.RefusedBusy:
+                _metrics.OnRefusedBusy(_id.Index);
+                break;
+            case ProtocolEventKind.Resent:
+                _metrics.OnResent(_id.Index, what.About.Index, what.ResentMessages);
+                break;
+            case ProtocolEventKind.Deferred:
+                _metrics.OnDeferred(_id.Index, what.Requests);
+                break;
+            default:
+                _maintenance.OnEvent(what, now);
+                break;
+        }
+
+        if (TryReportRotation(what, now))
+            return;
+        _log.Write(_id, what);
+        _events?.Add(
+            (EventKind)what.Kind,
+            now,
+            what.View.Number,
+            what.Sequence.Value,
+            what.About.Index,
+            what.RawValue,
+            what.Detail
+        );
+    }
+
+    /// <summary>
+    /// Reports the planned rotation of the primary as one quiet event. Returns false for everything else.
+    /// </summary>
+    private bool TryReportRotation(in ProtocolEvent what, Instant now)
+    {
+        switch (what.Kind)
+        {
+            case ProtocolEventKind.Suspected:
+                return what.SuspicionCause == SuspicionCause.TermEnded;
+            case ProtocolEventKind.ViewGivenUp when what.SuspicionCause == SuspicionCause.TermEnded:
+                _rotatesTo = what.View.Next;
+                return true;
+            case ProtocolEventKind.ViewEntered when what.View == _rotatesTo:
+                _log.Rotated(_id, what.View, what.About);
+                _events?.Add(EventKind.Rotated, now, what.View.Number, what.Sequence.Value, what.About.Index);
+                return true;
+            default:
+                return what.Kind == ProtocolEventKind.ViewChangeStarted && what.View == _rotatesTo;
+        }
+    }
+
+    private void OnAccused(Evidence evidence, Instant now)
+    {
+        _metrics.OnAccusation(_id.Index, evidence.Kind);
+        _events?.Add(
+            EventKind.Accused,
+            now,
+            evidence.View.Number,
+            evidence.Sequence.Value,
+            evidence.Accused.Index,
+            (long)evidence.Kind
+        );
+    }
+
+    /// <summary>
+    /// Records the end of a phase. This comes after the flush that the phase may have waited for, so the phase includes
+    /// it.
+    /// </summary>
+    private void OnPhaseEnded(in ProtocolEvent what, Instant now)
+    {
+        if (_timelines.OnPhaseEnded(what, ExecutionOf(what.Sequence.Value), now) is not { Began: not 0 } phase)
+            return;
+        if (!_metrics.TimesPhases && phase.Trace == default)
+            return;
+        var name = LivePhaseDocument.Phases[what.Kind - ProtocolEventKind.PrePrepared];
+        _metrics.OnPhase(_id.Index, name, TimeSpan.FromMicroseconds(phase.Ended - phase.Began));
+        if (phase.Trace == default)
+            return;
+
+        // The first phase begins with a message of another process, which makes its span a consumer.
+        SlotSpans.Write(
+            _id,
+            name,
+            what.Kind == ProtocolEventKind.PrePrepared ? ActivityKind.Consumer : ActivityKind.Internal,
+            phase
+        );
+    }
+
+    /// <summary>When the current iteration of the loop executed a slot; default if it did not.</summary>
+    private (long Began, long Ended) ExecutionOf(long sequence)
+    {
+        foreach (var (after, last, began, ended) in _executions)
+        {
+            if (sequence > after && sequence <= last)
+                return (began, ended);
+        }
+
+        return default;
+    }
+
+    private void OnBatchExecuted(in ProtocolEvent what, Instant now)
+    {
+        _metrics.OnExecuted(_id.Index, what.Requests);
+        _requests.OnExecuted(what.Batch);
+        if (what.Sequence.Value % _checkpointInterval == 0)
+            _timelines.OnCheckpointTaken(what.Sequence, now);
+    }
+
+    /// <summary>
+    /// Writes the span for a request that is forwarded to a peer, and returns the trace context to send along.
+    /// </summary>
+    private string? OnForwarding(Request? request, ReplicaId to, Instant now)
+    {
+        if (request is null || !_requests.TryGet(request.Id, out var trace))
+            return null;
+        var span = Spans.Begin(
+            _source,
+            SpanNames.Forward,
+            ActivityKind.Client,
+            trace.Context,
+            trace.Arrived.ToDateTimeOffset()
+        );
+        if (span is null)
+            return trace.TraceParent;
+        span.SetTag(PbftTelemetry.Replica, _id.Index);
+        span.SetTag(PbftTelemetry.Peer, to.Index);
+        Spans.End(span, now.ToDateTimeOffset());
+        return Spans.TraceParentOf(span) ?? trace.TraceParent;
+    }
+
+    private void AddLinksTo(List<ActivityLink> links)
+    {
+        _requests.AddLinksTo(links, MaxLinks);
+        _timelines.AddLinksTo(links, MaxLinks);
+    }
+}

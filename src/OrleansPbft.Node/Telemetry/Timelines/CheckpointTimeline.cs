@@ -1,0 +1,30 @@
+namespace OrleansPbft.Node;
+
+/// <summary>The timeline of one checkpoint at one replica.</summary>
+/// <param name="replicas">n; 0 if no messages are recorded.</param>
+internal sealed class CheckpointTimeline(int replicas) : Timeline
+{
+    public MessageExchange Checkpoints { get; private set; } = new(replicas);
+
+    /// <summary>When the replica reached the checkpoint.</summary>
+    public long TakenAt { get; set; }
+
+    /// <summary>When the checkpoint became stable here.</summary>
+    public long StableAt { get; set; }
+
+    /// <summary>The first bytes of the stable digest.</summary>
+    public ulong StableDigest { get; set; }
+
+    public override Timeline Copy()
+    {
+        var copy = (CheckpointTimeline)base.Copy();
+        copy.Checkpoints = Checkpoints.Copy();
+        return copy;
+    }
+
+    protected override void Clear()
+    {
+        (TakenAt, StableAt, StableDigest) = (0, 0, 0);
+        Checkpoints.Clear();
+    }
+}

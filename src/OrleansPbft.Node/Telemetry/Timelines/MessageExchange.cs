@@ -1,0 +1,115 @@
+using System.Buffers.Binary;
+
+namespace OrleansPbft.Node;
+
+/// <summary>
+/// The messages of one kind for one slot, view change or checkpoint: what the replica itself sent, and what its peers
+/// sent.
+/// </summary>
+/// <param name="replicas">n; 0 if no messages are recorded.</param>
+internal sealed class MessageExchange(int replicas)
+{
+    /// <summary>What the replica itself sent to all others.</summary>
+    public SentMessage Own;
+
+    /// <summary>What each replica sent to this one.</summary>
+    public ReceivedMessage[] Peers { get; private init; } = new ReceivedMessage[replicas];
+
+    public void Clear()
+    {
+        Own = default;
+        Array.Clear(Peers);
+    }
+
+    public MessageExchange Copy() => new(0) { Own = Own, Peers = [.. Peers] };
+}
+
+/// <summary>A message that a replica sent to all others. Times are in microseconds since 1970; 0 means never.</summary>
+internal struct SentMessage
+{
+    /// <summary>When it was sent, or would have been sent without an injected fault.</summary>
+    public long At;
+
+    /// <summary>The view it was for.</summary>
+    public long View;
+
+    /// <summary>The beginning of the digest that it named, or a hash of its content.</summary>
+    public ulong Content;
+
+    /// <summary>When it was sent to all again.</summary>
+    public long ResentAt;
+
+    /// <summary>Records that it was sent. The first time counts, until a message of a later view replaces it.</summary>
+    public void OnSent(long at, long view, ulong content)
+    {
+        if (At == 0 || view > View)
+            (At, View, Content, ResentAt) = (at, view, content, 0);
+        else if (view == View && ResentAt == 0)
+            ResentAt = at;
+    }
+}
+
+/// <summary>
+/// A message of one peer, as its receiver saw it. Times are in microseconds since 1970; 0 means never.
+/// </summary>
+internal struct ReceivedMessage
+{
+    /// <summary>When it first arrived.</summary>
+    public long At;
+
+    /// <summary>The view it was for.</summary>
+    public long View;
+
+    /// <summary>The beginning of the digest that it named, or a hash of its content.</summary>
+    public ulong Content;
+
+    /// <summary>
+    /// When this replica sent its own message of this kind to the peer again, or relayed another replica's.
+    /// </summary>
+    public long ResentAt;
+
+    /// <summary>Who delivered it: the peer itself, or another replica that relayed it.</summary>
+    public int From;
+
+    /// <summary>True if the peer also sent a different message in the same view.</summary>
+    public bool Contradicts;
+
+    /// <summary>
+    /// Records that a message arrived. The first one of the latest view counts. A Byzantine peer affects only its
+    /// own entry.
+    /// </summary>
+    public void OnArrived(long at, long view, ulong content, int from)
+    {
+        if (At != 0 && View == view)
+            Contradicts |= Content != content;
+        if (At != 0 && View >= view)
+            return;
+        (At, View, Content, From, Contradicts) = (at, view, content, from, false);
+    }
+
+    /// <summary>Records that this replica sent a message to the peer again.</summary>
+    public void OnResent(long at)
+    {
+        if (ResentAt == 0)
+            ResentAt = at;
+    }
+}
+
+/// <summary>
+/// The first eight bytes of a digest. They are enough for people to tell digests apart, and take a quarter of the
+/// memory.
+/// </summary>
+internal static class DigestStart
+{
+    public static ulong Of(Digest digest)
+    {
+        Span<byte> bytes = stackalloc byte[Digest.Bytes];
+        digest.CopyTo(bytes);
+        return BinaryPrimitives.ReadUInt64BigEndian(bytes);
+    }
+
+    /// <summary>
+    /// Eight hexadecimal digits, as <see cref="Digest.ToString"/> writes them; null if the digest is not known.
+    /// </summary>
+    public static string? Show(ulong start) => start == 0 ? null : $"{start >> 32:x8}";
+}

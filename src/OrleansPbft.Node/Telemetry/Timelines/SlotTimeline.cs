@@ -1,0 +1,179 @@
+using System.Diagnostics;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Node;
+
+/// <summary>
+/// The timeline of one sequence number at one replica. A later view replaces an earlier one, until the slot is
+/// executed.
+/// </summary>
+/// <param name="replicas">n; 0 if no messages are recorded.</param>
+internal sealed class SlotTimeline(int replicas) : Timeline
+{
+    private const int MaxOperationBytes = 160;
+
+    private byte[] _operation = new byte[MaxOperationBytes];
+    private int _operationLength;
+
+    /// <summary>
+    /// The PRE-PREPAREs. The primary records its own proposal as a received one too, because it comes from the leader
+    /// beside the replica.
+    /// </summary>
+    public MessageExchange Proposals { get; private set; } = new(replicas);
+
+    public MessageExchange Prepares { get; private set; } = new(replicas);
+
+    public MessageExchange Commits { get; private set; } = new(replicas);
+
+    /// <summary>The view in which the slot reached its current phase.</summary>
+    public long View { get; set; }
+
+    /// <summary>When the current phase began.</summary>
+    public long PhaseBeganAt { get; set; }
+
+    /// <summary>When the proposal was accepted into the log.</summary>
+    public long PrePreparedAt { get; set; }
+
+    public long PreparedAt { get; set; }
+
+    public long CommittedAt { get; set; }
+
+    public long ExecutedAt { get; set; }
+
+    /// <summary>When the first reply was sent, or would have been sent without an injected fault.</summary>
+    public long RepliedAt { get; set; }
+
+    /// <summary>The first bytes of the digest that was accepted, and later committed.</summary>
+    public ulong Digest { get; set; }
+
+    /// <summary>How many requests the batch holds; null if that is not known.</summary>
+    public int? Requests { get; set; }
+
+    /// <summary>The first of the requests, and how it arrived.</summary>
+    public RequestArrival First;
+
+    /// <summary>The first bytes of the first operation, enough to say what it calls.</summary>
+    public ReadOnlySpan<byte> Operation => _operation.AsSpan(0, _operationLength);
+
+    /// <summary>A hash of the result in the first reply. It is comparable only within this process.</summary>
+    public int ReplyHash { get; set; }
+
+    /// <summary>Whether the first reply was sent, changed or withheld.</summary>
+    public ReplyFate ReplyFate { get; set; }
+
+    /// <summary>The trace context that came with the proposal; null for none.</summary>
+    public string? TraceParent { get; set; }
+
+    /// <summary>
+    /// The leader's span, which is the parent of the phases' spans; default if they are not recorded.
+    /// </summary>
+    public ActivityContext Trace { get; set; }
+
+    /// <summary>True if the slot was executed before this view, so that nothing of this view counts.</summary>
+    public bool IsOverBefore(long view) => ExecutedAt != 0 && view > View;
+
+    /// <summary>
+    /// Begins the first phase, when the primary's proposal arrives. Returns false for a copy, and for a proposal that
+    /// comes too late.
+    /// </summary>
+    public bool OnProposed(long view, string? traceParent, long at)
+    {
+        if (ExecutedAt != 0 || (PhaseBeganAt != 0 && view <= View))
+            return false;
+        (View, PhaseBeganAt, TraceParent, Trace) = (view, at, traceParent, default);
+        (PrePreparedAt, PreparedAt, CommittedAt) = (0, 0, 0);
+        Touch(at);
+        return true;
+    }
+
+    /// <summary>Ends a phase.</summary>
+    /// <param name="execution">When the replica executed the slot; default if it has not.</param>
+    /// <param name="now">When the report of the end was handled.</param>
+    public SlotPhase OnPhaseEnded(in ProtocolEvent what, in (long Began, long Ended) execution, long now)
+    {
+        // The phases before the execution ended when it began at the latest, even if they are reported later.
+        var (began, ended) = (PhaseBeganAt, now);
+        if (execution != default && what.Kind == ProtocolEventKind.Executed)
+            (began, ended) = execution;
+        else if (execution != default)
+            ended = Math.Max(began, Math.Min(now, execution.Began));
+
+        if (what.Kind != ProtocolEventKind.Prepared)
+            Digest = DigestStart.Of(what.Digest);
+        switch (what.Kind)
+        {
+            case ProtocolEventKind.PrePrepared:
+                (View, PrePreparedAt, PreparedAt) = (what.View.Number, ended, 0);
+                break;
+            case ProtocolEventKind.Prepared:
+                PreparedAt = ended;
+                break;
+            case ProtocolEventKind.Committed:
+                if (PrePreparedAt == 0)
+                    View = what.View.Number; // the votes of others alone committed it
+                CommittedAt = ended;
+                break;
+            case ProtocolEventKind.Executed:
+                ExecutedAt = ended;
+                break;
+        }
+
+        if (what.Batch is { } batch)
+        {
+            Requests = batch.Requests.Length;
+            if (Requests > 0)
+            {
+                if (First.Id != batch.Requests[0].Id)
+                    First = new() { Id = batch.Requests[0].Id };
+                var operation = batch.Requests[0].Operations.FirstOrDefault().Span; // none if it opens a session
+                _operationLength = Math.Min(MaxOperationBytes, operation.Length);
+                operation[.._operationLength].CopyTo(_operation);
+            }
+        }
+
+        PhaseBeganAt = ended;
+        Touch(ended);
+        return PhaseBetween(began, ended);
+    }
+
+    /// <summary>Describes a phase of this slot, for metrics and spans.</summary>
+    public SlotPhase PhaseBetween(long began, long ended) => new(Trace, View, Key, Digest, Requests ?? 0, began, ended);
+
+    public override Timeline Copy()
+    {
+        var copy = (SlotTimeline)base.Copy();
+        (copy.Proposals, copy.Prepares, copy.Commits, copy._operation) = (
+            Proposals.Copy(),
+            Prepares.Copy(),
+            Commits.Copy(),
+            [.. _operation]
+        );
+        return copy;
+    }
+
+    protected override void Clear()
+    {
+        Proposals.Clear();
+        Prepares.Clear();
+        Commits.Clear();
+        (View, PhaseBeganAt, PrePreparedAt, PreparedAt, CommittedAt, ExecutedAt, RepliedAt) = (0, 0, 0, 0, 0, 0, 0);
+        (Digest, Requests, First, ReplyHash, ReplyFate) = (0, null, default, 0, ReplyFate.Sent);
+        (TraceParent, Trace, _operationLength) = (null, default, 0);
+    }
+}
+
+/// <summary>How long a slot was in a phase.</summary>
+/// <param name="Trace">
+/// The leader's span, which is the parent of the phase's span; default if it is not recorded.
+/// </param>
+/// <param name="Digest">The first bytes of the batch's digest.</param>
+/// <param name="Began">When it began, in microseconds since 1970; 0 if that is not known.</param>
+internal readonly record struct SlotPhase(
+    ActivityContext Trace,
+    long View,
+    long Sequence,
+    ulong Digest,
+    int BatchSize,
+    long Began,
+    long Ended
+);

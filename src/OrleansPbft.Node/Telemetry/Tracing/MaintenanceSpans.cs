@@ -1,0 +1,201 @@
+using System.Diagnostics;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Node;
+
+/// <summary>
+/// Reports the view changes, checkpoints, state transfers and recoveries of one replica, as metrics and as spans. The
+/// spans are in traces of their own, and link to the requests that they delay.
+/// </summary>
+/// <remarks>
+/// All but checkpoints are always recorded. All replicas share one trace for each view change or checkpoint, because
+/// they compute the same id for it.
+/// </remarks>
+internal sealed class MaintenanceSpans(
+    ReplicaTimelines timelines,
+    ClusterId cluster,
+    ReplicaMetrics metrics,
+    Action<List<ActivityLink>> addLinks
+)
+{
+    private readonly ReplicaId _replica = timelines.Replica;
+    private readonly ActivitySource _source = PbftTelemetry.SourceOf(timelines.Replica);
+    private (ViewTimeline Timeline, List<ActivityLink> Delayed)? _viewChange; // null if no view change is under way
+    private PendingSpan? _transfer;
+    private bool _isDiverged; // until the transfer that repairs it begins
+
+    /// <summary>Writes the span of a recovery from the journal.</summary>
+    public void OnRecovered(Instant began, Instant ended, SequenceNumber lastExecuted, SequenceNumber stableCheckpoint)
+    {
+        if (!_source.HasListeners())
+            return;
+        Begin(SpanNames.Recovery, began, cause: null)
+            .Write(
+                TraceSampling.Always(),
+                ended,
+                (PbftTelemetry.Sequence, lastExecuted.Value),
+                ("pbft.checkpoint", stableCheckpoint.Value)
+            );
+    }
+
+    /// <summary>Handles an event of the protocol.</summary>
+    public void OnEvent(in ProtocolEvent what, Instant now)
+    {
+        switch (what.Kind)
+        {
+            case ProtocolEventKind.CheckpointStable:
+                OnStable(what, now);
+                break;
+            case ProtocolEventKind.Suspected:
+                timelines.OnViewChanging(what, now);
+                metrics.OnSuspected(_replica.Index, what.SuspicionCause);
+                break;
+            case ProtocolEventKind.ViewGivenUp:
+                timelines.OnViewChanging(what, now);
+                break;
+            case ProtocolEventKind.ViewChangeStarted:
+                OnViewLeft(what, now);
+                break;
+            case ProtocolEventKind.ViewEntered:
+                OnViewEntered(what, now);
+                break;
+            case ProtocolEventKind.StateDiverged:
+                _isDiverged = true;
+                break;
+            case ProtocolEventKind.TransferStarted:
+                OnTransferStarted(what, now);
+                break;
+            case ProtocolEventKind.DonorDropped:
+                _transfer?.Add("donor-dropped", now, (PbftTelemetry.Peer, what.About.Index));
+                break;
+            case ProtocolEventKind.TransferCompleted:
+                OnTransferCompleted(what, now);
+                break;
+        }
+    }
+
+    private void OnStable(in ProtocolEvent what, Instant now)
+    {
+        if (timelines.OnCheckpointStable(what, now) is not { } taken)
+            return;
+        metrics.OnCheckpoint(_replica.Index, now.Since(taken));
+        if (!_source.HasListeners())
+            return;
+        var trace = TraceIds.Of(cluster, SpanNames.Checkpoint, what.Sequence.Value);
+        if (!TraceSampling.IsChosen(trace))
+            return;
+        new PendingSpan(_replica, SpanNames.Checkpoint, taken, cause: null, []).Write(
+            TraceSampling.RootOf(trace),
+            now,
+            (PbftTelemetry.Sequence, what.Sequence.Value),
+            (PbftTelemetry.Digest, what.Digest.ToString())
+        );
+    }
+
+    private void OnViewLeft(in ProtocolEvent what, Instant now)
+    {
+        // The replica gave this view up for the next.
+        if (_viewChange is { } before)
+            WriteViewChange(before, before.Timeline.Key, now, error: "NoNewView");
+        var change = timelines.OnViewChanging(what, now);
+        _viewChange = (change, FindDelayed());
+        metrics.OnViewChange(_replica.Index, change.Cause);
+    }
+
+    private void OnViewEntered(in ProtocolEvent what, Instant now)
+    {
+        var entered = timelines.OnViewChanging(what, now);
+        if (_viewChange is not { } change)
+        {
+            change = (entered, FindDelayed()); // the replica missed the change, and was shown the new view
+            metrics.OnViewChange(_replica.Index, entered.Cause);
+        }
+
+        _viewChange = null;
+        metrics.OnViewEntered(_replica.Index, now.Since(BeganOf(change.Timeline, now)));
+        WriteViewChange(
+            change,
+            what.View.Number,
+            now,
+            error: null,
+            ("pbft.primary", what.About.Index),
+            ("pbft.checkpoint", what.Sequence.Value),
+            ("pbft.carried_over", what.Reproposals)
+        );
+    }
+
+    private static Instant BeganOf(ViewTimeline change, Instant now) =>
+        change.StartedAt == 0 ? now : new(change.StartedAt);
+
+    private void WriteViewChange(
+        (ViewTimeline Timeline, List<ActivityLink> Delayed) change,
+        long view,
+        Instant now,
+        string? error,
+        params ReadOnlySpan<(string Name, object? Value)> tags
+    )
+    {
+        if (!_source.HasListeners())
+            return;
+        var span = new PendingSpan(
+            _replica,
+            SpanNames.ViewChange,
+            BeganOf(change.Timeline, now),
+            change.Timeline.Cause,
+            change.Delayed
+        )
+        {
+            Error = error,
+        };
+        if (change.Timeline is { StartedAt: not 0, Suspicion: { At: not 0 } suspicion })
+            span.Add("suspected", new(suspicion.At), (PbftTelemetry.View, suspicion.View));
+        span.Write(
+            TraceSampling.RootOf(TraceIds.Of(cluster, SpanNames.ViewChange, view)),
+            now,
+            [(PbftTelemetry.View, view), .. tags]
+        );
+    }
+
+    private void OnTransferStarted(in ProtocolEvent what, Instant now)
+    {
+        if (_transfer is not null)
+        {
+            // Its peers no longer have the state that it asked for.
+            _transfer.Add("target-moved", now, (PbftTelemetry.Sequence, what.Sequence.Value));
+            return;
+        }
+
+        _transfer = Begin(SpanNames.StateTransfer, now, _isDiverged ? "Diverged" : "Behind");
+        if (_isDiverged)
+            _transfer.Error = "StateDiverged";
+        _isDiverged = false;
+    }
+
+    private void OnTransferCompleted(in ProtocolEvent what, Instant now)
+    {
+        if (_transfer is not { } transfer)
+            return;
+        _transfer = null;
+        metrics.OnTransfer(_replica.Index, now.Since(transfer.Began), what.FetchedBytes);
+        transfer.Write(
+            TraceSampling.Always(),
+            now,
+            (PbftTelemetry.View, what.View.Number),
+            (PbftTelemetry.Sequence, what.Sequence.Value),
+            ("pbft.bytes", what.FetchedBytes)
+        );
+    }
+
+    private PendingSpan Begin(string name, Instant now, string? cause) =>
+        new(_replica, name, now, cause, FindDelayed());
+
+    /// <summary>Makes links to the traced requests that wait now.</summary>
+    private List<ActivityLink> FindDelayed()
+    {
+        var links = new List<ActivityLink>();
+        if (_source.HasListeners())
+            addLinks(links);
+        return links;
+    }
+}

@@ -1,0 +1,83 @@
+using System.Diagnostics;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Security;
+
+namespace OrleansPbft.Node;
+
+/// <summary>The trace of a request that waits.</summary>
+/// <param name="Context">The parent span, or the trace that begins here.</param>
+/// <param name="TraceParent">The trace context as it arrived; null if the trace begins here.</param>
+internal readonly record struct RequestTrace(ActivityContext Context, string? TraceParent, Instant Arrived);
+
+/// <summary>
+/// The traces of the requests that wait at one machine. It keeps at most 256, and limits their rate.
+/// Not thread-safe.
+/// </summary>
+/// <param name="beginsTraces">Whether a request that comes without a trace may begin one here.</param>
+internal sealed class RequestTraces(ActivitySource source, bool beginsTraces)
+{
+    // The most traces that are remembered. One more replaces the oldest.
+    private const int MaxCount = 256;
+
+    private readonly OrderedDictionary<RequestId, RequestTrace> _traces = [];
+    private readonly TokenBucket _budget = TraceSampling.CreateLimiter();
+
+    public int Count => _traces.Count;
+
+    /// <summary>Remembers the trace of a request that arrived, if it is recorded.</summary>
+    public void OnArrived(Request request, string? traceParent, Instant at)
+    {
+        if ((traceParent is null && !beginsTraces) || !source.HasListeners())
+            return;
+        ActivityContext context;
+        if (traceParent is null ? !TraceSampling.TryBegin(out context) : !Spans.TryRead(traceParent, out context))
+            return;
+        if (!_budget.TryTake(at.Microseconds))
+            return;
+        if (_traces.Count == MaxCount)
+            _traces.RemoveAt(0);
+        _traces.TryAdd(request.Id, new(context, traceParent, at));
+    }
+
+    /// <summary>The trace context to send along with a request.</summary>
+    public string? TraceParentOf(Request? request) =>
+        request is not null && TryGet(request.Id, out var trace) ? trace.TraceParent : null;
+
+    /// <summary>Finds the trace of a request, if it is recorded.</summary>
+    public bool TryGet(RequestId request, out RequestTrace trace)
+    {
+        trace = default;
+        return _traces.Count > 0 && _traces.TryGetValue(request, out trace);
+    }
+
+    /// <summary>Finds the trace of a request and forgets it, because the request no longer waits here.</summary>
+    public bool TryTake(RequestId request, out RequestTrace trace)
+    {
+        trace = default;
+        return _traces.Count > 0 && _traces.Remove(request, out trace);
+    }
+
+    /// <summary>Forgets the requests of an executed batch.</summary>
+    public void OnExecuted(Batch? batch)
+    {
+        if (_traces.Count == 0 || batch is null)
+            return;
+        foreach (var request in batch.Requests)
+            _traces.Remove(request.Id);
+    }
+
+    public void Clear() => _traces.Clear();
+
+    /// <summary>Adds links to the requests that wait now.</summary>
+    public void AddLinksTo(List<ActivityLink> links, int maxLinks)
+    {
+        foreach (var (_, trace) in _traces)
+        {
+            if (links.Count >= maxLinks)
+                return;
+            if (trace.Context.SpanId != default)
+                links.Add(new(trace.Context));
+        }
+    }
+}

@@ -1,0 +1,435 @@
+using System.Runtime.InteropServices;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Security;
+
+/// <summary>
+/// Turns received bytes into inputs with a proven sender, or says why not. Thread-safe. Never throws.
+/// </summary>
+/// <remarks>
+/// Cheap checks come first: lengths, cluster and sender, then the signature or the MAC, then the contents. The results
+/// refer to the received bytes, which must not change afterwards.
+/// </remarks>
+/// <param name="membership">The cluster whose replicas are trusted.</param>
+/// <param name="options">Has the limits.</param>
+/// <param name="signatures">Shared by all verifiers of a process.</param>
+/// <param name="access">The clients that are allowed; by default all.</param>
+/// <param name="sessions">
+/// The session keys of the replica or client that verifies. Without them no MAC can be checked.
+/// </param>
+internal sealed class EnvelopeVerifier(
+    Membership membership,
+    ProtocolOptions options,
+    SignatureVerifier signatures,
+    ClientAccess? access = null,
+    SessionKeys? sessions = null
+) : IEnvelopeVerifier
+{
+    private const int MaxClients = 4096;
+    private const int MinPackEntryBytes = EnvelopeEncoding.PackEntryHeaderBytes + sizeof(long); // no body is shorter
+
+    private readonly ClientAccess _access = access ?? ClientAccess.Open;
+
+    // Saves half the hashing for a known request.
+    private readonly GenerationalMap<PublicKey, ClientId> _clients = new(MaxClients);
+
+    /// <summary>What has to prove that a request comes from its client.</summary>
+    private enum Proof : byte
+    {
+        /// <summary>The signature. A request that comes by itself needs it, because the primary could not propose
+        /// the request with only a MAC.</summary>
+        Signature = 0,
+
+        /// <summary>
+        /// This replica's MAC, or else the signature. For reads, and for requests that a primary proposes.
+        /// </summary>
+        MacOrSignature,
+
+        /// <summary>
+        /// Nothing. For a batch that this replica asked for: f + 1 replicas named it, so a correct one has checked it.
+        /// </summary>
+        None,
+    }
+
+    /// <summary>How large anything on the wire may be.</summary>
+    public WireLimits Limits { get; } = new(options);
+
+    /// <summary>True if the client may use the cluster.</summary>
+    public bool Allows(ClientId client) => _access.Allows(client);
+
+    /// <summary>True if only listed clients may use the cluster, and this is one of them.</summary>
+    public bool Lists(ClientId client) => _access.Lists(client);
+
+    /// <summary>Verifies one envelope and adds what it says to <paramref name="inputs"/>. If the envelope
+    /// is refused, adds nothing and returns the reason.</summary>
+    /// <remarks>A PACK adds several inputs. A SESSION-KEY adds none, because it is handled here.</remarks>
+    public RejectReason TryVerify(ReadOnlyMemory<byte> envelope, ICollection<Input> inputs)
+    {
+        var reason = EnvelopeFrame.TryRead(envelope, Limits, out var frame);
+        if (reason != RejectReason.None)
+            return reason;
+        switch (frame.Kind)
+        {
+            case MessageKind.SessionKey:
+                return TryTakeSessionKey(frame);
+            case MessageKind.Pack:
+                return TryVerifyPack(frame, inputs);
+        }
+
+        reason = TryVerify(frame, out var input);
+        if (reason == RejectReason.None)
+            inputs.Add(input);
+        return reason;
+    }
+
+    /// <summary>Verifies an envelope with a single message. A PACK or a SESSION-KEY is refused.</summary>
+    public RejectReason TryVerify(ReadOnlyMemory<byte> envelope, out Input input)
+    {
+        input = default;
+        var reason = EnvelopeFrame.TryRead(envelope, Limits, out var frame);
+        if (reason != RejectReason.None)
+            return reason;
+        return frame.Kind is MessageKind.Pack or MessageKind.SessionKey
+            ? RejectReason.UnknownKind
+            : TryVerify(frame, out input);
+    }
+
+    /// <summary>
+    /// Verifies an envelope for a port that passes it on. It must be a valid REQUEST, READ or SESSION-KEY of a proven
+    /// client.
+    /// </summary>
+    /// <param name="envelope">The envelope. It must not change afterwards, because the message refers to it.</param>
+    /// <param name="message">
+    /// Gets the REQUEST or READ, so that the replica need not verify it again; null for a SESSION-KEY.
+    /// </param>
+    public RejectReason TryVerifyOfClient(
+        ReadOnlyMemory<byte> envelope,
+        out ClientId client,
+        out IClientMessage? message
+    )
+    {
+        client = default;
+        message = null;
+        var reason = EnvelopeFrame.TryRead(envelope, Limits, out var frame);
+        if (reason != RejectReason.None)
+            return reason;
+        switch (frame.Kind)
+        {
+            case MessageKind.Request:
+                reason = TryVerifyRequest(frame, _access, Proof.Signature, out var request);
+                message = request;
+                break;
+            case MessageKind.Read:
+                reason = TryVerifyRead(frame, Proof.MacOrSignature, out var read);
+                message = read;
+                break;
+            case MessageKind.SessionKey:
+                if (!KeyAnnouncement.TryRead(frame.Body, out _))
+                    return RejectReason.Malformed;
+                return VerifyClient(frame, _access, Proof.Signature, out client, out _);
+            default:
+                return RejectReason.WrongSender;
+        }
+
+        if (message is not null)
+            client = message.Client;
+        return reason;
+    }
+
+    private RejectReason TryVerify(in EnvelopeFrame frame, out Input input)
+    {
+        input = default;
+        if (frame.Kind == MessageKind.Request)
+        {
+            var refused = TryVerifyRequest(frame, _access, Proof.Signature, out var request);
+            if (refused == RejectReason.None)
+                input = Input.Of(request!);
+            return refused;
+        }
+
+        if (frame.Kind == MessageKind.Read)
+        {
+            var refused = TryVerifyRead(frame, Proof.MacOrSignature, out var read);
+            if (refused == RejectReason.None)
+                input = Input.Of(read!);
+            return refused;
+        }
+
+        var reason = VerifyReplica(frame);
+        if (reason != RejectReason.None)
+            return reason;
+        return frame.Kind switch
+        {
+            MessageKind.PrePrepare => TryVerifyProposal(frame, out input),
+            MessageKind.Batch => TryVerifyFetchedBatch(frame, out input),
+            var kind when CertificateEncoding.Handles(kind) => CertificateEncoding.TryRead(
+                frame,
+                Limits,
+                IsSignedByReplica,
+                out input
+            ),
+            _ => MessageEncoding.TryRead(frame, Limits, out input),
+        };
+    }
+
+    /// <summary>
+    /// Verifies all messages of a PACK, or none. The body is count (u16) ‖ count × (kind (u8) ‖ length (u32) ‖ body).
+    /// </summary>
+    private RejectReason TryVerifyPack(in EnvelopeFrame frame, ICollection<Input> inputs)
+    {
+        if (frame.TagType != TagType.Mac)
+            return RejectReason.TagNotAllowed; // signed messages are never packed
+        var reason = VerifyReplica(frame);
+        if (reason != RejectReason.None)
+            return reason;
+        var reader = new WireReader(frame.Body);
+        // A single message is never packed.
+        if (!reader.TryReadUInt16(out var count) || count < 2)
+            return RejectReason.Malformed;
+        if (count > EnvelopeEncoding.MaxPackMessages)
+            return RejectReason.TooLarge;
+        // Checked before allocating.
+        if (count > reader.Remaining / MinPackEntryBytes)
+            return RejectReason.Malformed;
+        var verified = new Input[count];
+        for (var i = 0; i < verified.Length; i++)
+        {
+            if (
+                !reader.TryReadByte(out var kind)
+                || !EnvelopeEncoding.IsPacked((MessageKind)kind)
+                || !reader.TryReadLength(out var length)
+            )
+                return RejectReason.Malformed;
+            if (length > (uint)MessageEncoding.MaxBodyBytes((MessageKind)kind, Limits))
+                return RejectReason.TooLarge;
+            if (!reader.TryReadBytes(length, out var body))
+                return RejectReason.Malformed;
+            reason = MessageEncoding.TryRead(frame.InPack((MessageKind)kind, body), Limits, out verified[i]);
+            if (reason != RejectReason.None)
+                return reason;
+        }
+
+        if (reader.Remaining > 0)
+            return RejectReason.Malformed;
+        foreach (ref readonly var input in verified.AsSpan())
+            inputs.Add(input);
+        return RejectReason.None;
+    }
+
+    /// <summary>Takes another party's session key. The signature is verified only if the key is new.</summary>
+    private RejectReason TryTakeSessionKey(in EnvelopeFrame frame)
+    {
+        if (sessions is null)
+            return RejectReason.UnknownSessionKey;
+        if (frame.Cluster != membership.Id)
+            return RejectReason.WrongCluster;
+        if (frame.TagType != TagType.Signature)
+            return RejectReason.NoSignature;
+        if (!KeyAnnouncement.TryRead(frame.Body, out var announced))
+            return RejectReason.Malformed;
+        PublicKey key;
+        SessionParty from;
+        if (frame.IsFromClient)
+        {
+            key = new(frame.ClientKey.Span);
+            from = SessionParty.Of(key.ClientId);
+            if (!_access.Allows(from.Client))
+                return RejectReason.ClientNotAllowed;
+        }
+        else
+        {
+            if (!membership.TryGetKey(frame.Replica, out key))
+                return RejectReason.SenderNotInCluster;
+            from = SessionParty.Of(frame.Replica);
+        }
+
+        var reason = sessions.Screen(from, announced, out var isNew);
+        if (reason != RejectReason.None || !isNew)
+            return reason;
+        reason = signatures.Verify(SigningHash.OfEnvelope(frame.Signed.Span), key, frame.Signature.Span);
+        return reason == RejectReason.None ? sessions.Accept(from, announced, frame.Envelope.Span) : reason;
+    }
+
+    private RejectReason VerifyReplica(in EnvelopeFrame frame)
+    {
+        if (frame.Cluster != membership.Id)
+            return RejectReason.WrongCluster;
+        if (frame.IsFromClient)
+            return RejectReason.WrongSender;
+        if (!membership.TryGetKey(frame.Replica, out var key))
+            return RejectReason.SenderNotInCluster;
+        switch (frame.TagType)
+        {
+            case TagType.Signature:
+                return signatures.Verify(SigningHash.OfEnvelope(frame.Signed.Span), key, frame.Signature.Span);
+            case TagType.BatchSignature:
+                var leaf = SigningHash.OfLeaf(frame.Signed.Span);
+                var root = MerkleTree.RootOf(leaf, frame.LeafIndex, frame.LeafCount, frame.Path.Span);
+                return signatures.Verify(
+                    SigningHash.OfBatch(frame.Cluster, frame.Replica, frame.LeafCount, root),
+                    key,
+                    frame.Signature.Span
+                );
+            case TagType.Mac:
+                return sessions?.Verify(frame) ?? RejectReason.UnknownSessionKey;
+            default:
+                return RejectReason.NoSignature;
+        }
+    }
+
+    private RejectReason TryVerifyRequest(
+        in EnvelopeFrame frame,
+        ClientAccess allowed,
+        Proof proof,
+        out Request? request
+    )
+    {
+        request = null;
+        var reason = VerifyClient(frame, allowed, proof, out var client, out var keyGeneration);
+        return reason == RejectReason.None
+            ? MessageEncoding.TryReadRequest(frame, Limits, client, out request, keyGeneration)
+            : reason;
+    }
+
+    private RejectReason TryVerifyRead(in EnvelopeFrame frame, Proof proof, out Read? read)
+    {
+        read = null;
+        var reason = VerifyClient(frame, _access, proof, out var client, out var keyGeneration);
+        return reason == RejectReason.None
+            ? MessageEncoding.TryReadRead(frame, Limits, client, out read, keyGeneration)
+            : reason;
+    }
+
+    /// <summary>
+    /// Finds out which client authenticated an envelope. <paramref name="keyGeneration"/> is the generation of the
+    /// client's session key if the envelope has a good MAC for this replica, else 0.
+    /// </summary>
+    private RejectReason VerifyClient(
+        in EnvelopeFrame frame,
+        ClientAccess allowed,
+        Proof proof,
+        out ClientId client,
+        out long keyGeneration
+    )
+    {
+        client = default;
+        keyGeneration = 0;
+        if (frame.Cluster != membership.Id)
+            return RejectReason.WrongCluster;
+        if (!frame.IsFromClient)
+            return RejectReason.WrongSender;
+        var key = new PublicKey(frame.ClientKey.Span);
+        var isKnown = _clients.TryGet(key, out client);
+        if (!isKnown)
+            client = key.ClientId;
+        if (!allowed.Allows(client))
+            return RejectReason.ClientNotAllowed;
+        var hasMacs = frame.TagType == TagType.SignatureAndMacs;
+        if (hasMacs && frame.Macs.Length != Limits.Replicas * EnvelopeEncoding.MacBytes)
+            return RejectReason.Malformed;
+        if (!hasMacs && frame.TagType != TagType.Signature)
+            return RejectReason.NoSignature;
+        if (proof == Proof.None)
+            return RejectReason.None;
+
+        // The MAC is checked in any case. A good one shows that the client has a session with this replica, so the
+        // reply can have a MAC, too.
+        var macs = hasMacs && sessions is { Self.IsClient: false } ? sessions : null;
+        var hash = SigningHash.OfEnvelope(frame.Signed.Span);
+        var isMacGood = macs is not null && macs.VerifyAuthenticator(frame, hash, client);
+        if (isMacGood)
+            keyGeneration = frame.SenderGeneration;
+        if (isMacGood && proof == Proof.MacOrSignature)
+            return RejectReason.None;
+        var reason = signatures.Verify(hash, key, frame.Signature.Span);
+        if (reason != RejectReason.None)
+            return reason;
+        // Only keys with a good signature, so that invented ones displace nobody.
+        if (!isKnown)
+            _clients.Set(key, client);
+        if (!isMacGood)
+            macs?.RequestKey(SessionParty.Of(client));
+        return RejectReason.None;
+    }
+
+    private RejectReason TryVerifyProposal(in EnvelopeFrame frame, out Input input)
+    {
+        input = default;
+        var reason = MessageEncoding.TryReadProposal(frame, out var view, out var sequence, out var digest);
+        if (reason != RejectReason.None)
+            return reason;
+        reason = TryVerifyBatch(frame, digest, Proof.MacOrSignature, out var batch, out var isUnauthenticated);
+        if (reason == RejectReason.None)
+            input = Input.Of(
+                new PrePrepare(view, sequence, batch!, frame.Replica, frame.Envelope)
+                {
+                    IsUnauthenticated = isUnauthenticated,
+                }
+            );
+        return reason;
+    }
+
+    private RejectReason TryVerifyFetchedBatch(in EnvelopeFrame frame, out Input input)
+    {
+        input = default;
+        var reason = MessageEncoding.TryReadBatchName(frame, out var sequence, out var digest);
+        if (reason != RejectReason.None)
+            return reason;
+
+        // That replica may have been convinced by MACs that only it can check. Nothing here could prove the
+        // requests then. The digest has to do, which the machine compares with what it asked for.
+        reason = TryVerifyBatch(frame, digest, Proof.None, out var batch, out _);
+        if (reason == RejectReason.None)
+            input = Input.Of(new FetchedBatch(sequence, batch!, frame.Replica));
+        return reason;
+    }
+
+    /// <summary>
+    /// Verifies a batch, whoever its clients are. The replicated list may have changed since this replica last
+    /// executed, so it decides at the execution.
+    /// </summary>
+    private RejectReason TryVerifyBatch(
+        in EnvelopeFrame frame,
+        in Digest digest,
+        Proof proof,
+        out Batch? batch,
+        out bool isUnauthenticated
+    )
+    {
+        batch = null;
+        isUnauthenticated = false;
+        if (BatchEncoding.DigestOf(frame.Payload.Span) != digest)
+            return RejectReason.DigestMismatch;
+        var reason = BatchEncoding.TryRead(frame.Payload, Limits, out var timestamp, out var envelopes);
+        if (reason != RejectReason.None)
+            return reason;
+
+        var requests = envelopes.IsEmpty ? [] : new Request[envelopes.Length];
+        for (var i = 0; i < requests.Length; i++)
+        {
+            if (
+                EnvelopeFrame.TryRead(envelopes[i], Limits, out var nested) != RejectReason.None
+                || nested.Kind != MessageKind.Request
+            )
+                return RejectReason.BadRequestInBatch;
+            reason = TryVerifyRequest(nested, ClientAccess.Open, proof, out var request);
+            if (reason == RejectReason.BadSignature)
+            {
+                // Its MACs may still convince other replicas. So the batch is kept, without a vote, in case q of them
+                // commit it.
+                isUnauthenticated = true;
+                reason = TryVerifyRequest(nested, ClientAccess.Open, Proof.None, out request);
+            }
+
+            if (reason != RejectReason.None)
+                return RejectReason.BadRequestInBatch;
+            requests[i] = request!;
+        }
+
+        batch = new Batch(timestamp, ImmutableCollectionsMarshal.AsImmutableArray(requests), frame.Payload, digest);
+        return RejectReason.None;
+    }
+
+    private bool IsSignedByReplica(in EnvelopeFrame nested) =>
+        nested.TagType == TagType.Signature && VerifyReplica(nested) == RejectReason.None;
+}

@@ -1,0 +1,20 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Security;
+
+/// <summary>Authenticates and sends the messages of a correct replica. One caller at a time.</summary>
+/// <remarks>Processes use <see cref="OutgoingEnvelopes"/>, most simulations a cheaper implementation.</remarks>
+internal interface IOutgoingEnvelopes
+{
+    /// <summary>Sends a vote or a message to each of <paramref name="to"/>.</summary>
+    void Send(ReplicaSet to, in Effect effect, string? traceParent = null);
+
+    /// <summary>Passes on another party's envelope, unchanged, after everything that was sent before.</summary>
+    void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent = null);
+
+    /// <summary>Sends replies to clients.</summary>
+    void Answer(ReadOnlySpan<Reply> replies, ReadOnlySpan<ReadReply> reads);
+
+    /// <summary>Sends the messages that still wait to share an envelope.</summary>
+    void Flush();
+}

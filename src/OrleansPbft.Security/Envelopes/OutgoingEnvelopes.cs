@@ -1,0 +1,313 @@
+using System.Runtime.InteropServices;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Security;
+
+/// <summary>Authenticates everything that a correct replica sends. One caller at a time.</summary>
+/// <remarks>
+/// Messages that never serve as evidence wait until <see cref="Flush()"/>. Then those for one receiver leave in one
+/// envelope, under one MAC. Each receiver gets all messages in the order in which they were sent. A receiver without a
+/// session key gets signatures.
+/// </remarks>
+/// <param name="signer">Signs the envelopes.</param>
+/// <param name="cluster">How many replicas there are.</param>
+/// <param name="sessions">The replica's session keys; null to sign everything.</param>
+/// <param name="sink">Sends the envelopes.</param>
+internal sealed class OutgoingEnvelopes(
+    ReplicaSigner signer,
+    ClusterSize cluster,
+    SessionKeys? sessions,
+    IEnvelopeSink sink
+) : IOutgoingEnvelopes
+{
+    // The most packs that are kept for reuse. A pack gathers the replies to one client.
+    private const int MaxIdlePacks = 64;
+
+    private readonly OutgoingPack?[] _packs = new OutgoingPack?[cluster.Replicas];
+
+    // One for each program: several may share a client's key, but not its session key.
+    private readonly Dictionary<(ClientId Client, long Generation), OutgoingPack> _toClients = [];
+
+    // The keys of _toClients, in the order of their first reply.
+    private readonly List<(ClientId Client, long Generation)> _clients = [];
+    private readonly Stack<OutgoingPack> _idle = new();
+    private readonly List<Reply> _signedReplies = [];
+    private readonly List<ReadReply> _signedReads = [];
+    private byte[] _scratch = new byte[256];
+
+    /// <summary>Sends the vote or message of an effect to each of <paramref name="to"/>.</summary>
+    /// <exception cref="ArgumentException">It is from another replica.</exception>
+    public void Send(ReplicaSet to, in Effect effect, string? traceParent = null)
+    {
+        if (effect.IsVote)
+            Send(to, effect.Vote);
+        else
+            Send(to, effect.Message, traceParent);
+    }
+
+    /// <summary>Sends a PREPARE or a COMMIT to each of <paramref name="to"/>.</summary>
+    /// <exception cref="ArgumentException">It is from another replica.</exception>
+    public void Send(ReplicaSet to, in Vote vote)
+    {
+        var withoutSession = to;
+        if (sessions is not null)
+        {
+            signer.RequireOwn(vote.Sender);
+            var writer = new WireWriter(Scratch(MessageEncoding.ProposalBodyBytes));
+            MessageEncoding.WriteProposal(ref writer, vote.View, vote.Sequence, vote.Digest);
+            withoutSession = Gather(to, (MessageKind)vote.Phase, _scratch.AsSpan(0, writer.Position));
+        }
+
+        if (withoutSession.Count > 0)
+            SendSigned(withoutSession, signer.Sign(vote), traceParent: null);
+    }
+
+    /// <summary>Sends a message to each of <paramref name="to"/>.</summary>
+    /// <exception cref="ArgumentException">It is from another replica.</exception>
+    public void Send(ReplicaSet to, IPeerMessage message, string? traceParent = null)
+    {
+        var withoutSession = to;
+        if (sessions is not null && EnvelopeEncoding.IsMaced(message.Kind))
+        {
+            signer.RequireOwn(message.Sender);
+            var writer = new WireWriter(Scratch(message.BodyBytes));
+            message.WriteBody(ref writer);
+            var body = _scratch.AsSpan(0, writer.Position);
+            withoutSession = EnvelopeEncoding.IsPacked(message.Kind)
+                ? Gather(to, message.Kind, body)
+                : SendWithPayload(to, message, body);
+        }
+
+        if (withoutSession.Count == 0)
+            return;
+        var envelope = signer.Sign(message);
+        if (message is PrePrepare own && to.Contains(own.Sender))
+        {
+            sink.ToSelf(new(own.View, own.Sequence, own.Batch, own.Sender, envelope), traceParent);
+            withoutSession = withoutSession.Without(own.Sender);
+        }
+
+        SendSigned(withoutSession, envelope, traceParent);
+    }
+
+    public void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent = null)
+    {
+        Flush(to);
+        sink.ToReplica(to, envelope, traceParent);
+    }
+
+    /// <summary>
+    /// Sends replies to clients. Each client that asked under a MAC is answered under a MAC. All others share one
+    /// signature.
+    /// </summary>
+    /// <exception cref="ArgumentException">A reply is from another replica.</exception>
+    public void Answer(ReadOnlySpan<Reply> replies, ReadOnlySpan<ReadReply> reads)
+    {
+        if (sessions is null)
+        {
+            SendSigned(replies, reads);
+            return;
+        }
+
+        foreach (var reply in replies)
+        {
+            signer.RequireOwn(reply.Sender);
+            if (PackFor(reply.Request.Client, reply.KeyGeneration) is not { } pack)
+            {
+                _signedReplies.Add(reply);
+                continue;
+            }
+
+            var writer = new WireWriter(Scratch(reply.BodyBytes));
+            MessageEncoding.WriteReply(ref writer, reply);
+            var body = _scratch.AsSpan(0, writer.Position);
+            Add(pack, SessionParty.Of(reply.Request.Client), reply.KeyGeneration, MessageKind.Reply, body);
+        }
+
+        foreach (var read in reads)
+        {
+            signer.RequireOwn(read.Sender);
+            if (PackFor(read.Client, read.KeyGeneration) is not { } pack)
+            {
+                _signedReads.Add(read);
+                continue;
+            }
+
+            var writer = new WireWriter(Scratch(read.BodyBytes));
+            MessageEncoding.WriteReadReply(ref writer, read);
+            var body = _scratch.AsSpan(0, writer.Position);
+            Add(pack, SessionParty.Of(read.Client), read.KeyGeneration, MessageKind.ReadReply, body);
+        }
+
+        FlushClients();
+        SendSigned(CollectionsMarshal.AsSpan(_signedReplies), CollectionsMarshal.AsSpan(_signedReads));
+        _signedReplies.Clear();
+        _signedReads.Clear();
+    }
+
+    /// <summary>
+    /// Sends the messages that wait for their MAC. Call this when no more are at hand that could share it.
+    /// </summary>
+    public void Flush()
+    {
+        for (var i = 0; i < _packs.Length; i++)
+            Flush(new ReplicaId(i));
+    }
+
+    private void Flush(ReplicaId to)
+    {
+        if (_packs[to.Index] is not { Count: > 0 } pack)
+            return;
+        Flush(pack, SessionParty.Of(to), generation: 0);
+    }
+
+    private void FlushClients()
+    {
+        foreach (var asker in _clients)
+        {
+            var pack = _toClients[asker];
+            Flush(pack, SessionParty.Of(asker.Client), asker.Generation);
+            if (_idle.Count < MaxIdlePacks)
+                _idle.Push(pack);
+        }
+
+        _clients.Clear();
+        _toClients.Clear();
+    }
+
+    private OutgoingPack? PackFor(ClientId client, long generation)
+    {
+        if (generation == 0)
+            return null;
+        if (_toClients.TryGetValue((client, generation), out var known))
+            return known;
+        if (!sessions!.Knows(client, generation))
+            return null;
+        var pack = _idle.TryPop(out var idle) ? idle : new();
+        _toClients.Add((client, generation), pack);
+        _clients.Add((client, generation));
+        return pack;
+    }
+
+    private void Add(OutgoingPack pack, in SessionParty to, long generation, MessageKind kind, ReadOnlySpan<byte> body)
+    {
+        if (!pack.HasRoom(body.Length))
+            Flush(pack, to, generation);
+        pack.Add(kind, body);
+    }
+
+    private void Flush(OutgoingPack pack, in SessionParty to, long generation)
+    {
+        if (pack.Count == 0)
+            return;
+        var kind = pack.Count == 1 ? pack.FirstKind : MessageKind.Pack;
+        var body = pack.Count == 1 ? pack.FirstBody : pack.Body;
+        var envelope = new byte[EnvelopeEncoding.HeaderBytes(kind) + body.Length + EnvelopeEncoding.MacTagBytes];
+        var writer = signer.Start(envelope, kind, body.Length);
+        writer.WriteBytes(body);
+        if (
+            sessions!.TryWriteTag(to, generation, envelope.AsSpan(0, writer.Position), envelope.AsSpan(writer.Position))
+        )
+            Send(to, envelope);
+        else
+            SignEach(pack, to);
+        pack.Clear();
+    }
+
+    /// <summary>Signs each message, because the session ended after they were added.</summary>
+    private void SignEach(OutgoingPack pack, in SessionParty to)
+    {
+        foreach (var (kind, body) in pack.Messages)
+            Send(to, signer.Sign(kind, body.Span));
+    }
+
+    /// <summary>Adds a message to what waits for each receiver. Returns the receivers without a session.</summary>
+    private ReplicaSet Gather(ReplicaSet to, MessageKind kind, ReadOnlySpan<byte> body)
+    {
+        var withoutSession = ReplicaSet.Empty;
+        foreach (var replica in to)
+        {
+            if (sessions!.Knows(replica))
+                Add(_packs[replica.Index] ??= new(), SessionParty.Of(replica), generation: 0, kind, body);
+            else
+                withoutSession = withoutSession.With(replica);
+        }
+
+        return withoutSession;
+    }
+
+    private ReplicaSet SendWithPayload(ReplicaSet to, IPeerMessage message, ReadOnlySpan<byte> body)
+    {
+        var withoutSession = ReplicaSet.Empty;
+        foreach (var replica in to)
+        {
+            Flush(replica);
+            var payload = message.Payload;
+            var envelope = new byte[
+                EnvelopeEncoding.HeaderBytes(message.Kind)
+                    + body.Length
+                    + EnvelopeEncoding.MacTagBytes
+                    + sizeof(uint)
+                    + payload.Length
+            ];
+            var writer = signer.Start(envelope, message.Kind, body.Length);
+            writer.WriteBytes(body);
+            var signed = writer.Position;
+            if (
+                !sessions!.TryWriteTag(
+                    SessionParty.Of(replica),
+                    generation: 0,
+                    envelope.AsSpan(0, signed),
+                    envelope.AsSpan(signed, EnvelopeEncoding.MacTagBytes)
+                )
+            )
+            {
+                withoutSession = withoutSession.With(replica);
+                continue;
+            }
+
+            var rest = new WireWriter(envelope.AsSpan(signed + EnvelopeEncoding.MacTagBytes));
+            rest.WriteLength(payload.Length);
+            rest.WriteBytes(payload.Span);
+            sink.ToReplica(replica, envelope, traceParent: null);
+        }
+
+        return withoutSession;
+    }
+
+    private void SendSigned(ReplicaSet to, byte[] envelope, string? traceParent)
+    {
+        foreach (var replica in to)
+        {
+            Flush(replica);
+            sink.ToReplica(replica, envelope, traceParent);
+        }
+    }
+
+    private void SendSigned(ReadOnlySpan<Reply> replies, ReadOnlySpan<ReadReply> reads)
+    {
+        var envelopes = signer.SignReplies(replies, reads);
+        for (var i = 0; i < envelopes.Length; i++)
+        {
+            sink.ToClient(
+                i < replies.Length ? replies[i].Request.Client : reads[i - replies.Length].Client,
+                envelopes[i]
+            );
+        }
+    }
+
+    private void Send(in SessionParty to, byte[] envelope)
+    {
+        if (to.IsClient)
+            sink.ToClient(to.Client, envelope);
+        else
+            sink.ToReplica(to.Replica, envelope, traceParent: null);
+    }
+
+    private Span<byte> Scratch(int bytes)
+    {
+        if (_scratch.Length < bytes)
+            _scratch = new byte[Math.Max(bytes, 2 * _scratch.Length)];
+        return _scratch;
+    }
+}

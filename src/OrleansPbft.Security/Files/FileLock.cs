@@ -1,0 +1,42 @@
+namespace OrleansPbft.Security;
+
+/// <summary>A lock on a file. The operating system releases it when its process ends, for whatever reason.</summary>
+internal static class FileLock
+{
+    private const int WouldBlock = 11; // EWOULDBLOCK on Linux
+    private const int WouldBlockMac = 35; // EWOULDBLOCK on macOS
+    private const int SharingViolationWindows = unchecked((int)0x80070020);
+
+    // It has no exception type of its own.
+    private static readonly int SharingViolation =
+        OperatingSystem.IsWindows() ? SharingViolationWindows
+        : OperatingSystem.IsLinux() ? WouldBlock
+        : WouldBlockMac;
+
+    /// <summary>Takes the lock; null if somebody has it.</summary>
+    /// <param name="access">With <see cref="FileAccess.Read"/> the file must exist, and nothing is written.</param>
+    public static IDisposable? TryAcquire(string path, FileAccess access = FileAccess.ReadWrite) =>
+        TryOpen(path, access, FileShare.None);
+
+    /// <summary>True if somebody has the lock. Callers that ask at the same time do not see each other.</summary>
+    public static bool IsHeld(string path)
+    {
+        if (!File.Exists(path))
+            return false;
+        using var shared = TryOpen(path, FileAccess.Read, FileShare.Read);
+        return shared is null;
+    }
+
+    private static FileStream? TryOpen(string path, FileAccess access, FileShare share)
+    {
+        try
+        {
+            var mode = access == FileAccess.Read ? FileMode.Open : FileMode.OpenOrCreate;
+            return new(path, mode, access, share, bufferSize: 0);
+        }
+        catch (IOException failure) when (failure.HResult == SharingViolation)
+        {
+            return null;
+        }
+    }
+}

@@ -1,0 +1,45 @@
+using System.Collections.Frozen;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Security;
+
+/// <summary>
+/// The clients that may send something to this replica. The replicated list decides what is executed. This one rejects
+/// other clients on arrival, and may lag behind it for a moment.
+/// </summary>
+internal sealed class ClientAccess
+{
+    private volatile Func<ClientId, bool>? _isListed; // null if access is open
+
+    private ClientAccess(Func<ClientId, bool>? isListed) => _isListed = isListed;
+
+    /// <summary>Allows every client that has a key.</summary>
+    public static ClientAccess Open { get; } = new(null);
+
+    /// <summary>Allows only these clients, until there is a replicated list to <see cref="Follow"/>.</summary>
+    public static ClientAccess Listed(IEnumerable<ClientId> clients) => new(clients.ToFrozenSet().Contains);
+
+    /// <summary>Allows the clients that the replicated list allows, from now on.</summary>
+    public void Follow(IClientList list)
+    {
+        if (_isListed is null)
+            throw new InvalidOperationException("An open cluster has no list.");
+        _isListed = list.Allows;
+    }
+
+    /// <summary>True if there is a list and the client is on it. So its key was not invented just now.</summary>
+    public bool Lists(ClientId client) => _isListed?.Invoke(client) ?? false;
+
+    /// <summary>True if the client may use the cluster.</summary>
+    public bool Allows(ClientId client) => _isListed?.Invoke(client) ?? true;
+}
+
+/// <summary>Which clients a cluster serves.</summary>
+internal enum AccessMode
+{
+    /// <summary>Every client that has a key.</summary>
+    Open = 0,
+
+    /// <summary>Only the clients on the list.</summary>
+    Listed,
+}

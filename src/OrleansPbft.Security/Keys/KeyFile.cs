@@ -1,0 +1,119 @@
+using System.Security.Cryptography;
+using System.Text;
+using OrleansPbft.Security;
+
+namespace OrleansPbft;
+
+/// <summary>Private keys as PEM files that only their owner can read.</summary>
+/// <remarks>
+/// On Linux, a file that root owns may also be readable by its group, as a mounted secret is. On Windows a file has the
+/// rights of its directory, and this class does not check them.
+/// </remarks>
+public static class KeyFile
+{
+    private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+
+    /// <summary>
+    /// Writes a new file with mode 0600, and returns once it is on disk: without its key, a replica cannot use its
+    /// journal.
+    /// </summary>
+    /// <exception cref="IOException">
+    /// The file exists, because a key is never overwritten, or it cannot be written.
+    /// </exception>
+    public static void Save(string path, KeyPair keyPair)
+    {
+        var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write };
+        // From the start, not only once the secret is in it.
+        if (!OperatingSystem.IsWindows())
+            options.UnixCreateMode = OwnerOnly;
+        using var file = new FileStream(path, options);
+        file.Write(Encoding.ASCII.GetBytes(keyPair.ToPem()));
+        file.Flush();
+        FileSync.Flush(file.SafeFileHandle, path);
+    }
+
+    /// <summary>Reads a key file. If it is missing, first creates it with a new key and mode 0600.</summary>
+    /// <remarks>
+    /// The file appears complete or not at all. Processes that create it at the same time all get the same key. On
+    /// Linux and macOS, that needs a file system with hard links.
+    /// </remarks>
+    /// <exception cref="CryptographicException">
+    /// Others than the owner can read or change the file, or it is not a P-256 private key. It is left as it is.
+    /// </exception>
+    /// <exception cref="IOException">The file cannot be read or created.</exception>
+    /// <exception cref="UnauthorizedAccessException">This user may not read or create the file.</exception>
+    public static KeyPair LoadOrCreate(string path)
+    {
+        ArgumentException.ThrowIfNullOrWhiteSpace(path);
+        if (!File.Exists(path))
+            CreateIfMissing(Path.GetFullPath(path));
+        return Load(path);
+    }
+
+    /// <summary>Reads a key file.</summary>
+    /// <exception cref="CryptographicException">
+    /// Others than the owner can read or change the file, or it is not a P-256 private key. The message says which, and
+    /// what to do.
+    /// </exception>
+    /// <exception cref="IOException">The file cannot be read.</exception>
+    public static KeyPair Load(string path)
+    {
+        var pem = SecretFile.ReadText(path);
+        try
+        {
+            return KeyPair.FromPem(pem);
+        }
+        catch (CryptographicException e)
+        {
+            throw new CryptographicException($"The file {path} is not a P-256 private key in PEM: {e.Message}", e);
+        }
+    }
+
+    /// <summary>
+    /// Loads a key that may have been rotated. If the configuration names the next key, that one replaces the file, and
+    /// so erases the retired key.
+    /// </summary>
+    /// <returns>The key in the file, which need not be the wanted one.</returns>
+    internal static KeyPair LoadCurrent(string path, PublicKey? wanted)
+    {
+        var next = ConfigFolder.NextOf(path);
+        if (wanted is null || PublicKeyIn(next) != wanted)
+            return Load(path);
+        File.Move(next, path, overwrite: true);
+        FileSync.FlushDirectory(Path.GetDirectoryName(Path.GetFullPath(path))!);
+        return Load(path);
+    }
+
+    /// <summary>Gets the public half of the key in a file; null if there is no such file.</summary>
+    internal static PublicKey? PublicKeyIn(string path)
+    {
+        using var key = File.Exists(path) ? Load(path) : null;
+        return key?.PublicKey;
+    }
+
+    private static void CreateIfMissing(string path)
+    {
+        if (Directory.Exists(path))
+            throw new IOException($"{path} is a folder. Give the path of a key file, such as me.pem.");
+        var directory = Directory.CreateDirectory(Path.GetDirectoryName(path)!).FullName;
+        var unfinished = $"{path}.{Guid.NewGuid():N}.new";
+        try
+        {
+            using var key = KeyPair.Create();
+            Save(unfinished, key);
+            // On Unix, File.Move checks and then renames, so it can replace a key that another process has just made.
+            if (!FileSync.TryLink(unfinished, path))
+                File.Move(unfinished, path);
+        }
+        catch (IOException) when (File.Exists(path))
+        {
+            // Another process was first, and its key is used.
+        }
+        finally
+        {
+            File.Delete(unfinished);
+        }
+
+        FileSync.FlushDirectory(directory);
+    }
+}

@@ -1,0 +1,126 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Runtime.Intrinsics;
+using System.Security.Cryptography;
+using OrleansPbft.Core;
+
+namespace OrleansPbft;
+
+/// <summary>
+/// A P-256 public key: its coordinates X ‖ Y, big-endian, 64 bytes. Compared by value. It need not be a point of the
+/// curve.
+/// </summary>
+public readonly struct PublicKey : IEquatable<PublicKey>
+{
+    /// <summary>Length in bytes.</summary>
+    internal const int Bytes = EnvelopeEncoding.KeyBytes;
+
+    private const int CoordinateBytes = Bytes / 2;
+
+    private readonly Vector512<byte> _coordinates;
+
+    /// <summary>Reads the 64 bytes of a key.</summary>
+    /// <exception cref="ArgumentOutOfRangeException">There are not exactly 64 bytes.</exception>
+    internal PublicKey(ReadOnlySpan<byte> bytes)
+    {
+        ArgumentOutOfRangeException.ThrowIfNotEqual(bytes.Length, Bytes);
+        _coordinates = Vector512.Create(bytes);
+    }
+
+    // The prime of the field of P-256. A coordinate that is not below it would be a second encoding of the same key.
+    // OpenSSL refuses that, but other platforms do not promise to.
+    private static readonly byte[] FieldPrime = Convert.FromHexString(
+        "ffffffff00000001000000000000000000000000ffffffffffffffffffffffff"
+    );
+
+    /// <summary>The id of the client with this key.</summary>
+    public ClientId ClientId
+    {
+        get
+        {
+            Span<byte> bytes = stackalloc byte[Bytes];
+            CopyTo(bytes);
+            return ClientId.Of(bytes);
+        }
+    }
+
+    /// <summary>A short form for people to compare: the first 16 bytes of the key's SHA-256, in
+    /// hexadecimal. For a client's key it is the client's id.</summary>
+    public string Fingerprint => ClientId.ToString();
+
+    /// <summary>Reads the hexadecimal digits that <see cref="ToString"/> writes.</summary>
+    public static bool TryParse([NotNullWhen(true)] string? text, out PublicKey key)
+    {
+        Span<byte> bytes = stackalloc byte[Bytes];
+        var ok =
+            text?.Length == 2 * Bytes
+            && Convert.FromHexString(text, bytes, out _, out _) == System.Buffers.OperationStatus.Done;
+        key = ok ? new(bytes) : default;
+        return ok;
+    }
+
+    /// <summary>Writes the 64 bytes.</summary>
+    /// <exception cref="ArgumentOutOfRangeException">
+    /// <paramref name="destination"/> is shorter than 64 bytes.
+    /// </exception>
+    internal void CopyTo(Span<byte> destination) => _coordinates.CopyTo(destination);
+
+    /// <summary>True if this is a point of the curve in its only valid encoding, so that it can
+    /// have signatures. Costs as much as a signature.</summary>
+    internal bool IsValid()
+    {
+        using var key = TryImport();
+        return key is not null;
+    }
+
+    /// <inheritdoc/>
+    public bool Equals(PublicKey other) => _coordinates == other._coordinates;
+
+    /// <inheritdoc/>
+    public override bool Equals(object? obj) => obj is PublicKey other && Equals(other);
+
+    /// <inheritdoc/>
+    public override int GetHashCode() => _coordinates.GetHashCode();
+
+    /// <summary>True if all 64 bytes are equal.</summary>
+    public static bool operator ==(PublicKey left, PublicKey right) => left.Equals(right);
+
+    /// <summary>True if any byte differs.</summary>
+    public static bool operator !=(PublicKey left, PublicKey right) => !left.Equals(right);
+
+    /// <summary>The 64 bytes as 128 hexadecimal digits.</summary>
+    public override string ToString()
+    {
+        Span<byte> bytes = stackalloc byte[Bytes];
+        CopyTo(bytes);
+        return Convert.ToHexStringLower(bytes);
+    }
+
+    internal ECDsa? TryImport() => TryImport(ECDsa.Create);
+
+    internal ECDiffieHellman? TryImportForAgreement() => TryImport(ECDiffieHellman.Create);
+
+    private T? TryImport<T>(Func<ECParameters, T> create)
+        where T : class
+    {
+        var bytes = new byte[Bytes];
+        CopyTo(bytes);
+        var x = bytes[..CoordinateBytes];
+        var y = bytes[CoordinateBytes..];
+        if (x.AsSpan().SequenceCompareTo(FieldPrime) >= 0 || y.AsSpan().SequenceCompareTo(FieldPrime) >= 0)
+            return null;
+        try
+        {
+            return create(
+                new ECParameters
+                {
+                    Curve = ECCurve.NamedCurves.nistP256,
+                    Q = new() { X = x, Y = y },
+                }
+            );
+        }
+        catch (CryptographicException)
+        {
+            return null; // not on the curve: .NET has no other way to say so
+        }
+    }
+}

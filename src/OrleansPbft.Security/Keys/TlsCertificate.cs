@@ -1,0 +1,76 @@
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+
+namespace OrleansPbft.Security;
+
+/// <summary>
+/// The TLS certificates of replicas and clients. Each is self-signed, and only carries a key that the other side
+/// compares with the cluster's configuration.
+/// </summary>
+/// <remarks>
+/// Whoever has the key can make a new certificate, so dates would protect nothing. They are not checked, and a process
+/// makes its certificate when it needs one (ADR 0012).
+/// </remarks>
+internal static class TlsCertificate
+{
+    private const string ServerAuthentication = "1.3.6.1.5.5.7.3.1";
+    private const string ClientAuthentication = "1.3.6.1.5.5.7.3.2";
+
+    // RFC 5280, section 4.1.2.5: no well-defined expiration date.
+    private static readonly DateTimeOffset Never = new(9999, 12, 31, 23, 59, 59, TimeSpan.Zero);
+
+    /// <summary>Makes a certificate, with its private key.</summary>
+    public static X509Certificate2 Create(KeyPair keys)
+    {
+        using var key = keys.ToECDsa();
+        var request = new CertificateRequest(
+            $"CN={keys.PublicKey.Fingerprint}, O=OrleansPbft",
+            key,
+            HashAlgorithmName.SHA256
+        );
+        request.CertificateExtensions.Add(
+            new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true)
+        );
+        request.CertificateExtensions.Add(
+            new X509EnhancedKeyUsageExtension([new(ServerAuthentication), new(ClientAuthentication)], critical: false)
+        );
+        return request.CreateSelfSigned(DateTimeOffset.UnixEpoch, Never);
+    }
+
+    /// <summary>Reads the P-256 public key of a certificate. False if it has none.</summary>
+    public static bool TryReadKey(X509Certificate2? certificate, out PublicKey key)
+    {
+        key = default;
+        try
+        {
+            using var ecdsa = certificate?.GetECDsaPublicKey();
+            if (ecdsa is null)
+                return false;
+            var parameters = ecdsa.ExportParameters(includePrivateParameters: false);
+            if (parameters.Curve.Oid?.Value != ECCurve.NamedCurves.nistP256.Oid.Value)
+                return false;
+            key = new([.. parameters.Q.X!, .. parameters.Q.Y!]);
+            return true;
+        }
+        catch (CryptographicException)
+        {
+            return false; // the key cannot be read: .NET has no other way to say so
+        }
+    }
+
+    /// <summary>Says why a certificate does not prove the key <paramref name="pin"/>; null if it does.</summary>
+    /// <param name="certificate">
+    /// What the other side showed; null if nothing. TLS has checked that it holds the key.
+    /// </param>
+    /// <param name="holder">Who should have it, for example <c>replica 2</c>.</param>
+    public static string? FindProblem(X509Certificate2? certificate, in PublicKey pin, string holder)
+    {
+        if (certificate is null)
+            return $"{holder} showed no certificate.";
+        var hasKey = TryReadKey(certificate, out var key);
+        return hasKey && key == pin
+            ? null
+            : $"The certificate of {holder} has the key {(hasKey ? key.Fingerprint : "of another kind")}, "
+                + $"but the cluster file has {pin.Fingerprint}. Another machine answers, or one side has an old cluster file.";
+    }
+}

@@ -1,0 +1,72 @@
+using System.Security.Cryptography;
+
+namespace OrleansPbft.Security;
+
+/// <summary>
+/// A session key of this side, with the keys that were derived from it. Disposing it zeroes them all. Not thread-safe.
+/// </summary>
+internal sealed class OwnSessionKey : IDisposable
+{
+    private readonly ECDiffieHellman _secret;
+    private readonly Dictionary<(SessionParty Party, long Generation), PairKeys> _pairs = [];
+
+    /// <summary>Takes over a key.</summary>
+    /// <param name="secret">The key, on P-256. It is disposed with this.</param>
+    /// <param name="createdAt">The current time, by the monotonic clock.</param>
+    public OwnSessionKey(long generation, ECDiffieHellman secret, long createdAt)
+    {
+        Generation = generation;
+        _secret = secret;
+        CreatedAt = createdAt;
+        var point = secret.ExportParameters(includePrivateParameters: false).Q;
+        PublicKey = new([.. point.X!, .. point.Y!]);
+    }
+
+    public long Generation { get; }
+
+    public PublicKey PublicKey { get; }
+
+    public long CreatedAt { get; }
+
+    /// <summary>When the key ends, by the monotonic clock: a while after a newer one was made.</summary>
+    public long EndsAt { get; set; } = long.MaxValue;
+
+    /// <summary>The SESSION-KEY that announces this key to replicas. It is signed when it is first sent.
+    /// <see cref="AnnouncementWithRequest"/> also asks for their keys.</summary>
+    public byte[]? Announcement { get; set; }
+
+    public byte[]? AnnouncementWithRequest { get; set; }
+
+    /// <summary>How many pairs of keys were derived.</summary>
+    public int Pairs => _pairs.Count;
+
+    /// <summary>Finds the pair of keys with another party's key, if it was derived already.</summary>
+    public bool TryFind(in SessionParty party, long generation, out PairKeys? keys) =>
+        _pairs.TryGetValue((party, generation), out keys);
+
+    public void Add(in SessionParty party, long generation, PairKeys keys) => _pairs.Add((party, generation), keys);
+
+    /// <summary>Zeroes and drops the pair of keys with another party's key.</summary>
+    public void Remove(in SessionParty party, long generation)
+    {
+        if (_pairs.Remove((party, generation), out var keys))
+            keys.Zero();
+    }
+
+    /// <summary>Computes the Diffie-Hellman secret with another party's key. The caller must zero it.</summary>
+    public byte[] Agree(in PublicKey other)
+    {
+        using var theirs = other.TryImportForAgreement()
+            ?? throw new CryptographicException("An accepted session key is not on the curve.");
+        using var point = theirs.PublicKey;
+        return _secret.DeriveRawSecretAgreement(point);
+    }
+
+    public void Dispose()
+    {
+        foreach (var keys in _pairs.Values)
+            keys.Zero();
+        _pairs.Clear();
+        _secret.Dispose();
+    }
+}

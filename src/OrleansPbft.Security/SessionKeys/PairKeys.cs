@@ -1,0 +1,67 @@
+using System.Security.Cryptography;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Security;
+
+/// <summary>The two keys that two parties derive from their announced session keys: one for each direction.</summary>
+internal sealed class PairKeys
+{
+    private const int KeyBytes = 32;
+
+    /// <summary>
+    /// Derives the keys with HKDF-SHA256 from the Diffie-Hellman secret. They are bound to the cluster, to both parties
+    /// and to both announcements.
+    /// </summary>
+    public PairKeys(
+        ClusterId cluster,
+        in SessionParty self,
+        OwnSessionKey own,
+        in SessionParty peer,
+        PeerSessionKey theirs
+    )
+    {
+        var selfIsFirst = self.IsBefore(peer);
+        Span<byte> info =
+            stackalloc byte[Tag.Length + ClusterId.Bytes + (2 * (SessionParty.Bytes + sizeof(long) + PublicKey.Bytes))];
+        var writer = new WireWriter(info);
+        writer.WriteBytes(Tag);
+        writer.WriteIdentifier(cluster.Value);
+        if (selfIsFirst)
+            Write(ref writer, self, own.Generation, own.PublicKey);
+        Write(ref writer, peer, theirs.Generation, theirs.PublicKey);
+        if (!selfIsFirst)
+            Write(ref writer, self, own.Generation, own.PublicKey);
+        var secret = own.Agree(theirs.PublicKey);
+        // Pinned, so that the garbage collector leaves no copies behind.
+        var keys = GC.AllocateUninitializedArray<byte>(2 * KeyBytes, pinned: true);
+        HKDF.DeriveKey(HashAlgorithmName.SHA256, secret, keys, salt: [], info);
+        CryptographicOperations.ZeroMemory(secret);
+        var ofFirst = new SessionMacKey(keys.AsMemory(0, KeyBytes));
+        var ofSecond = new SessionMacKey(keys.AsMemory(KeyBytes));
+        (Sending, Receiving) = selfIsFirst ? (ofFirst, ofSecond) : (ofSecond, ofFirst);
+    }
+
+    private static ReadOnlySpan<byte> Tag => "OrleansPbft/1 session keys\0"u8;
+
+    /// <summary>The key for what this side sends.</summary>
+    public SessionMacKey Sending { get; }
+
+    /// <summary>The key for what this side receives.</summary>
+    public SessionMacKey Receiving { get; }
+
+    /// <summary>Zeroes both keys. They cannot be used any more.</summary>
+    public void Zero()
+    {
+        Sending.Dispose();
+        Receiving.Dispose();
+    }
+
+    private static void Write(ref WireWriter writer, in SessionParty party, long generation, in PublicKey key)
+    {
+        Span<byte> bytes = stackalloc byte[PublicKey.Bytes];
+        key.CopyTo(bytes);
+        party.Write(ref writer);
+        writer.WriteInt64(generation);
+        writer.WriteBytes(bytes);
+    }
+}

@@ -1,0 +1,77 @@
+using System.Security.Cryptography;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Security;
+
+/// <summary>The MAC key for one direction of a session. Thread-safe.</summary>
+/// <remarks>
+/// The prepared hash is kept for the next MAC, because preparing one costs more than computing the MAC of an envelope.
+/// </remarks>
+internal sealed class SessionMacKey : IDisposable
+{
+    private readonly Memory<byte> _key;
+    private readonly KeyPool<IncrementalHash> _prepared;
+    private volatile bool _isZeroed;
+
+    /// <summary>Takes over a key.</summary>
+    /// <param name="key">32 bytes of pinned memory. They are zeroed when this is disposed.</param>
+    public SessionMacKey(Memory<byte> key)
+    {
+        _key = key;
+        // Only one, because there are as many keys as parties.
+        _prepared = new(() => IncrementalHash.CreateHMAC(HashAlgorithmName.SHA256, _key.Span), kept: 1);
+    }
+
+    /// <summary>The key itself. All zero after it was disposed.</summary>
+    public ReadOnlySpan<byte> Bytes => _key.Span;
+
+    private static ReadOnlySpan<byte> Tag => "OrleansPbft/1 mac\0"u8;
+
+    /// <summary>
+    /// Computes the MAC of an envelope's signed part, which names cluster, kind and sender. The MAC has a tag of its
+    /// own (docs/reference/wire-format.md).
+    /// </summary>
+    /// <param name="signed">The signed part; from a client, its signing hash.</param>
+    /// <returns>False if the key was disposed meanwhile. Then nothing is written.</returns>
+    public bool TryCompute(
+        in SessionParty receiver,
+        long senderGeneration,
+        long receiverGeneration,
+        ReadOnlySpan<byte> signed,
+        Span<byte> mac
+    )
+    {
+        var began = CryptographyMetrics.BeginMac();
+        var hmac = _prepared.Take();
+        Interlocked.MemoryBarrier();
+        if (_isZeroed)
+        {
+            hmac.Dispose(); // its key may be all zeroes, which everybody knows
+            return false;
+        }
+
+        Span<byte> context = stackalloc byte[Tag.Length + SessionParty.Bytes + (2 * sizeof(long))];
+        var writer = new WireWriter(context);
+        writer.WriteBytes(Tag);
+        receiver.Write(ref writer);
+        writer.WriteInt64(senderGeneration);
+        writer.WriteInt64(receiverGeneration);
+        hmac.AppendData(context);
+        hmac.AppendData(signed);
+        Span<byte> full = stackalloc byte[HMACSHA256.HashSizeInBytes];
+        hmac.GetHashAndReset(full);
+        full[..EnvelopeEncoding.MacBytes].CopyTo(mac);
+        _prepared.Return(hmac);
+        CryptographyMetrics.OnMac(began);
+        return true;
+    }
+
+    /// <summary>Zeroes the key. It cannot be used any more.</summary>
+    public void Dispose()
+    {
+        _isZeroed = true;
+        Interlocked.MemoryBarrier();
+        CryptographicOperations.ZeroMemory(_key.Span);
+        _prepared.Dispose();
+    }
+}

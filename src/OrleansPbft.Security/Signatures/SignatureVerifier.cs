@@ -1,0 +1,68 @@
+using System.Security.Cryptography;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Security;
+
+/// <summary>
+/// Verifies signatures for a whole process. It keeps imported keys and valid signatures, both within limits.
+/// Thread-safe.
+/// </summary>
+/// <param name="maxKeys">
+/// How many imported keys are kept. Each takes a few KiB. Beyond that, the least recently used are dropped.
+/// </param>
+internal sealed class SignatureVerifier(SignatureCache signatures, int maxKeys = SignatureVerifier.MaxDefaultKeys)
+{
+    public const int MaxDefaultKeys = 2048;
+
+    [ThreadStatic]
+    private static long _doneByThisThread;
+
+    private readonly GenerationalMap<PublicKey, KeyPool<ECDsa>> _keys = new(maxKeys, slots => slots.Dispose());
+
+    /// <summary>
+    /// How many signatures the calling thread has verified so far, not counting those from the cache. To import a key
+    /// counts as one more. The difference between two readings is the cost of the work between them.
+    /// </summary>
+    public static long DoneByThisThread => _doneByThisThread;
+
+    public SignatureCache Signatures => signatures;
+
+    /// <summary>How many imported keys are kept now.</summary>
+    public int KeyCount => _keys.Count;
+
+    /// <summary>
+    /// Verifies a signature of 64 bytes. Returns <see cref="RejectReason.None"/>, <see cref="RejectReason.BadKey"/> or
+    /// <see cref="RejectReason.BadSignature"/>.
+    /// </summary>
+    /// <exception cref="ArgumentException">The signature is shorter than 64 bytes.</exception>
+    public RejectReason Verify(in Digest hash, in PublicKey key, ReadOnlySpan<byte> signature)
+    {
+        if (signatures.Contains(hash, key, signature))
+            return RejectReason.None;
+
+        if (!_keys.TryGet(key, out var slots))
+        {
+            _doneByThisThread++;
+            if (key.TryImport() is not { } imported)
+                return RejectReason.BadKey;
+            var point = key;
+            slots = new(() => point.TryImport()!, Environment.ProcessorCount);
+            slots.Return(imported);
+            _keys.Set(key, slots);
+        }
+
+        Span<byte> hashBytes = stackalloc byte[Digest.Bytes];
+        hash.CopyTo(hashBytes);
+        var ecdsa = slots.Take();
+        var began = CryptographyMetrics.Begin();
+        var ok = ecdsa.VerifyHash(hashBytes, signature, DSASignatureFormat.IeeeP1363FixedFieldConcatenation);
+        CryptographyMetrics.OnVerified(began);
+        _doneByThisThread++;
+        slots.Return(ecdsa);
+        if (!ok)
+            return RejectReason.BadSignature;
+
+        signatures.Add(hash, key, signature);
+        return RejectReason.None;
+    }
+}

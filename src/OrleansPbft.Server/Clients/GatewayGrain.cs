@@ -1,0 +1,133 @@
+using System.Collections.Immutable;
+using Orleans.Concurrency;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// Has no state of its own: what has arrived is kept in the <see cref="GatewayMailboxes"/> of its silo.
+/// </summary>
+[StatelessWorker]
+[Reentrant]
+internal sealed class GatewayGrain(CurrentEpoch epochs, GatewayMailboxes mailboxes) : Grain, IGatewayGrain
+{
+    public Task<string> Describe() => Task.FromResult(epochs.Cluster.Info.ToJson());
+
+    public Task<byte[]> GetEpochs(long from) => Task.FromResult(epochs.Cluster.EncodeEpochs(from));
+
+    public Task Send(ulong to, ReadOnlyMemory<byte> envelope, string? traceParent)
+    {
+        var epoch = epochs.Value;
+        foreach (var replica in new ReplicaSet(to))
+        {
+            if (epoch.Cluster.Callable.Contains(replica))
+                epoch.Replicas.Deliver(replica, new(envelope, Envelope.FromClients, traceParent));
+        }
+
+        return Task.CompletedTask;
+    }
+
+    public Task<ImmutableArray<ReadOnlyMemory<byte>>> Receive(UInt128 client, Guid listener) =>
+        mailboxes.Of(new(client), listener).TakeAsync();
+}
+
+/// <summary>Keeps the replies to clients outside the silos until they fetch them. Thread-safe, and bounded.</summary>
+internal sealed class GatewayMailboxes(ReplyRouter replies, TimeProvider time)
+{
+    private const int MaxListeners = 4096;
+
+    // A mailbox that is not polled for this long is closed.
+    private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(10);
+
+    private readonly Lock _gate = new();
+    private readonly Dictionary<Guid, LinkedListNode<Mailbox>> _byListener = [];
+    private readonly LinkedList<Mailbox> _leastRecentFirst = new();
+
+    /// <summary>How many listeners fetch replies here.</summary>
+    public int Count
+    {
+        get
+        {
+            lock (_gate)
+                return _byListener.Count;
+        }
+    }
+
+    public Mailbox Of(ClientId client, Guid listener)
+    {
+        lock (_gate)
+        {
+            if (_byListener.TryGetValue(listener, out var known))
+                _leastRecentFirst.Remove(known);
+            else
+                _byListener.Add(listener, known = new(new(client, listener, time)));
+            _leastRecentFirst.AddLast(known);
+            known.Value.PolledAt = time.GetTimestamp();
+            EvictIdle();
+            replies.Register(client, known.Value); // every time, because the router evicts the least recently used
+            return known.Value;
+        }
+    }
+
+    private void EvictIdle()
+    {
+        while (_leastRecentFirst.First?.Value is { } oldest)
+        {
+            if (_byListener.Count <= MaxListeners && time.GetElapsedTime(oldest.PolledAt) <= IdleTimeout)
+                return;
+            _leastRecentFirst.RemoveFirst();
+            _byListener.Remove(oldest.Listener);
+            replies.Unregister(oldest.Client, oldest);
+        }
+    }
+
+    internal sealed class Mailbox(ClientId client, Guid listener, TimeProvider time) : IReplySink
+    {
+        /// <summary>How long to wait for a reply before the answer is that there is none.</summary>
+        public static readonly TimeSpan MaxWait = TimeSpan.FromMilliseconds(100);
+
+        // If more wait, the oldest are dropped, and the client asks again.
+        private const int MaxReplies = 1024;
+        private const long MaxBytes = 4 << 20;
+
+        private readonly Lock _gate = new();
+        private readonly Queue<ReadOnlyMemory<byte>> _waiting = [];
+        private long _bytes;
+        private TaskCompletionSource _arrived = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public ClientId Client => client;
+
+        public Guid Listener => listener;
+
+        /// <summary>When it was last polled; guarded by its owner.</summary>
+        public long PolledAt { get; set; }
+
+        public void Send(ReplicaId from, in Envelope envelope)
+        {
+            lock (_gate)
+            {
+                _waiting.Enqueue(envelope.Bytes);
+                _bytes += envelope.Bytes.Length;
+                while (_waiting.Count > MaxReplies || (_bytes > MaxBytes && _waiting.Count > 1))
+                    _bytes -= _waiting.Dequeue().Length;
+                _arrived.TrySetResult();
+            }
+        }
+
+        public async Task<ImmutableArray<ReadOnlyMemory<byte>>> TakeAsync()
+        {
+            Task arrived;
+            lock (_gate)
+                arrived = _arrived.Task;
+            await arrived.WaitAsync(MaxWait, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            lock (_gate)
+            {
+                ImmutableArray<ReadOnlyMemory<byte>> taken = [.. _waiting];
+                _waiting.Clear();
+                _bytes = 0;
+                if (_arrived.Task.IsCompleted)
+                    _arrived = new(TaskCreationOptions.RunContinuationsAsynchronously);
+                return taken;
+            }
+        }
+    }
+}

@@ -1,0 +1,189 @@
+using System.Text.Json;
+using Orleans.Serialization.Cloning;
+using Orleans.Serialization.Codecs;
+using Orleans.Serialization.Serializers;
+using OrleansPbft.Admin;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Server;
+
+// Grains return types of the client library, which does not know Orleans. Within a process Orleans passes these objects
+// on as they are. The surrogates here carry them to another process.
+
+/// <summary>Carries a document as JSON.</summary>
+[GenerateSerializer]
+[Alias("OrleansPbft.JsonDocument")]
+internal struct DocumentSurrogate
+{
+    [Id(0)]
+    public byte[] Json;
+}
+
+[RegisterConverter]
+internal sealed class DocumentConverter
+    : IConverter<ReplicaStatusDocument, DocumentSurrogate>,
+        IConverter<FaultDocument, DocumentSurrogate>,
+        IConverter<TraceDocument, DocumentSurrogate>
+{
+    public DocumentSurrogate ConvertToSurrogate(in ReplicaStatusDocument value) =>
+        new() { Json = JsonSerializer.SerializeToUtf8Bytes(value, StatusJson.Default.ReplicaStatusDocument) };
+
+    public DocumentSurrogate ConvertToSurrogate(in FaultDocument value) =>
+        new() { Json = JsonSerializer.SerializeToUtf8Bytes(value, FaultJson.Default.FaultDocument) };
+
+    public DocumentSurrogate ConvertToSurrogate(in TraceDocument value) =>
+        new() { Json = JsonSerializer.SerializeToUtf8Bytes(value, TraceJson.Default.TraceDocument) };
+
+    TraceDocument IConverter<TraceDocument, DocumentSurrogate>.ConvertFromSurrogate(in DocumentSurrogate surrogate) =>
+        JsonSerializer.Deserialize(surrogate.Json, TraceJson.Default.TraceDocument)!;
+
+    ReplicaStatusDocument IConverter<ReplicaStatusDocument, DocumentSurrogate>.ConvertFromSurrogate(
+        in DocumentSurrogate surrogate
+    ) => JsonSerializer.Deserialize(surrogate.Json, StatusJson.Default.ReplicaStatusDocument)!;
+
+    FaultDocument IConverter<FaultDocument, DocumentSurrogate>.ConvertFromSurrogate(in DocumentSurrogate surrogate) =>
+        JsonSerializer.Deserialize(surrogate.Json, FaultJson.Default.FaultDocument)!;
+}
+
+[RegisterCopier]
+internal sealed class StatusCopier : ShallowCopier<ReplicaStatusDocument>;
+
+[RegisterCopier]
+internal sealed class TraceCopier : ShallowCopier<TraceDocument>;
+
+[RegisterCopier]
+internal sealed class FaultCopier : ShallowCopier<FaultDocument>;
+
+/// <summary>Carries what f + 1 replicas agreed on.</summary>
+[GenerateSerializer]
+[Alias("OrleansPbft.BundleOutcome")]
+internal struct OutcomeSurrogate
+{
+    [Id(0)]
+    public OperationStatus[] Statuses;
+
+    [Id(1)]
+    public ReadOnlyMemory<byte>[] Results;
+
+    [Id(2)]
+    public long View;
+
+    [Id(3)]
+    public long Sequence;
+
+    [Id(4)]
+    public ulong Replicas;
+
+    [Id(5)]
+    public AnswerPath Path;
+
+    [Id(6)]
+    public long? FirstLedgerIndex;
+}
+
+[RegisterConverter]
+internal sealed class OutcomeConverter : IConverter<BundleOutcome, OutcomeSurrogate>
+{
+    public OutcomeSurrogate ConvertToSurrogate(in BundleOutcome value) =>
+        new()
+        {
+            Statuses = [.. value.Results.Select(static result => result.Status)],
+            Results = [.. value.Results.Select(static result => result.Data)],
+            View = value.View.Number,
+            Sequence = value.Sequence.Value,
+            Replicas = value.Replicas.Bits,
+            Path = value.Path,
+            FirstLedgerIndex = value.Results.FirstOrDefault().LedgerIndex,
+        };
+
+    public BundleOutcome ConvertFromSurrogate(in OutcomeSurrogate surrogate)
+    {
+        var (data, first) = (surrogate.Results, surrogate.FirstLedgerIndex);
+        var results = surrogate.Statuses.Select(
+            (status, i) => new OperationResult(status, data[i]) { LedgerIndex = first + i }
+        );
+        return new([.. results], new(surrogate.View), new(surrogate.Sequence), new(surrogate.Replicas))
+        {
+            Path = surrogate.Path,
+        };
+    }
+}
+
+[RegisterCopier]
+internal sealed class OutcomeCopier : ShallowCopier<BundleOutcome>;
+
+/// <summary>Carries the reason why there is no such answer.</summary>
+[GenerateSerializer]
+[Alias("OrleansPbft.PbftException")]
+internal struct FailureSurrogate
+{
+    [Id(0)]
+    public string Code;
+
+    [Id(1)]
+    public string Message;
+
+    [Id(2)]
+    public bool MayHaveExecuted;
+
+    [Id(3)]
+    public TimeSpan RetryAfter;
+
+    [Id(5)]
+    public long Sequence;
+
+    [Id(6)]
+    public OperationStatus Status;
+
+    [Id(7)]
+    public int? HttpStatus;
+
+    [Id(8)]
+    public string? ResumeAfter;
+
+    [Id(9)]
+    public long LedgerIndex;
+}
+
+[RegisterSerializer]
+internal sealed class FailureCodec(IValueSerializer<FailureSurrogate> serializer)
+    : GeneralizedReferenceTypeSurrogateCodec<PbftException, FailureSurrogate>(serializer)
+{
+    public override void ConvertToSurrogate(PbftException value, ref FailureSurrogate surrogate) =>
+        surrogate = new()
+        {
+            Code = value.Code,
+            Message = value.Message,
+            MayHaveExecuted = value.MayHaveExecuted,
+            RetryAfter = value is PbftBusyException busy ? busy.RetryAfter : default,
+            Sequence = value is PbftResultDroppedException dropped ? dropped.Sequence.Value : default,
+            Status = value is PbftOperationException operation ? operation.Status : default,
+            HttpStatus = (value as PbftRefusedException)?.Status,
+            ResumeAfter = (value as PbftEventsExpiredException)?.ResumeAfter.ToString(),
+            LedgerIndex = (value as PbftNoReceiptException)?.LedgerIndex ?? 0,
+        };
+
+    public override PbftException ConvertFromSurrogate(ref FailureSurrogate surrogate) =>
+        surrogate.Code switch
+        {
+            // A silo may give any code.
+            var code when surrogate.HttpStatus is { } status => new PbftRefusedException(
+                status,
+                code,
+                surrogate.Message
+            ),
+            "busy" => new PbftBusyException(surrogate.Message, surrogate.RetryAfter, surrogate.MayHaveExecuted),
+            "no-quorum" => new PbftTimeoutException(surrogate.Message, surrogate.MayHaveExecuted),
+            "session-lost" => new PbftSessionLostException(surrogate.Message),
+            "result-dropped" => new PbftResultDroppedException(new(surrogate.Sequence)),
+            "faulty-cluster" => new PbftFaultyClusterException(surrogate.Message),
+            "events-expired" => new PbftEventsExpiredException(
+                EventPosition.Parse(surrogate.ResumeAfter!),
+                surrogate.Message
+            ),
+            "no-receipt" => new PbftNoReceiptException(surrogate.LedgerIndex, surrogate.Message),
+            "not-listed" => new PbftNotListedException(surrogate.Message, surrogate.MayHaveExecuted),
+            "rejected" or "failed" => new PbftOperationException(surrogate.Status, surrogate.Message),
+            _ => new PbftConnectionException(surrogate.Message, surrogate.MayHaveExecuted),
+        };
+}

@@ -1,0 +1,137 @@
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+using OrleansPbft.Storage;
+
+namespace OrleansPbft.Server;
+
+/// <summary>A certified state, whose pages stay until its lease is disposed of.</summary>
+/// <param name="Pieces">The bytes of the file. Each enumeration reads the state again.</param>
+/// <param name="Missing">
+/// How many batches it lacks that the cluster had executed when the backup was asked for; null if the cluster did not answer.
+/// </param>
+internal sealed record Backup(IEnumerable<ReadOnlyMemory<byte>> Pieces, StateLease Lease, long? Missing);
+
+/// <summary>Makes backups of the state of a member's replica, and measures them against the cluster (ADR 0050).</summary>
+internal sealed class BackupSource(
+    CurrentEpoch epochs,
+    MachineHosts machines,
+    ReplicaFolder folder,
+    IServiceProvider services,
+    TimeProvider time,
+    ILogger<BackupSource> log
+)
+{
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>How long nothing may move before a backup stops waiting. A view change or the leader's pause fits into it.</summary>
+    private TimeSpan StallTimeout => 2.5 * epochs.Cluster.Options.CheckpointRequestPause;
+
+    private (long Executed, long Stable) Position =>
+        machines.Own?.Gauges is { } gauges ? (gauges.LastExecuted, gauges.StableCheckpoint) : default;
+
+    /// <summary>Has the cluster reach a checkpoint if it can, and leases the newest state that this replica has certified.</summary>
+    /// <returns>Null if the replica has none.</returns>
+    public async Task<Backup?> TakeAsync(CancellationToken cancellationToken)
+    {
+        var wanted = await RequestCheckpointAsync(cancellationToken);
+        if (wanted is { } sequence)
+            await ReachCheckpointAsync(sequence, cancellationToken);
+        if (machines.Own is not { } replica || replica.LeaseStableState() is not { State: var state } lease)
+            return null;
+        var cluster = machines.Cluster;
+        var certified = CertifiedState.Of(
+            cluster.Configuration!,
+            lease.Certificate,
+            state.Header,
+            cluster.KeyOf(replica.Id)
+        );
+        return new(
+            BackupFile.Encode(cluster.File!, certified, state.ReadAll()),
+            lease,
+            wanted is null ? null : Math.Max(0, wanted.Value.Value - state.Sequence.Value)
+        );
+    }
+
+    /// <summary>Writes the bytes of a backup. At a damaged page it waits for the replica's repair, and goes on.</summary>
+    /// <returns>False if a page stays damaged. What was written is then incomplete.</returns>
+    public async Task<bool> TryWriteAsync(
+        IEnumerable<ReadOnlyMemory<byte>> pieces,
+        Stream destination,
+        CancellationToken cancellationToken
+    )
+    {
+        var (written, writtenAt) = (0, time.GetTimestamp());
+        while (true)
+        {
+            try
+            {
+                foreach (var piece in pieces.Skip(written))
+                {
+                    await destination.WriteAsync(piece, cancellationToken);
+                    (written, writtenAt) = (written + 1, time.GetTimestamp());
+                }
+
+                return true;
+            }
+            catch (DamagedPageException damaged)
+            {
+                if (time.GetElapsedTime(writtenAt) > StallTimeout)
+                {
+                    log.BackupAborted(damaged.Message);
+                    return false;
+                }
+
+                await Task.Delay(10 * PollInterval, time, cancellationToken);
+            }
+        }
+    }
+
+    /// <returns>The sequence number that f + 1 replicas report for the request; null if they do not answer.</returns>
+    private async Task<SequenceNumber?> RequestCheckpointAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            var client = new ConfigurationClient(services.GetRequiredService<SiloClient>(), () =>
+                epochs.Cluster.Configuration!
+            );
+            return await client.RequestCheckpointAsync(folder.Member, cancellationToken);
+        }
+        catch (PbftException failure)
+        {
+            log.CheckpointNotRequested(failure.Message);
+            return null;
+        }
+    }
+
+    private async Task ReachCheckpointAsync(SequenceNumber wanted, CancellationToken cancellationToken)
+    {
+        if (await WaitUntilStableAsync(wanted, cancellationToken) || Position.Executed < wanted.Value)
+            return;
+
+        // A faulty primary may ignore the request. But it is replaced unless it orders each of these.
+        var checkpoint = wanted.RoundUp(epochs.Cluster.Options.CheckpointInterval);
+        if (Position.Executed >= checkpoint.Value)
+            return;
+        for (SequenceNumber? last = wanted; last < checkpoint; )
+            last = await RequestCheckpointAsync(cancellationToken);
+        await WaitUntilStableAsync(wanted, cancellationToken);
+    }
+
+    /// <summary>Waits for as long as the replica advances, because distant members need longer for the same batches.</summary>
+    private async Task<bool> WaitUntilStableAsync(SequenceNumber wanted, CancellationToken cancellationToken)
+    {
+        var (seen, seenAt) = (Position, time.GetTimestamp());
+        while (seen.Stable < wanted.Value)
+        {
+            await Task.Delay(PollInterval, time, cancellationToken);
+            var now = Position;
+            if (now != seen)
+                (seen, seenAt) = (now, time.GetTimestamp());
+            else if (time.GetElapsedTime(seenAt) > StallTimeout)
+                return false;
+        }
+
+        return true;
+    }
+}

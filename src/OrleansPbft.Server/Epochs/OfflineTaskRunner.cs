@@ -1,0 +1,72 @@
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+using OrleansPbft.Storage;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// If the console has started this program for an <see cref="OfflineTask"/>, does that and ends the process. It runs
+/// before anything listens, and before the member's own journal is opened.
+/// </summary>
+internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider provider) : LifecycleService
+{
+    public override Task StartingAsync(CancellationToken cancellationToken)
+    {
+        if (Environment.GetEnvironmentVariable(OfflineTask.Variable) is not { Length: > 0 } directory)
+            return Task.CompletedTask;
+        Run(OfflineTask.Load(directory), directory).Save(directory);
+        Environment.Exit(0); // the host has no other way not to start
+        return Task.CompletedTask;
+    }
+
+    private OfflineResult Run(OfflineTask task, string directory)
+    {
+        try
+        {
+            using var pages = new RecoveryPages();
+            var recovery = new StateRecovery(task.Sources, pages);
+            var file = recovery.Cluster;
+            if (file.Current.Service.Split(',').Except(services.Names).ToArray() is [_, ..] missing)
+                throw new InvalidDataException(
+                    $"This program does not have the service {string.Join(" and ", missing)}."
+                );
+            var program = new ApplicationProgram(provider, services.CreateApplication(ClusterOf(file), provider));
+            var settings = program.Identify().ToSettings();
+            var state = recovery.Run(configuration =>
+                configuration.DescribeDifference(settings) is { } difference
+                    ? throw new InvalidDataException(
+                        $"The calls of epoch {configuration.Epoch} ran under another program than this one: {difference}. Use that build."
+                    )
+                    : services.Create(ClusterOf(file.UpTo(configuration.Epoch)), provider)
+            );
+            if (!task.IsRecovery)
+                return new(settings, [], [.. program.FindLosses(state), .. FindRefusals(file, state)]);
+            BackupFile.Save(Path.Combine(directory, OfflineTask.StateFile), file, state);
+            return new(settings, [.. recovery.Report], []);
+        }
+        catch (Exception failure) when (failure is InvalidDataException or IOException or UnauthorizedAccessException)
+        {
+            return new([], [], [failure.Message]);
+        }
+    }
+
+    private IEnumerable<string> FindRefusals(ClusterFile file, StateSnapshot state) =>
+        new ReplicatedState(
+            file.Current.Options,
+            file.Id,
+            new PageStore(state.Storage),
+            services.Create(ClusterOf(file), provider)
+        ).Restore(state)
+            ? []
+            : ["Its services cannot restore the state. A service must keep its Name, and read what it has stored."];
+
+    private static PbftCluster ClusterOf(ClusterFile file) =>
+        PbftCluster.CreateMember(
+            file,
+            member: "",
+            file.Current.Options,
+            isOneOrleansCluster: false,
+            votingKey: null,
+            "It works offline."
+        );
+}

@@ -1,0 +1,239 @@
+using System.Globalization;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using Microsoft.Extensions.Configuration.CommandLine;
+using Microsoft.Extensions.Configuration.EnvironmentVariables;
+using Microsoft.Extensions.Configuration.Json;
+using Microsoft.Extensions.Configuration.Memory;
+using OrleansPbft.Client;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
+using PublicKey = OrleansPbft.PublicKey;
+
+namespace OrleansPbft.Server;
+
+/// <summary>The folder of one member, after a check: its keys, and the cluster file. <c>pbft keys member</c> makes one.</summary>
+/// <remarks>The folder may be read-only, such as a mounted secret. Its cluster file then falls behind that of the journal.</remarks>
+internal sealed class ReplicaFolder
+{
+    private const string UrlsKey = "Urls";
+    private const string TokenKey = $"{PbftOptions.Section}:{HttpOptions.Section}:{nameof(HttpOptions.Token)}";
+
+    private readonly string? _token;
+    private volatile Credentials _credentials;
+
+    private ReplicaFolder(
+        string path,
+        ClusterFile file,
+        Member first,
+        Credentials identity,
+        KeyPair clientKeys,
+        string? token
+    )
+    {
+        (Path, File, Member, ClientKeys, _token) = (path, file, first.Name, clientKeys, token);
+        Address = (file.Current.Find(Member) ?? first).Address;
+        _credentials = identity;
+    }
+
+    public string Path { get; }
+
+    /// <summary>The cluster file as it was at the start.</summary>
+    public ClusterFile File { get; }
+
+    /// <summary>The name of its member.</summary>
+    public string Member { get; }
+
+    /// <summary>The member's address as it was at the start.</summary>
+    public ReplicaAddress Address { get; }
+
+    /// <summary>The member's identity key.</summary>
+    public KeyPair Identity => _credentials.Key;
+
+    /// <summary>Why the identity key that <see cref="Identity"/> has replaced is still in the folder; null if it is not.</summary>
+    public string? RetiredIdentityProblem => _credentials.NotErased;
+
+    /// <summary>The key that signs operations of the HTTP API.</summary>
+    public KeyPair ClientKeys { get; }
+
+    /// <summary>The certificate of <see cref="Identity"/>, with its private key.</summary>
+    public X509Certificate2 Certificate => _credentials.Certificate;
+
+    /// <summary>
+    /// Where the folder's settings put the HTTP API; null if they do not say. <see cref="Configure"/> reads it.
+    /// </summary>
+    public string? Urls { get; private set; }
+
+    /// <summary>Reads a folder. If something is wrong with it, returns null and adds every problem.</summary>
+    public static ReplicaFolder? Load(string path, List<string> problems)
+    {
+        var before = problems.Count;
+        if (!Directory.Exists(path))
+        {
+            problems.Add(
+                $"There is no folder '{path}'. '{LaunchCommands.Console} keys init' makes one for each organisation."
+            );
+            return null;
+        }
+
+        if (!System.IO.File.Exists(System.IO.Path.Combine(path, ConfigFolder.Cluster)))
+        {
+            problems.Add(
+                $"{path} has no {ConfigFolder.Cluster}. A founder gets it by running 'keys sign' once all have signed. A newcomer copies it from a member."
+            );
+            return null;
+        }
+
+        var file = Try(ConfigFolder.Cluster, ClusterFile.LoadOwn);
+        var member = Try(ConfigFolder.Member, MemberFile.Load)?.ToMember();
+        var wanted = member is null ? null : file?.Current.Find(member.Name)?.IdentityKey;
+        var identity = Try(ConfigFolder.IdentityKey, key => Credentials.Load(key, wanted));
+        var clientKeys = Try(ConfigFolder.ClientKey, KeyFile.Load);
+        var token = Try(ConfigFolder.Token, LoadToken);
+        if (problems.Count > before)
+            return null;
+        if (
+            wanted is null
+            || wanted == identity!.Key.PublicKey
+            || file!.ValuesOf(Setting.IdentityKeyOf(member!.Name)).Contains($"{member.IdentityKey}")
+        )
+            return new(path, file!, member!, identity!, clientKeys!, token);
+        problems.Add(
+            $"The keys in {path} are not those of {member!.Name} in its {ConfigFolder.Cluster}. That file is from another cluster."
+        );
+        return null;
+
+        T? Try<T>(string name, Func<string, T> load)
+        {
+            try
+            {
+                return load(System.IO.Path.Combine(path, name));
+            }
+            catch (Exception e)
+                when (e is IOException or InvalidDataException or CryptographicException or UnauthorizedAccessException)
+            {
+                problems.Add(e.Message);
+                return default;
+            }
+        }
+    }
+
+    /// <summary>Switches to the next identity key if an epoch names it, and erases the retired one.</summary>
+    public void UseIdentityOf(ClusterConfiguration configuration)
+    {
+        if (configuration.Find(Member)?.IdentityKey is not { } wanted || wanted == Identity.PublicKey)
+            return;
+        // The old ones are not disposed of, because connections under way may still use them.
+        _credentials = Credentials.Load(PathOf(ConfigFolder.IdentityKey), wanted);
+    }
+
+    /// <summary>Loads the identity key that a configuration names; null if the folder lacks it. The caller disposes of it.</summary>
+    public KeyPair? LoadIdentityOf(ClusterConfiguration configuration)
+    {
+        var (path, wanted) = (PathOf(ConfigFolder.IdentityKey), configuration.Find(Member)?.IdentityKey);
+        return Array.Find([ConfigFolder.NextOf(path), path], one => KeyFile.PublicKeyIn(one) == wanted) is { } found
+            ? KeyFile.Load(found)
+            : null;
+    }
+
+    /// <summary>Resolves a path relative to the folder, because a silo can be started from anywhere.</summary>
+    public string PathOf(string path) => System.IO.Path.GetFullPath(path, System.IO.Path.GetFullPath(Path));
+
+    /// <summary>
+    /// Adds the defaults of a member and the folder's settings above those of the program's file, and the settings
+    /// in the cluster file above everything.
+    /// </summary>
+    /// <param name="configuration">The program's file, the environment and the command line.</param>
+    /// <param name="problems">Receives a sentence for each setting that contradicts the cluster file.</param>
+    /// <param name="withUrls">False for an application, whose own endpoints must stay at their addresses.</param>
+    public void Configure(ConfigurationManager configuration, List<string> problems, bool withUrls = true)
+    {
+        var sources = ((IConfigurationBuilder)configuration).Sources;
+        var own = new ConfigurationBuilder().AddJsonFile(PathOf(ConfigFolder.Settings), optional: true).Build();
+        Urls = own[UrlsKey];
+        var settings = new MemoryConfigurationSource
+        {
+            InitialData =
+            [
+                .. own.AsEnumerable()
+                    .Where(one => withUrls || !one.Key.Equals(UrlsKey, StringComparison.OrdinalIgnoreCase)),
+            ],
+        };
+        var defaults = new MemoryConfigurationSource
+        {
+            InitialData =
+            [
+                new(KeyOf(nameof(PbftOptions.JournalDirectory)), ConfigFolder.Journals),
+                .. _token is null ? [] : new KeyValuePair<string, string?>[] { new(TokenKey, _token) },
+            ],
+        };
+        var place = 1 + sources.ToList().FindLastIndex(static source => source is JsonConfigurationSource);
+        sources.Insert(place, defaults);
+        sources.Insert(place + 1, settings);
+
+        var values = ClusterParameters.ValuesOf(File.Current.Options);
+        var authorityKey = KeyOf(nameof(PbftOptions.RoleAuthority));
+        Dictionary<string, string?> shared = new(StringComparer.OrdinalIgnoreCase)
+        {
+            [KeyOf(nameof(PbftOptions.Replicas))] = Text(File.Current.Membership.Cluster.Replicas),
+            [KeyOf(nameof(PbftOptions.Service))] = File.Current.Service,
+            [authorityKey] = RoleAuthorityList.Format(File.Current.RoleAuthority.AsSpan()),
+        };
+        for (var i = 0; i < values.Length; i++)
+            shared.Add(KeyOf(ClusterParameters.Names[i]), Text(values[i]));
+        var providers = ((IConfigurationRoot)configuration).Providers.ToArray();
+        foreach (var provider in providers)
+        {
+            var isOfOperator =
+                provider is CommandLineConfigurationProvider or EnvironmentVariablesConfigurationProvider
+                || provider == providers[place + 1];
+            if (!isOfOperator)
+                continue;
+            foreach (var (key, value) in shared)
+            {
+                if (!provider.TryGet(key, out var other) || other == value)
+                    continue;
+                if (key == authorityKey && RoleAuthorityList.Matches(other, File.Current.RoleAuthority))
+                    continue;
+                problems.Add(
+                    $"{key} ('{other}') must be the same for all replicas, and the cluster file has '{value}'. Remove this setting."
+                );
+            }
+        }
+
+        configuration.AddInMemoryCollection(shared);
+
+        static string KeyOf(string name) => $"{PbftOptions.Section}:{name}";
+        static string Text(int value) => value.ToString(CultureInfo.InvariantCulture);
+    }
+
+    /// <summary>An empty file is refused, because it would leave the HTTP API without the token that was meant.</summary>
+    private static string? LoadToken(string path) =>
+        !System.IO.File.Exists(path) ? null
+        : SecretFile.ReadText(path).Trim() is { Length: > 0 } token ? token
+        : throw new InvalidDataException($"{path} is empty. Delete it, or put a token there: openssl rand -hex 24");
+
+    private sealed record Credentials(KeyPair Key, string? NotErased)
+    {
+        public X509Certificate2 Certificate { get; } = TlsCertificate.Create(Key);
+
+        /// <summary>Loads the identity key. In a read-only folder, a new key is used where it is.</summary>
+        public static Credentials Load(string path, PublicKey? wanted)
+        {
+            var next = ConfigFolder.NextOf(path);
+            // After the key was lost, the silo runs with the next one, to confirm the proposal that installs it.
+            if (!System.IO.File.Exists(path) && KeyFile.PublicKeyIn(next) is { } waiting && waiting != wanted)
+                return new(KeyFile.Load(next), NotErased: null);
+            try
+            {
+                return new(KeyFile.LoadCurrent(path, wanted), NotErased: null);
+            }
+            catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
+            {
+                if (wanted is null || KeyFile.PublicKeyIn(next) != wanted)
+                    throw;
+                return new(KeyFile.Load(next), failure.Message);
+            }
+        }
+    }
+}

@@ -1,0 +1,111 @@
+using System.Collections.Immutable;
+using Orleans.GrainDirectory;
+using Orleans.Placement;
+using OrleansPbft.Admin;
+using OrleansPbft.Node;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Server;
+
+/// <summary>One replica: it keeps the state of each view and the message log, votes, executes and replies.</summary>
+/// <remarks>
+/// The work is done by <see cref="Core.Replica"/>, and the three phases are in <see cref="Core.Agreement"/>. The grain
+/// feeds it envelopes and drives its event loop. The state machine outlives the activation, so that a second activation
+/// cannot vote a second time (ADR 0021).
+/// </remarks>
+[KeepAlive]
+[Immovable]
+[MemberSiloPlacement]
+[GrainDirectory(ReplicaDirectory.Name)]
+internal sealed class ReplicaGrain(MachineHosts machines, CurrentEpoch epochs, MemberHost? member = null)
+    : Grain,
+        IReplicaGrain
+{
+    private long? _key;
+
+    private long Key => _key ??= this.GetPrimaryKeyLong();
+
+    private MachineDriver<ReplicaHost> Driver => field ??= new(this, () => machines.Find(Key)?.Replica);
+
+    private ReplicaHost Machine =>
+        Driver.Claim()
+        ?? throw new InvalidOperationException($"This silo runs no replica now. {epochs.Cluster.Inactive}");
+
+    public override Task OnActivateAsync(CancellationToken cancellationToken)
+    {
+        // Otherwise callers would remember this activation, and it would drop all that they send.
+        var cluster = epochs.Cluster;
+        if (cluster.ReplicaOf(Key) is { } replica && !cluster.Hosted.Contains(replica))
+            throw new InvalidOperationException($"There is no replica {replica.Index} in this process.");
+        Driver.Claim();
+        return Task.CompletedTask;
+    }
+
+    public override Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken) =>
+        Driver.ReleaseAsync().WaitAsync(cancellationToken);
+
+    public Task Deliver(Envelope envelope)
+    {
+        Driver.Claim()?.Deliver(envelope);
+        return Task.CompletedTask;
+    }
+
+    public Task<bool> DeliverAll(int silo, ImmutableArray<Envelope> envelopes)
+    {
+        // The sender may be in another epoch. The replica refuses its envelopes then.
+        var (epoch, sender) = (epochs.Value, new ReplicaId(silo));
+        if (Driver.Claim() is not { } machine || !machines.Cluster.Options.Cluster.Contains(sender))
+            return Task.FromResult(true);
+        foreach (ref readonly var envelope in envelopes.AsSpan())
+        {
+            if (envelope.Origin == Envelope.FromClients)
+                epoch.Replicas.ListenAt(sender, envelope);
+            machine.Deliver(envelope);
+        }
+
+        return Task.FromResult(machine.HasRoom(sender));
+    }
+
+    public Task<ImmutableArray<UInt128>> Answer(ImmutableArray<ClientReply> replies) =>
+        Task.FromResult<ImmutableArray<UInt128>>([
+            .. replies
+                .Where(reply => !epochs.Value.Replicas.Answer(reply))
+                .Select(static reply => reply.Client)
+                .Distinct(),
+        ]);
+
+    public async Task<ReplicaStatusDocument> GetStatus()
+    {
+        var cluster = epochs.Cluster;
+        // Not on this turn: it waits for a step of the machine, which may be sending to other grains, and Orleans holds a
+        // lock of this one during its first call.
+        var status = Driver.Claim() is { } machine
+            ? await Task.Run(machine.GetStatus)
+            : ReplicaStatusDocument.Without(cluster.ReplicaOf(Key)?.Index ?? 0, ReplicaStatusDocument.Inactive) with
+            {
+                HaltedBecause = cluster.Inactive ?? "It is entering the next epoch.",
+            };
+        return status with
+        {
+            Epoch = cluster.Info.Epoch,
+            Member = cluster.ReplicaOf(Key) is { } id ? cluster.NameOf(id) : null,
+            Program = member?.ProgramDigest,
+        };
+    }
+
+    public Task<byte[]> GetEpochs(long from) => Task.FromResult(epochs.Cluster.EncodeEpochs(from));
+
+    public Task<TraceDocument?> GetTrace(string id) => Task.Run(() => epochs.Value.History.Find(id));
+
+    public Task<FaultDocument> GetFault() =>
+        Task.FromResult(Driver.Claim()?.GetFault() ?? FaultDocument.None(epochs.Cluster.ReplicaOf(Key)?.Index ?? 0));
+
+    public Task<FaultDocument> SetFault(string? mode)
+    {
+        if (mode is null)
+            return Task.FromResult(Machine.SetFault(null));
+        return Fault.TryParse(mode, out var fault, out var problem)
+            ? Task.FromResult(Machine.SetFault(fault))
+            : throw new ArgumentException(problem);
+    }
+}

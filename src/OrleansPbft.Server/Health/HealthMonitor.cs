@@ -1,0 +1,93 @@
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using OrleansPbft.Admin;
+using OrleansPbft.Node;
+
+namespace OrleansPbft.Server;
+
+/// <summary>Answers the probes of this silo, and logs what an operator should know before they fail.</summary>
+internal sealed class HealthMonitor(
+    CurrentEpoch epochs,
+    MachineHosts machines,
+    TimeProvider time,
+    ILogger<HealthMonitor> log
+) : PeriodicService(HealthTracker.Interval, time)
+{
+    private static readonly TimeSpan RepeatAfter = TimeSpan.FromMinutes(10);
+
+    private readonly Dictionary<string, long> _warnedAt = [];
+    private long _readyAt = time.GetTimestamp();
+    private bool _hasWarnedUnready;
+
+    /// <summary>Is called once a second while the silo's only replica is halted.</summary>
+    public Action? OnHalted { get; set; }
+
+    /// <summary>Healthy if a replica of this silo can vote and has a quorum.</summary>
+    public HealthCheckResult CheckReadiness() =>
+        machines.All.Select(static one => one.Replica.Health).MaxBy(static one => (one.IsReady, one.FaultTolerance))
+            is { } best
+            ? new(best.IsReady ? HealthStatus.Healthy : HealthStatus.Unhealthy, best.Detail)
+            : HealthCheckResult.Unhealthy(
+                $"This silo runs no replica. {epochs.Cluster.Inactive ?? "It is entering the next epoch."}"
+            );
+
+    /// <summary>Unhealthy if only a restart helps: a member's replica has halted, or too many of a local cluster have.</summary>
+    public HealthCheckResult CheckLiveness()
+    {
+        var (cluster, all) = (machines.Cluster, machines.All);
+        string[] halted = [.. all.Select(static one => one.Replica.Halted).OfType<string>()];
+        return halted.Length > (cluster.IsLocal ? all.Length - cluster.Options.Cluster.Quorum : 0)
+            ? HealthCheckResult.Unhealthy($"A replica has halted, and needs a restart. {halted[0]}")
+            : HealthCheckResult.Healthy("The process answers.");
+    }
+
+    /// <summary>Gives the replicas of a local cluster a few seconds to hear each other, so that it is ready when it says that it serves.</summary>
+    public async Task WaitForLocalClusterAsync()
+    {
+        var began = Time.GetTimestamp();
+        while (
+            machines.Cluster.IsLocal
+            && machines.All.Any(static one => !one.Replica.Health.IsReady)
+            && Time.GetElapsedTime(began) < HealthTracker.Timeout
+        )
+            await Task.Delay(TimeSpan.FromMilliseconds(10), Time);
+    }
+
+    protected override ValueTask OnTickAsync(CancellationToken stop)
+    {
+        if (machines.All.Length == 1 && CheckLiveness().Status != HealthStatus.Healthy)
+            OnHalted?.Invoke();
+        LogReadiness();
+        if (machines.All is [{ Replica: var replica }, ..])
+        {
+            foreach (var finding in Doctor.ExamineMachine(replica.Id.Index, replica.Health))
+                Warn(finding);
+        }
+
+        return default;
+    }
+
+    private void LogReadiness()
+    {
+        var readiness = CheckReadiness();
+        if (readiness.Status == HealthStatus.Healthy)
+        {
+            if (_hasWarnedUnready)
+                log.Ready(readiness.Description!);
+            (_readyAt, _hasWarnedUnready) = (Time.GetTimestamp(), false);
+        }
+        // Not at once, because each start and each new epoch takes a moment.
+        else if (!_hasWarnedUnready && Time.GetElapsedTime(_readyAt) > HealthTracker.Timeout)
+        {
+            log.Unready(readiness.Description!);
+            _hasWarnedUnready = true;
+        }
+    }
+
+    private void Warn(Finding finding)
+    {
+        if (_warnedAt.TryGetValue(finding.Code, out var last) && Time.GetElapsedTime(last) < RepeatAfter)
+            return;
+        _warnedAt[finding.Code] = Time.GetTimestamp();
+        log.NeedsAttention(finding.Cause, finding.Remedy);
+    }
+}

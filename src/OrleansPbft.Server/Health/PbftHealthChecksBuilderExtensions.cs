@@ -1,0 +1,45 @@
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using OrleansPbft.Server;
+
+namespace Microsoft.Extensions.DependencyInjection;
+
+/// <summary>Adds the health of a silo's replicas to the application's own health checks.</summary>
+public static class PbftHealthChecksBuilderExtensions
+{
+    internal const string LiveTag = "live";
+    internal const string ReadyTag = "ready";
+
+    /// <summary>
+    /// Adds two checks. <c>pbft-live</c>, with the tag <c>live</c>, fails when the replica has halted and the process
+    /// needs a restart. <c>pbft-ready</c>, with the tag <c>ready</c>, fails while it cannot vote or has no quorum.
+    /// </summary>
+    /// <param name="builder">The health checks of an application whose silo has replicas.</param>
+    public static IHealthChecksBuilder AddPbft(this IHealthChecksBuilder builder)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        return builder
+            .Add(Check("pbft-live", LiveTag, static monitor => monitor.CheckLiveness()))
+            .Add(Check("pbft-ready", ReadyTag, static monitor => monitor.CheckReadiness()));
+    }
+
+    private static HealthCheckRegistration Check(
+        string name,
+        string tag,
+        Func<HealthMonitor, HealthCheckResult> check
+    ) =>
+        new(
+            name,
+            services => new MonitorCheck(services.GetRequiredService<HealthMonitor>(), check),
+            failureStatus: null,
+            [tag]
+        );
+
+    private sealed class MonitorCheck(HealthMonitor monitor, Func<HealthMonitor, HealthCheckResult> check)
+        : IHealthCheck
+    {
+        public Task<HealthCheckResult> CheckHealthAsync(
+            HealthCheckContext context,
+            CancellationToken cancellationToken = default
+        ) => Task.FromResult(check(monitor));
+    }
+}

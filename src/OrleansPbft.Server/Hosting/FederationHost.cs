@@ -1,0 +1,135 @@
+using System.Net;
+using System.Threading.RateLimiting;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// Sets up the silo of one organisation in a federation: one replica, and one port for peers and clients.
+/// </summary>
+internal static class FederationHost
+{
+    /// <summary>Adds the links, and a client of all replicas. They replace the defaults that are added later.</summary>
+    public static void AddFederation(this IServiceCollection services, ReplicaFolder folder)
+    {
+        services.AddSingleton<IPeers, FederationPeers>();
+        services.AddSingleton(provider =>
+        {
+            var epochs = provider.GetRequiredService<CurrentEpoch>();
+            var connection = new ClusterConnection(
+                folder.File,
+                folder.ClientKeys,
+                verifier: epochs.Cluster.Signatures,
+                time: provider.GetRequiredService<TimeProvider>()
+            );
+            epochs.Subscribe(connection.Follower);
+            return connection;
+        });
+        services.AddSingleton(provider => new RemoteCluster(
+            provider.GetRequiredService<ClusterConnection>(),
+            folder.ClientKeys,
+            provider.GetRequiredService<ReplyMonitor>()
+        ));
+        services.AddPbftReplicaLinks();
+    }
+
+    /// <summary>Listens for peers and clients over TLS, and for the operator at the usual addresses.</summary>
+    public static void ListenForFederation(
+        this WebApplicationBuilder builder,
+        ReplicaFolder folder,
+        HostSettings settings
+    )
+    {
+        // TLS must be set up by code, and then all addresses must be. A setting with addresses would only cause a
+        // warning. The value here is not empty, because the server would then look for the setting elsewhere.
+        builder.Configuration.AddInMemoryCollection([KeyValuePair.Create(WebHostDefaults.ServerUrlsKey, (string?)";")]);
+        builder.Services.AddSingleton<PublicRequestLimiter>();
+        var listen = settings.Listen ?? folder.Address;
+        builder.WebHost.ConfigureKestrel(kestrel =>
+        {
+            var maxConnections = OpenFileBudget.Fit(kestrel, settings.Http.MaxConnections, settings.Urls.Count);
+            foreach (var url in settings.Urls)
+                Listen(kestrel, new(url.IdnHost, url.Port), endpoint => endpoint.UsePbftPlaces(maxConnections));
+            Listen(kestrel, listen, endpoint => endpoint.UsePbftTls(() => folder.Certificate, maxConnections));
+        });
+    }
+
+    /// <summary>
+    /// Limits what others can reach. Over TLS there are only the links, the client port, this replica's status and
+    /// the certificates of past epochs. Everything else is for the operator.
+    /// </summary>
+    public static void UseFederation(this WebApplication app)
+    {
+        var epochs = app.Services.GetRequiredService<CurrentEpoch>();
+        var limiter = app.Services.GetRequiredService<PublicRequestLimiter>();
+        app.Use(
+            (context, next) =>
+            {
+                var path = context.Request.Path;
+                if (Caller.Of(context).IsOverTls)
+                {
+                    if (path == LinkFrame.ClientPath || path == ReplicaLinkExtensions.Path)
+                        return next(context);
+                    var isPublic =
+                        path == ClusterFile.EpochsPath
+                        || epochs.Cluster.Hosted.Any(own => path == $"/v1/replicas/{own.Index}");
+                    return isPublic && HttpMethods.IsGet(context.Request.Method)
+                        ? limiter.ServeAsync(context, next)
+                        : ProblemMapper.WriteAsync(
+                            context,
+                            StatusCodes.Status404NotFound,
+                            "not-found",
+                            "This port serves only the links, the client port, the replica's status and the epochs."
+                        );
+                }
+
+                return path != LinkFrame.ClientPath
+                    ? next(context)
+                    : ProblemMapper.WriteAsync(
+                        context,
+                        StatusCodes.Status409Conflict,
+                        "federation",
+                        "This silo has only one replica of a federation, and one replica alone cannot be trusted. Connect to all of them with --config and a client's folder."
+                    );
+            }
+        );
+        app.MapPbftReplicaLinks();
+    }
+
+    private static void Listen(KestrelServerOptions kestrel, ReplicaAddress address, Action<ListenOptions> configure)
+    {
+        if (IPAddress.TryParse(address.Host, out var ip))
+            kestrel.Listen(ip, address.Port, configure);
+        else if (string.Equals(address.Host, "localhost", StringComparison.OrdinalIgnoreCase))
+            kestrel.ListenLocalhost(address.Port, configure);
+        else
+            kestrel.ListenAnyIP(address.Port, configure);
+    }
+}
+
+/// <summary>Limits how many requests for status and certificates are answered at once, because an answer costs more than a request.</summary>
+/// <remarks>
+/// Each member, each listed client and each other address has a limit of its own. So nobody can keep the certificate of an
+/// epoch from somebody else. The queues are as long as the number of connections allows.
+/// </remarks>
+internal sealed class PublicRequestLimiter : IDisposable
+{
+    public const int MaxPerOwner = 2;
+
+    private readonly PartitionedRateLimiter<object> _limiter = PartitionedRateLimiter.Create<object, object>(
+        static owner =>
+            RateLimitPartition.GetConcurrencyLimiter(owner, static _ =>
+                new() { PermitLimit = MaxPerOwner, QueueLimit = int.MaxValue }
+            )
+    );
+
+    public async Task ServeAsync(HttpContext context, RequestDelegate next)
+    {
+        using var lease = await _limiter.AcquireAsync(Caller.Of(context).Connection.Owner, 1, context.RequestAborted);
+        await next(context);
+    }
+
+    public void Dispose() => _limiter.Dispose();
+}

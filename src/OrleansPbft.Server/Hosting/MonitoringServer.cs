@@ -1,0 +1,93 @@
+using Microsoft.AspNetCore.Connections;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Options;
+using OpenTelemetry.Metrics;
+using OrleansPbft.Admin;
+using OrleansPbft.Client;
+
+namespace OrleansPbft.Server;
+
+/// <summary>Serves health and metrics to anybody at <c>Pbft:Monitoring:Urls</c>, if that is set.</summary>
+/// <remarks>
+/// It is a web server of its own, so no request can get from here to another endpoint. It also collects its own
+/// metrics, so it neither needs nor changes an export by OTLP, or an application's OpenTelemetry.
+/// </remarks>
+internal sealed class MonitoringServer : IHostedService, IAsyncDisposable, IDisposable
+{
+    public const string ExampleUrl = "http://0.0.0.0:9464";
+    public const string MetricsPath = "/metrics";
+
+    private const int MaxConnections = 256;
+
+    private readonly WebApplication? _server;
+
+    public MonitoringServer(
+        IServiceProvider application,
+        IOptions<PbftOptions> options,
+        CurrentEpoch epochs,
+        IHostApplicationLifetime lifetime
+    )
+    {
+        var urls = options.Value.Monitoring.Urls;
+        if (urls.Split(';').All(string.IsNullOrWhiteSpace))
+            return; // without an address, Kestrel would choose one
+        var resource = TelemetryResource.OfSilo(
+            $"{epochs.Cluster.Id}",
+            application.GetService<ReplicaFolder>()?.Member
+        );
+        var builder = EndpointServer.CreateBuilder(application, urls);
+        builder.LimitConnections(new() { MaxConnections = MaxConnections }, onAllEndpoints: true);
+        builder
+            .Services.AddHealthChecks()
+            .AddPbft()
+            .AddCheck("host", () => CheckHost(lifetime), [PbftHealthChecksBuilderExtensions.ReadyTag]);
+        builder
+            .Services.AddOpenTelemetry()
+            .ConfigureResource(resource.Describe)
+            .WithMetrics(static metrics => Export(metrics.AddMeter(PbftTelemetry.Name).AddRuntimeInstrumentation()));
+        _server = builder.Build();
+        _server.MapHealthApi();
+        _server.MapPrometheusScrapingEndpoint(MetricsPath);
+    }
+
+    /// <summary>Where it listens, once it has started.</summary>
+    public IEnumerable<string> Urls => _server?.Urls ?? [];
+
+    /// <summary>Adds the exporter. Every series names its cluster and member, so that alerts need no joins.</summary>
+    public static void Export(MeterProviderBuilder metrics) =>
+        metrics.AddPrometheusExporter(static prometheus =>
+        {
+            prometheus.ScopeInfoEnabled = false;
+            prometheus.ResourceConstantLabels = static name =>
+                name is TelemetryResource.ClusterAttribute or TelemetryResource.MemberAttribute;
+        });
+
+    public async Task StartAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await (_server?.StartAsync(cancellationToken) ?? Task.CompletedTask);
+        }
+        catch (IOException taken) when (taken.InnerException is AddressInUseException)
+        {
+            throw new CannotJoinException(
+                $"{taken.Message} Another program uses that port. Stop it, or give Pbft:Monitoring:Urls another port.",
+                taken
+            );
+        }
+    }
+
+    // Without waiting for requests under way, because then any stranger could use up the host's shutdown time-out.
+    public Task StopAsync(CancellationToken cancellationToken) =>
+        _server?.StopAsync(new CancellationToken(canceled: true)) ?? Task.CompletedTask;
+
+    public ValueTask DisposeAsync() => _server?.DisposeAsync() ?? default;
+
+    public void Dispose() => ((IDisposable?)_server)?.Dispose();
+
+    // This server starts before the ports that clients use.
+    private static HealthCheckResult CheckHost(IHostApplicationLifetime lifetime) =>
+        lifetime.ApplicationStopping.IsCancellationRequested ? HealthCheckResult.Unhealthy("The silo is stopping.")
+        : lifetime.ApplicationStarted.IsCancellationRequested ? HealthCheckResult.Healthy("The silo has started.")
+        : HealthCheckResult.Unhealthy("The silo is starting.");
+}

@@ -1,0 +1,66 @@
+using System.Globalization;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.Extensions.Options;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// Shares the process's limit of open files, so that connections cannot take those that the journals need.
+/// </summary>
+/// <param name="Journals">How many journals it keeps.</param>
+internal sealed record OpenFileBudget(long Limit, int Journals, int Replicas)
+{
+    /// <summary>What docs/guides/deployment.md advises.</summary>
+    public const int AdvisedLimit = 65_536;
+
+    private const int RuntimeFiles = 480; // each assembly that is loaded takes two
+    private const int FilesPerJournal = 256 + 32; // RocksDB's tables, its other files, and the segments
+    private const int FilesPerPeer = 10;
+    private const int MinConnections = 16;
+    private const string LimitsFile = "/proc/self/limits";
+    private const string LimitName = "Max open files";
+
+    /// <summary>Lowers a number of connections until it fits, and logs that. Only Linux tells the limit.</summary>
+    /// <param name="wanted">How many connections the settings allow at each address.</param>
+    /// <param name="addresses">At how many addresses without TLS the silo serves its operator.</param>
+    public static int Fit(KestrelServerOptions kestrel, int wanted, int addresses)
+    {
+        if (!File.Exists(LimitsFile) || ParseLimit(File.ReadLines(LimitsFile)) is not { } limit)
+            return wanted;
+        var services = kestrel.ApplicationServices;
+        if (services.GetService<HostSettings>() is { Problems: [_, ..] })
+            return wanted; // the silo will not start, and is about to list all of its problems
+        var cluster = services.GetRequiredService<CurrentEpoch>().Cluster;
+        var hasJournals = services.GetRequiredService<IOptions<PbftOptions>>().Value.HasJournals;
+        var budget = new OpenFileBudget(
+            limit,
+            Journals: hasJournals ? Math.Max(1, cluster.Hosted.Length) : 0,
+            cluster.Options.Cluster.Replicas
+        );
+        var fitted = (int)Math.Min(wanted, budget.ConnectionsAtEach(addresses));
+        if (fitted < wanted)
+            services.GetRequiredService<ILogger<OpenFileBudget>>().FewOpenFiles(limit, fitted, wanted, AdvisedLimit);
+        return fitted;
+    }
+
+    /// <summary>Finds the soft limit, which .NET has raised to the hard one. Null if there is none.</summary>
+    public static long? ParseLimit(IEnumerable<string> lines) =>
+        lines.FirstOrDefault(static line => line.StartsWith(LimitName, StringComparison.Ordinal)) is { } found
+        && long.TryParse(
+            found[LimitName.Length..].TrimStart().Split(' ')[0],
+            CultureInfo.InvariantCulture,
+            out var soft
+        )
+            ? soft
+            : null;
+
+    /// <summary>
+    /// Monitoring gets a quarter of what is left. The operator's addresses, the public one and its handshakes share the
+    /// rest equally.
+    /// </summary>
+    public long ConnectionsAtEach(int addresses)
+    {
+        var left = Limit - RuntimeFiles - (Journals * FilesPerJournal) - (Replicas * FilesPerPeer);
+        return Math.Max(MinConnections, left * 3 / 4 / (Math.Max(1, addresses) + 2));
+    }
+}

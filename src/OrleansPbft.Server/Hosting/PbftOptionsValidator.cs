@@ -1,0 +1,62 @@
+using Microsoft.Extensions.Options;
+using OrleansPbft.Core;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// Finds every problem of the section <c>Pbft</c> at once, so that people need to correct the file only once.
+/// </summary>
+internal sealed class PbftOptionsValidator(AddedServices services) : IValidateOptions<PbftOptions>
+{
+    public ValidateOptionsResult Validate(string? name, PbftOptions options)
+    {
+        var problems = new List<string>(options.ConfigurationProblems);
+        Require(
+            options.Replicas is 1 or (>= 4 and <= ClusterSize.MaxReplicas),
+            $"Replicas ({options.Replicas}) must be 4 to {ClusterSize.MaxReplicas}, or 1 for development."
+        );
+        problems.AddRange(options.Protocol.Problems());
+
+        var chosen = options.Service.Split(',');
+        Require(
+            chosen.All(services.Names.Contains) && chosen.Distinct(StringComparer.Ordinal).Count() == chosen.Length,
+            $"Service ('{options.Service}') must be one of {string.Join(", ", services.Names)}, or several with commas."
+        );
+        Require(
+            !chosen.Contains(ILedger.ServiceName),
+            $"No service may have the ledger's name, {ILedger.ServiceName}."
+        );
+        if (!RoleAuthorityList.TryParse(options.RoleAuthority, out _, out var wrongId))
+            problems.Add($"RoleAuthority must be client ids, separated by commas. {wrongId}");
+        Require(
+            options.ClientTimeout > TimeSpan.Zero && options.ClientTimeout <= TimeSpan.FromHours(1),
+            $"ClientTimeout ({options.ClientTimeout}) must be above 0, and at most 1 h."
+        );
+        Require(options.StateCacheMiB >= 1, $"StateCacheMiB ({options.StateCacheMiB}) must be 1 or more.");
+        problems.AddRange(new SessionKeyOptions { Lifetime = options.SessionKeyLifetime }.Problems());
+        Require(
+            options.Telemetry.SampleRatio is >= 0 and <= 1,
+            $"Telemetry:SampleRatio ({options.Telemetry.SampleRatio}) must be 0 to 1."
+        );
+        ListenUrls.Parse("Monitoring:Urls", options.Monitoring.Urls, MonitoringServer.ExampleUrl, problems);
+        var offset = options.FaultInjection.ClockOffset;
+        Require(
+            FaultInjectionOptions.IsInRange(offset),
+            $"FaultInjection:ClockOffset ({offset}) must be at most one day, ahead or behind."
+        );
+        Require(
+            offset == TimeSpan.Zero || options.FaultInjection.Enabled,
+            $"FaultInjection:ClockOffset ({offset}) needs FaultInjection:Enabled to be true."
+        );
+        problems.AddRange(services.FindProblems());
+        return problems.Count == 0 ? ValidateOptionsResult.Success : ValidateOptionsResult.Fail(problems);
+
+        void Require(bool holds, string sentence)
+        {
+            if (!holds)
+                problems.Add(sentence);
+        }
+    }
+}

@@ -1,0 +1,78 @@
+using Microsoft.Extensions.Options;
+using OrleansPbft.Node;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// Activates this process's replicas and leaders as soon as the silo runs. The cluster is then ready when the host is,
+/// and need not wait for a first request.
+/// </summary>
+/// <remarks>
+/// It depends on the machines, which open their journals. So a problem with a journal stops the start, and does not
+/// appear later in a grain.
+/// </remarks>
+internal sealed class PbftStarter(
+    CurrentEpoch epochs,
+    MachineHosts machines,
+    FinalCheckpoint final,
+    IOptions<PbftOptions> options,
+    IHostEnvironment environment,
+    ILogger<PbftStarter> log
+) : LifecycleService
+{
+    /// <summary>
+    /// How long a primary goes on after it has resigned. It helps to begin the next view, and passes on the requests of
+    /// clients that have yet to hear of it.
+    /// </summary>
+    private static readonly TimeSpan HandoverDelay = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>
+    /// How long a silo stays in its Orleans cluster after it has disconnected its clients. They should reconnect
+    /// before the other silos are busy with its departure.
+    /// </summary>
+    private static readonly TimeSpan DrainDelay = TimeSpan.FromMilliseconds(250);
+
+    public override Task StartingAsync(CancellationToken cancellationToken)
+    {
+        if (!epochs.Cluster.IsLocal)
+            WarmUp.Run();
+        return Task.CompletedTask;
+    }
+
+    /// <summary>Has a primary resign, so that its peers need not find out that it is gone.</summary>
+    public override async Task StoppingAsync(CancellationToken cancellationToken)
+    {
+        if (epochs.Cluster.IsLocal || machines.Own is not { } own || own.Primary != own.Id)
+            return;
+        own.Resign();
+        await Task.Delay(HandoverDelay, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    public override async Task StartAsync(CancellationToken cancellationToken)
+    {
+        await machines.ActivateAsync().WaitAsync(cancellationToken);
+        var cluster = epochs.Cluster;
+        log.ClusterStarted(cluster.Id, cluster.Options.Cluster, cluster.Service, options.Value.HasJournals);
+        var faults = options.Value.FaultInjection;
+        if (faults.Enabled && !environment.IsDevelopment())
+            log.FaultsEnabled();
+        if (faults.ClockOffset != TimeSpan.Zero)
+            log.ClockIsOff(faults.ClockOffset);
+    }
+
+    /// <summary>
+    /// Stops the replicas before Orleans stops. Otherwise they would call grains that are gone, and Orleans would log
+    /// an error for each call.
+    /// </summary>
+    /// <remarks>
+    /// A replica whose disk is full does not stop until there is space. The host then gives up after its shutdown
+    /// time-out, which is not an error.
+    /// </remarks>
+    public override async Task StopAsync(CancellationToken cancellationToken)
+    {
+        if (!epochs.Cluster.Elsewhere.IsEmpty)
+            await Task.Delay(DrainDelay, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await final.SaveAsync(cancellationToken);
+        await machines.StopAsync().WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+}

@@ -1,0 +1,28 @@
+namespace OrleansPbft.Server;
+
+/// <summary>A silo's command line.</summary>
+/// <param name="Folder">The member's folder, from <c>--config</c>; null for a local cluster.</param>
+internal sealed record SiloArguments(string? Folder, string[] Settings)
+{
+    private const string FolderOption = "--config";
+
+    /// <summary>Reads <c>--config FOLDER</c> or <c>--config=FOLDER</c>.</summary>
+    public static SiloArguments Parse(IReadOnlyList<string> arguments, List<string> problems)
+    {
+        var settings = new List<string>();
+        string? folder = null;
+        for (var i = 0; i < arguments.Count; i++)
+        {
+            if (arguments[i].StartsWith(FolderOption + "=", StringComparison.Ordinal))
+                folder = arguments[i][(FolderOption.Length + 1)..];
+            else if (arguments[i] != FolderOption)
+                settings.Add(arguments[i]);
+            else if (i + 1 < arguments.Count && !arguments[i + 1].StartsWith("--", StringComparison.Ordinal))
+                folder = arguments[++i];
+            else
+                problems.Add($"{FolderOption} has no value. Write: --config cluster/replica-2");
+        }
+
+        return new(folder, [.. settings]);
+    }
+}

@@ -1,0 +1,72 @@
+using Microsoft.Extensions.Options;
+using OpenTelemetry.Metrics;
+using OpenTelemetry.Trace;
+using OrleansPbft.Admin;
+using OrleansPbft.Client;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// Exports the traces and metrics of this silo. Each replica is a resource of its own, so that a trace shows which
+/// replica did what.
+/// </summary>
+internal sealed class SiloTelemetry(
+    PbftCluster cluster,
+    TelemetryResource resource,
+    OtlpSettings otlp,
+    IOptions<PbftOptions> options,
+    IConfiguration configuration,
+    IHostEnvironment environment,
+    IServiceProvider services
+) : IHostedService
+{
+    private readonly List<TelemetryExport> _exports = [];
+
+    /// <summary>Adds the exports. They start before all services that are added later, and stop after them.</summary>
+    public static void AddTo(IServiceCollection services, OtlpSettings otlp, TelemetryResource resource)
+    {
+        services.AddSingleton(otlp).AddSingleton(resource).AddHostedService<SiloTelemetry>();
+        if (!otlp.Any || otlp.Problems.Count > 0)
+            return;
+        var telemetry = services.AddOpenTelemetry();
+        telemetry.ExportProcess(otlp, resource);
+        if (otlp.Traces)
+            telemetry.WithTracing(static traces => traces.AddAspNetCoreInstrumentation());
+        if (otlp.Metrics)
+            telemetry.WithMetrics(static metrics => metrics.AddAspNetCoreInstrumentation());
+    }
+
+    public Task StartAsync(CancellationToken cancellationToken)
+    {
+        _exports.Add(new(services));
+        var telemetry = options.Value.Telemetry;
+        var isPrinted = telemetry.Console && environment.IsDevelopment();
+        // Without an export, other listeners in this process choose what to record.
+        if (!otlp.Traces && !isPrinted)
+            return Task.CompletedTask;
+        TraceSampling.Ratio = telemetry.SampleRatio;
+        if (isPrinted)
+            _exports.Add(
+                TelemetryExport.Start(configuration, process =>
+                    process.ExportSpans(PbftTelemetry.Name, resource, byOtlp: false, onConsole: true)
+                )
+            );
+        foreach (var replica in cluster.Hosted.DefaultIfEmpty(new(cluster.Options.Cluster.Replicas)))
+        {
+            _exports.Add(TelemetryExport.Start(configuration, own => own.ExportSpans(
+                        // A later epoch may give a member's replica another id.
+                        cluster.IsLocal
+                            ? PbftTelemetry.SourceOf(replica).Name
+                            : PbftTelemetry.AnyReplica,
+                        resource.OfReplica(replica.Index),
+                        otlp.Traces,
+                        isPrinted
+                    )));
+        }
+
+        return Task.CompletedTask;
+    }
+
+    public Task StopAsync(CancellationToken cancellationToken) =>
+        Task.WhenAll(_exports.Select(static export => Task.Run(export.Dispose, CancellationToken.None)));
+}

@@ -1,0 +1,66 @@
+using Microsoft.Extensions.Options;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Server;
+
+/// <summary>The text that a silo prints when it is ready, with its cluster and all its addresses.</summary>
+internal static class StartupBanner
+{
+    public static string Of(IServiceProvider services, IReadOnlyList<string> addresses)
+    {
+        var cluster = services.GetRequiredService<PbftCluster>();
+        var options = services.GetRequiredService<IOptions<PbftOptions>>().Value;
+        var settings = services.GetRequiredService<HostSettings>();
+        var self = services.GetService<ReplicaLinks>() is null ? null : services.GetRequiredService<ReplicaFolder>();
+        var size = cluster.Options.Cluster;
+        var storage = options.HasJournals
+            ? $"journals in {Path.GetFullPath(options.JournalDirectory)}"
+            : "state in memory only, lost when this process ends";
+        List<string> lines =
+        [
+            $"OrleansPbft {SiloHost.Version}",
+            $"  cluster      {cluster.Id}",
+            $"  replicas     n = {size.Replicas}, f = {size.MaxFaulty}, quorum = {size.Quorum}",
+            $"  service      {cluster.Service}; {storage}",
+        ];
+        if (self is not null)
+            lines.Add($"  member       {self.Member} in epoch {cluster.Info.Epoch}, reached by others at {self.Address}");
+        foreach (var address in addresses)
+        {
+            if (self is not null && address.StartsWith(Uri.UriSchemeHttps, StringComparison.Ordinal))
+            {
+                lines.Add($"  links        {address}  for peers and clients, TLS 1.3");
+                continue;
+            }
+
+            lines.Add($"  dashboard    {address}/");
+            lines.Add($"  HTTP API     {address}/v1/status");
+            lines.Add($"  OpenAPI      {address}{HttpApi.OpenApiPath}");
+            lines.Add($"  health       {ProbesAt(address)}");
+            if (self is null)
+                lines.Add($"  client port  ws://{new Uri(address).Authority}{LinkFrame.ClientPath}");
+        }
+
+        foreach (var address in services.GetServices<IHostedService>().OfType<MonitoringServer>().Single().Urls)
+            lines.Add($"  monitoring   {address}{MonitoringServer.MetricsPath}  {ProbesAt(address)}");
+        if (settings.Http.Token.Length == 0 && settings.Urls.Exists(static url => !url.IsLoopback))
+            lines.Add("  access       to the HTTP API only from this machine, because Pbft:Http:Token is not set");
+
+        // The console tries port 5080 by itself.
+        var where = new Uri(addresses[0]).Port == 5080 ? "" : $" --endpoint {addresses[0]}";
+        var replicated = cluster.Service.Split(',');
+        var example =
+            replicated.Contains(nameof(OrleansPbft.KeyValueStore)) ? "put greeting hello"
+            : replicated.Contains(GrainCall.Service) ? "call"
+            : null;
+        lines.Add(
+            example is null ? "Serving. Ctrl-C stops."
+            : self is null ? $"Serving. Ctrl-C stops. Try: {LaunchCommands.Console} {example}{where}"
+            : $"Serving. Ctrl-C stops. Clients connect to all replicas: {LaunchCommands.Console} --config cluster/client {example}"
+        );
+        return string.Join('\n', lines) + '\n';
+    }
+
+    private static string ProbesAt(string address) => $"{address}{HttpApi.LivePath}  {address}{HttpApi.ReadyPath}";
+}

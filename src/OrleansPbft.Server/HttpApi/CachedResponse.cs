@@ -1,0 +1,34 @@
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// Keeps an answer for a short time, so that many listeners cost no more than one. While the content does not change,
+/// it returns the same array.
+/// </summary>
+internal sealed class CachedResponse(TimeSpan lifetime, TimeProvider time, Func<Task<byte[]>> load) : IDisposable
+{
+    private readonly SemaphoreSlim _lock = new(1, 1);
+    private byte[]? _answer; // guarded by the semaphore, as is _loadedAt
+    private long _loadedAt;
+
+    public async Task<byte[]> ReadAsync()
+    {
+        await _lock.WaitAsync();
+        try
+        {
+            var now = time.GetTimestamp();
+            if (_answer is not null && time.GetElapsedTime(_loadedAt, now) < lifetime)
+                return _answer;
+            var answer = await load();
+            _loadedAt = now;
+            if (_answer is null || !answer.AsSpan().SequenceEqual(_answer))
+                _answer = answer;
+            return _answer;
+        }
+        finally
+        {
+            _lock.Release();
+        }
+    }
+
+    public void Dispose() => _lock.Dispose();
+}

@@ -1,0 +1,190 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using OrleansPbft.Admin;
+using OrleansPbft.Client;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// The members that every answer of the replicated service has: how and where the replicas agreed on it.
+/// </summary>
+internal abstract record Agreed
+{
+    /// <summary>The view that the cluster was in.</summary>
+    public long View { get; set; }
+
+    /// <summary>
+    /// The sequence number at which the operation was executed. For a quorum read: the last one whose effects the
+    /// answer includes.
+    /// </summary>
+    public long Sequence { get; set; }
+
+    /// <summary>The f + 1 or more replicas that gave equal answers.</summary>
+    public int[] Replicas { get; set; } = [];
+
+    /// <summary>How a read was answered: quorum, if q replicas were asked; or ordered, like a write.</summary>
+    public string? Read { get; set; }
+
+    /// <summary>The operation's place in the ledger, if it was ordered and the cluster keeps one.</summary>
+    public long? LedgerIndex { get; set; }
+
+    /// <summary>The text of its receipt, if that was asked for.</summary>
+    public string? Receipt { get; set; }
+
+    /// <summary>Why the receipt that was asked for is missing.</summary>
+    public string? ReceiptProblem { get; set; }
+}
+
+/// <summary>The body of <c>PUT /v1/kv/{key}</c>: either value or valueBase64.</summary>
+internal sealed record PutRequest
+{
+    /// <summary>The value as text, kept as UTF-8; at most 65536 bytes.</summary>
+    public string? Value { get; init; }
+
+    /// <summary>The value as bytes in base64.</summary>
+    public byte[]? ValueBase64 { get; init; }
+
+    /// <summary>Write only if the entry has this version. 0: only if there is no entry.</summary>
+    public long? IfVersion { get; init; }
+}
+
+/// <summary>The body of <c>POST /v1/kv/{key}/increment</c>.</summary>
+internal sealed record IncrementRequest
+{
+    /// <summary>The number to add; 1 by default.</summary>
+    public long? By { get; init; }
+}
+
+/// <summary>An entry was written.</summary>
+internal sealed record EntryWritten : Agreed
+{
+    /// <summary>Its key.</summary>
+    public required string Key { get; init; }
+
+    /// <summary>Its version now.</summary>
+    public required long Version { get; init; }
+}
+
+/// <summary>An entry was read.</summary>
+internal sealed record EntryRead : Agreed
+{
+    /// <summary>Its key.</summary>
+    public required string Key { get; init; }
+
+    /// <summary>Its value as text, if it is UTF-8.</summary>
+    public string? Value { get; init; }
+
+    /// <summary>Its value in base64, if it is not UTF-8.</summary>
+    public ReadOnlyMemory<byte>? ValueBase64 { get; init; }
+
+    /// <summary>Its version.</summary>
+    public required long Version { get; init; }
+}
+
+/// <summary>An entry was deleted.</summary>
+internal sealed record EntryDeleted : Agreed
+{
+    /// <summary>Its key.</summary>
+    public required string Key { get; init; }
+
+    /// <summary>The version that it had.</summary>
+    public required long Version { get; init; }
+}
+
+/// <summary>A number was increased.</summary>
+internal sealed record EntryIncremented : Agreed
+{
+    /// <summary>The entry's key.</summary>
+    public required string Key { get; init; }
+
+    /// <summary>The sum.</summary>
+    public required long Value { get; init; }
+
+    /// <summary>The entry's version now.</summary>
+    public required long Version { get; init; }
+}
+
+/// <summary>One entry of a page.</summary>
+internal sealed record EntryListItem
+{
+    /// <summary>Its key.</summary>
+    public required string Key { get; init; }
+
+    /// <summary>Its value as text, if it is UTF-8.</summary>
+    public string? Value { get; init; }
+
+    /// <summary>Its value in base64, if it is not UTF-8.</summary>
+    public ReadOnlyMemory<byte>? ValueBase64 { get; init; }
+
+    /// <summary>Its version.</summary>
+    public required long Version { get; init; }
+}
+
+/// <summary>A page of entries.</summary>
+internal sealed record EntryList : Agreed
+{
+    /// <summary>The entries, in the order of their keys' bytes.</summary>
+    public required EntryListItem[] Items { get; init; }
+
+    /// <summary>The value of <c>after</c> for the next page; null if there is none.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.Never)]
+    public string? Next { get; init; }
+}
+
+/// <summary>A grain was called.</summary>
+internal sealed record OperationAnswer : Agreed
+{
+    /// <summary>The result of the call, as JSON.</summary>
+    public JsonElement? Answer { get; init; }
+}
+
+/// <summary>The health of the silo.</summary>
+/// <param name="Status">Healthy or Unhealthy.</param>
+/// <param name="Detail">Why.</param>
+internal sealed record HealthDocument(string Status, string Detail);
+
+/// <summary>Fills in the members that every answer has.</summary>
+internal static class AgreedExtensions
+{
+    public static T With<T>(this T document, KeyValueAnswer answer)
+        where T : Agreed
+    {
+        document.View = answer.View.Number;
+        document.Sequence = answer.Sequence.Value;
+        document.Replicas = answer.Replicas.ToIndexes();
+        return document;
+    }
+
+    public static T WithRead<T>(this T document, KeyValueAnswer answer)
+        where T : Agreed
+    {
+        document.Read = answer.Path == AnswerPath.Quorum ? "quorum" : "ordered";
+        return document.With(answer);
+    }
+}
+
+/// <summary>Reads and writes the JSON of these documents.</summary>
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
+    AllowDuplicateProperties = false,
+    UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow,
+    RespectNullableAnnotations = true,
+    RespectRequiredConstructorParameters = true
+)]
+[JsonSerializable(typeof(PutRequest))]
+[JsonSerializable(typeof(IncrementRequest))]
+[JsonSerializable(typeof(EntryWritten))]
+[JsonSerializable(typeof(EntryRead))]
+[JsonSerializable(typeof(EntryDeleted))]
+[JsonSerializable(typeof(EntryIncremented))]
+[JsonSerializable(typeof(EntryList))]
+[JsonSerializable(typeof(OperationAnswer))]
+[JsonSerializable(typeof(HealthDocument))]
+[JsonSerializable(typeof(GrainCall))]
+[JsonSerializable(typeof(GrainContract[]))]
+[JsonSerializable(typeof(GrainOperationTrace[]))]
+[JsonSerializable(typeof(KeyPage))]
+[JsonSerializable(typeof(HistoryList))]
+[JsonSerializable(typeof(Server.LinkStatus[]))]
+internal sealed partial class ApiJson : JsonSerializerContext;

@@ -1,0 +1,202 @@
+using System.Buffers;
+using System.Globalization;
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
+using OrleansPbft.Admin;
+using OrleansPbft.Node;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// Sends events to listeners, as server-sent events. The number of listeners is limited. There are no queues: each
+/// listener's stream reads the history at its own pace. A listener that does not read is disconnected.
+/// </summary>
+internal sealed class EventStreams : IDisposable
+{
+    // The most protocol events that are sent at a time.
+    private const int MaxEventsAtOnce = 256;
+
+    // So status and trace are sent at most four times a second.
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan LiveInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan CommentInterval = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(10);
+
+    private readonly CurrentEpoch _epochs;
+    private readonly TimeProvider _time;
+    private readonly CancellationToken _stopping;
+    private readonly CachedResponse _status;
+    private readonly CachedResponse _live;
+    private readonly CachedResponse _trace; // empty if there is no trace yet
+    private readonly int _maxStreams;
+    private int _streams;
+
+    public EventStreams(
+        CurrentEpoch epochs,
+        ClusterStatus status,
+        HttpOptions http,
+        TimeProvider time,
+        IHostApplicationLifetime lifetime
+    )
+    {
+        _epochs = epochs;
+        _time = time;
+        _stopping = lifetime.ApplicationStopping;
+        _maxStreams = http.MaxEventStreams;
+        _status = new(Interval, time, async () =>
+            Encode(await status.ReadAsync(_stopping), StatusJson.Default.StatusDocument)
+        );
+        _live = new(LiveInterval, time, () =>
+            Task.FromResult(Encode(History.Measure(), TraceJson.Default.LiveDocument))
+        );
+        _trace = new(Interval, time, () =>
+            Task.FromResult(
+                History.FindNewest() is { } newest ? Encode(newest, TraceJson.Default.TraceSummaryDocument) : []
+            )
+        );
+    }
+
+    private ProtocolHistory History => _epochs.Value.History;
+
+    /// <summary>
+    /// Admits a listener, who must call <see cref="Leave"/> at the end. Returns false if there are too many.
+    /// </summary>
+    public bool TryEnter()
+    {
+        if (Interlocked.Increment(ref _streams) <= _maxStreams)
+            return true;
+        Leave();
+        return false;
+    }
+
+    public void Leave() => Interlocked.Decrement(ref _streams);
+
+    /// <summary>Makes the answer for a listener who is not admitted.</summary>
+    public IResult Refuse(HttpResponse response)
+    {
+        response.Headers.RetryAfter = "5";
+        return ProblemMapper.Answer(
+            StatusCodes.Status429TooManyRequests,
+            "busy",
+            $"There are already {_maxStreams} listeners, the most that Pbft:Http:MaxEventStreams allows. Close one, or try again after the time in Retry-After."
+        );
+    }
+
+    /// <summary>Sends events to one listener, until it leaves or stops reading, or the silo or its epoch ends.</summary>
+    /// <param name="after">The number of the last protocol event that it knows.</param>
+    public async Task SendAsync(HttpContext context, long after)
+    {
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(
+            context.RequestAborted,
+            _stopping,
+            _epochs.Value.Ended
+        );
+        // A number from before the silo's restart, so all events are new.
+        var listener = new Listener(after > History.LastEvent ? 0 : after);
+        using var timer = new PeriodicTimer(Interval, _time);
+        try
+        {
+            do
+            {
+                await GatherAsync(listener);
+                if (listener.Text.WrittenCount > 0)
+                    await WriteAsync(context, listener, ending.Token);
+            } while (await timer.WaitForNextTickAsync(ending.Token));
+        }
+        catch (OperationCanceledException)
+        {
+            // The listener left or did not read, or the silo is stopping.
+        }
+        catch (IOException) when (context.RequestAborted.IsCancellationRequested)
+        {
+            // The listener left during a write.
+        }
+    }
+
+    public void Dispose()
+    {
+        _status.Dispose();
+        _live.Dispose();
+        _trace.Dispose();
+    }
+
+    private async Task GatherAsync(Listener listener)
+    {
+        var now = _time.GetTimestamp();
+        var status = await _status.ReadAsync();
+        if (!ReferenceEquals(status, listener.Status))
+            listener.Add("status", listener.Status = status);
+        if (Listener.IsDue(ref listener.LiveAt, now, LiveInterval, _time))
+            listener.Add("live", await _live.ReadAsync());
+        foreach (var what in History.EventsAfter(listener.Last, MaxEventsAtOnce))
+        {
+            listener.Add("protocol", Encode(what, TraceJson.Default.EventDocument), what.Id);
+            listener.Last = what.Id;
+        }
+
+        var trace = await _trace.ReadAsync();
+        if (trace.Length > 0 && !ReferenceEquals(trace, listener.Trace))
+            listener.Add("trace", listener.Trace = trace);
+
+        if (listener.Text.WrittenCount > 0)
+            listener.SentAt = now;
+        else if (Listener.IsDue(ref listener.SentAt, now, CommentInterval, _time))
+            listener.Text.Write(": here\n\n"u8);
+    }
+
+    private static async Task WriteAsync(HttpContext context, Listener listener, CancellationToken ending)
+    {
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(ending);
+        timeout.CancelAfter(WriteTimeout);
+        try
+        {
+            await context.Response.Body.WriteAsync(listener.Text.WrittenMemory, timeout.Token);
+            await context.Response.Body.FlushAsync(timeout.Token);
+            listener.Text.ResetWrittenCount();
+        }
+        catch (OperationCanceledException) when (!ending.IsCancellationRequested)
+        {
+            context.Abort(); // the listener does not read
+            throw;
+        }
+    }
+
+    private static byte[] Encode<T>(T document, JsonTypeInfo<T> type) =>
+        JsonSerializer.SerializeToUtf8Bytes(document, type);
+
+    /// <summary>What one listener has got so far.</summary>
+    private sealed class Listener(long last)
+    {
+        public long Last { get; set; } = last;
+
+        public byte[]? Status { get; set; }
+
+        public byte[]? Trace { get; set; }
+
+        public long LiveAt;
+
+        public long SentAt;
+
+        public ArrayBufferWriter<byte> Text { get; } = new();
+
+        public static bool IsDue(ref long at, long now, TimeSpan interval, TimeProvider time)
+        {
+            if (at != 0 && time.GetElapsedTime(at, now) < interval)
+                return false;
+            at = now;
+            return true;
+        }
+
+        /// <summary>Adds an event. Its JSON has no line ends.</summary>
+        public void Add(string name, byte[] json, long? id = null)
+        {
+            Encoding.UTF8.GetBytes($"event: {name}\n", Text);
+            if (id is { } number)
+                Encoding.UTF8.GetBytes(string.Create(CultureInfo.InvariantCulture, $"id: {number}\n"), Text);
+            Text.Write("data: "u8);
+            Text.Write(json);
+            Text.Write("\n\n"u8);
+        }
+    }
+}

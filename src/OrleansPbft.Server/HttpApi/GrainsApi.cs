@@ -1,0 +1,175 @@
+using System.Net.ServerSentEvents;
+using System.Runtime.CompilerServices;
+using System.Text.Json;
+using Microsoft.AspNetCore.Http.HttpResults;
+using OrleansPbft.Client;
+using OrleansPbft.ReplicatedGrains;
+
+namespace OrleansPbft.Server;
+
+/// <summary><c>/v1/grains</c>: calls replicated grains, and shows their keys, states, events and calls.</summary>
+internal static class GrainsApi
+{
+    public static void MapGrainsApi(this IEndpointRouteBuilder endpoints)
+    {
+        var grains = endpoints
+            .MapGroup("/v1/grains")
+            .WithTags("Replicated grains")
+            .RequireRateLimiting(HttpApi.OperationsPolicy);
+        ReceiptFilter
+            .AddTo(grains.MapPost("", CallAsync))
+            .Produces<OperationAnswer>()
+            .ProducesOrderingProblems()
+            .WithSummary(
+                "Calls a replicated grain. With an id, the call can be repeated within a day, and returns the first result."
+            );
+        grains
+            .MapGet("", static (GrainClasses classes) => TypedResults.Ok(classes.Contracts))
+            .Produces<GrainContract[]>()
+            .WithSummary("Lists the types of replicated grains of this silo, and their methods.");
+
+        var data = endpoints.MapGroup("/v1/grains").WithTags("Replicated grains").AddEndpointFilter(RequireGrainsAsync);
+        data.MapGet("/calls", static (GrainMonitor monitor, long? sequence) =>
+                TypedResults.Ok(Array.FindAll(monitor.Operations, one => sequence is null || one.Sequence == sequence))
+            )
+            .WithSummary(
+                $"The last {GrainMonitor.Kept} ordered operations at this silo, newest first, with their nested calls, steps and errors."
+            );
+        data.MapGet("/{grain}/keys", static (HttpContext http, string grain, string? after, int limit = 100) =>
+                Inspect(http, GrainCall.ListKeys(grain, after, limit))
+            )
+            .Produces<KeyPage>()
+            .WithSummary("A page of the keys of a grain type, as this silo's replica has them.");
+        data.MapGet("/{grain}/state", static (HttpContext http, string grain, string key) =>
+                Inspect(http, GrainCall.GetState(grain, key))
+            )
+            .WithSummary(
+                "The fields and states of a grain, as this silo's replica has them; null if it does not exist."
+            );
+        data.MapGet("/{grain}/events", WatchAsync)
+            .Produces<string>(contentType: "text/event-stream")
+            .WithSummary(
+                "The events of a grain type or of one grain as server-sent events, each confirmed by f + 1 replicas."
+            )
+            .WithDescription(
+                "The silo reads them with its own key, so the class must allow that with [AllowRead]. after or the header Last-Event-ID is the position to resume after. "
+                    + "A failure in the stream is an event of the type 'failure', after which the stream ends."
+            );
+    }
+
+    private static JsonHttpResult<JsonElement> Inspect(HttpContext http, GrainCall call)
+    {
+        try
+        {
+            return TypedResults.Json(http.RequestServices.GetRequiredService<GrainMonitor>().Inspect(call));
+        }
+        catch (OperationRejectedException refusal)
+        {
+            throw new BadHttpRequestException(GrainClient.SplitDetails(refusal.Message).Message, refusal);
+        }
+    }
+
+    private static async Task<IResult> WatchAsync(
+        HttpContext http,
+        IHostApplicationLifetime lifetime,
+        string grain,
+        string? key,
+        string? after
+    )
+    {
+        after = http.Request.Headers["Last-Event-ID"].FirstOrDefault() ?? after;
+        EventPosition? position =
+            after is null ? null
+            : EventPosition.TryParse(after, out var parsed) ? parsed
+            : throw new BadHttpRequestException("after must be the position of an event, such as 128.3.0.");
+        var client = http.RequestServices.GetRequiredService<GrainClient>();
+        // So that a refusal has a status of its own, after which a browser does not connect again.
+        if (
+            await client.ReadAsync<EventPage>(GrainCall.ReadEvents(grain, key, position), http.RequestAborted) is
+            { IsExpired: true } expired
+        )
+            return ProblemMapper.Answer(
+                StatusCodes.Status410Gone,
+                "events-expired",
+                new PbftEventsExpiredException(grain, expired.Position).Message
+            );
+        return TypedResults.ServerSentEvents(StreamAsync(client, grain, key, position, lifetime.ApplicationStopping));
+    }
+
+    private static async IAsyncEnumerable<SseItem<string>> StreamAsync(
+        GrainClient client,
+        string grain,
+        string? key,
+        EventPosition? after,
+        [EnumeratorCancellation] CancellationToken stop
+    )
+    {
+        await using var pages = client.WatchAsync(grain, key, after, stop).GetAsyncEnumerator(stop);
+        for (var isFirst = true; ; isFirst = false)
+        {
+            var next = pages.MoveNextAsync().AsTask();
+            await ((Task)next).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (next.Exception?.InnerException is PbftException failure)
+                yield return new(failure.Message, "failure");
+            if (next.IsCanceled || next.Exception?.InnerException is PbftException || !await next)
+                yield break;
+            var page = pages.Current;
+            foreach (var published in page.Events)
+                yield return new(JsonSerializer.Serialize(published, GrainClient.Json))
+                {
+                    EventId = $"{after = published.Position}",
+                };
+            // The events of other grains move the position, too.
+            if (isFirst || page.Position != after)
+                yield return new($"{page.Position}", "position") { EventId = $"{after = page.Position}" };
+        }
+    }
+
+    private static ValueTask<object?> RequireGrainsAsync(
+        EndpointFilterInvocationContext invocation,
+        EndpointFilterDelegate next
+    ) =>
+        invocation.HttpContext.RequestServices.GetRequiredService<PbftCluster>().Replicates(GrainCall.Service)
+            ? next(invocation)
+            : new(
+                ProblemMapper.Answer(
+                    StatusCodes.Status404NotFound,
+                    "other-service",
+                    "This cluster has no replicated grains. See docs/guides/grains.md."
+                )
+            );
+
+    private static async Task<IResult> CallAsync(
+        GrainCall call,
+        GrainClasses classes,
+        HttpContext http,
+        PbftCluster cluster,
+        CancellationToken cancelled
+    )
+    {
+        var grain = classes.Find(call.Grain)
+            ?? throw new BadHttpRequestException($"There is no grain '{call.Grain}' here. GET /v1/grains lists all.");
+        var method = grain.Find(call.Call)?.Method
+            ?? throw new BadHttpRequestException(
+                $"The grain {call.Grain} has no method '{call.Call}'. GET /v1/grains lists all."
+            );
+        if (OrderingProblems.FindTooLarge(call.Encode().Length, cluster) is { } tooLarge)
+            return tooLarge;
+        // Only now, because it needs a cluster with grains.
+        var signer = http.RequestServices.GetRequiredService<GrainClient>().Client;
+        var answer = await new GrainClient(ReceiptFilter.Track(http, signer)).AskAsync(
+            call,
+            method.IsReadOnly,
+            cancelled
+        );
+        return TypedResults.Ok(
+            new OperationAnswer
+            {
+                Answer = answer.Value,
+                View = answer.View.Number,
+                Sequence = answer.Sequence.Value,
+                Replicas = answer.Replicas.ToIndexes(),
+            }
+        );
+    }
+}

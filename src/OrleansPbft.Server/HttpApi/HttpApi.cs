@@ -1,0 +1,171 @@
+using System.Text.Json.Serialization;
+using Microsoft.AspNetCore.Http.Features;
+using Microsoft.AspNetCore.Http.Metadata;
+using Microsoft.AspNetCore.RateLimiting;
+using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
+using OrleansPbft.Admin;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// Adds the HTTP API to the host, with JSON, problem details for every error (RFC 9457), OpenAPI and health checks.
+/// </summary>
+internal static class HttpApi
+{
+    public const string OpenApiPath = "/openapi/v1.json";
+    public const string LivePath = "/health/live";
+    public const string ReadyPath = "/health/ready";
+
+    /// <summary>The rate-limiting policy for everything that submits operations.</summary>
+    public const string OperationsPolicy = "operations";
+
+    /// <summary>
+    /// The longest refused body that the server still reads to its end. A longer one closes the connection.
+    /// </summary>
+    private const long MaxDiscardedBytes = 16 << 20;
+
+    /// <summary>
+    /// How much the server reads ahead on a connection. Strangers can fill this on every connection, so it is small,
+    /// but the longest header must fit.
+    /// </summary>
+    private const int MaxReadAheadBytes = 64 << 10;
+
+    private static readonly TimeSpan HeadersTimeout = TimeSpan.FromSeconds(10);
+
+    public static void AddHttpApi(this WebApplicationBuilder builder, HttpOptions http, bool isFederation)
+    {
+        var services = builder.Services;
+        // A federation sets up each endpoint itself.
+        builder.LimitConnections(http, onAllEndpoints: !isFederation);
+        services.ConfigureHttpJsonOptions(static json =>
+        {
+            json.SerializerOptions.TypeInfoResolverChain.Insert(0, ApiJson.Default);
+            json.SerializerOptions.TypeInfoResolverChain.Insert(1, StatusJson.Default);
+            json.SerializerOptions.TypeInfoResolverChain.Insert(2, FaultJson.Default);
+            json.SerializerOptions.TypeInfoResolverChain.Insert(3, TraceJson.Default);
+            json.SerializerOptions.DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull;
+            // A misspelt ifVersion must not be ignored.
+            json.SerializerOptions.UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow;
+            json.SerializerOptions.AllowDuplicateProperties = false;
+            json.SerializerOptions.NumberHandling = JsonNumberHandling.Strict;
+            json.SerializerOptions.RespectNullableAnnotations = true;
+            json.SerializerOptions.RespectRequiredConstructorParameters = true;
+        });
+        // So that the answer has the reason.
+        services.Configure<RouteHandlerOptions>(static routes => routes.ThrowOnBadRequest = true);
+        services.AddProblemDetails(static problems => problems.CustomizeProblemDetails = ProblemMapper.Complete);
+        services.AddExceptionHandler<ProblemMapper>();
+        services.AddOpenApi("v1", static openApi => openApi.AddDocumentTransformer(
+                static (document, _, _) =>
+                {
+                    document.Info.Title = "OrleansPbft";
+                    document.Info.Version = SiloHost.Version;
+                    document.Info.Description =
+                        "A replicated service that stays correct even if f of n = 3f + 1 replicas are faulty. Every answer names the replicas that agreed on it.";
+                    return Task.CompletedTask;
+                }
+            ));
+        services.AddHealthChecks().AddPbft();
+        services.AddRateLimiter(limiter => Limit(limiter, http));
+        services.AddSingleton<ClusterStatus>();
+        services.AddTransient<OtherSilos>();
+        services.AddTransient<ReplicaFaults>();
+        services.AddSingleton<EventStreams>();
+    }
+
+    public static void MapHttpApi(this WebApplication app)
+    {
+        app.UseExceptionHandler();
+        app.UseStatusCodePages();
+        app.Use(RefuseTooLargeAsync);
+        app.UseRateLimiter();
+        app.MapOpenApi("/openapi/{documentName}.json");
+        app.MapHealthApi();
+        var api = app.MapGroup("").WithMetadata(new BodyLimit(app.Services.GetRequiredService<CurrentEpoch>()));
+        api.MapClusterApi();
+        api.MapMembersApi();
+        api.MapFaultApi();
+        api.MapTracesApi();
+        api.MapEventsApi();
+        api.MapLiveApi();
+        api.MapKeyValueApi();
+        api.MapGrainsApi();
+        api.MapLedgerApi();
+    }
+
+    /// <summary>Limits what the connections of strangers can cost a server.</summary>
+    public static void LimitConnections(this WebApplicationBuilder builder, HttpOptions http, bool onAllEndpoints)
+    {
+        builder.WebHost.ConfigureKestrel(kestrel =>
+        {
+            kestrel.AddServerHeader = false;
+            if (onAllEndpoints)
+            {
+                var addresses = builder.Configuration[WebHostDefaults.ServerUrlsKey]?.Split(';').Length ?? 1;
+                var maxConnections = OpenFileBudget.Fit(kestrel, http.MaxConnections, addresses);
+                kestrel.ConfigureEndpointDefaults(endpoint => endpoint.UsePbftPlaces(maxConnections));
+            }
+
+            kestrel.Limits.RequestHeadersTimeout = HeadersTimeout;
+            kestrel.Limits.KeepAliveTimeout = http.KeepAliveTimeout;
+        });
+        builder.Services.Configure<SocketTransportOptions>(static sockets =>
+            sockets.MaxReadBufferSize = MaxReadAheadBytes
+        );
+    }
+
+    /// <summary>
+    /// The longest body for a request of this size. Base64 makes it a third longer, and JSON escapes even more.
+    /// </summary>
+    internal static long MaxBodyBytes(int maxRequestBytes) => (2L * maxRequestBytes) + (64 << 10);
+
+    /// <summary>Refuses a body whose declared length is too large, but lets the server read it to its end.</summary>
+    /// <remarks>
+    /// Otherwise the server would close the connection while the caller is still sending, and the caller might never
+    /// see the answer.
+    /// </remarks>
+    private static Task RefuseTooLargeAsync(HttpContext context, RequestDelegate next)
+    {
+        var limit = context.Features.Get<IHttpMaxRequestBodySizeFeature>();
+        if (
+            limit?.MaxRequestBodySize is not { } most
+            || context.Request.ContentLength is not { } length
+            || length <= most
+        )
+            return next(context);
+        if (length <= MaxDiscardedBytes && !limit.IsReadOnly)
+            limit.MaxRequestBodySize = MaxDiscardedBytes;
+        return ProblemMapper.WriteAsync(
+            context,
+            StatusCodes.Status413PayloadTooLarge,
+            "too-large",
+            ProblemMapper.TooLarge
+        );
+    }
+
+    private static void Limit(RateLimiterOptions limiter, HttpOptions http)
+    {
+        limiter.RejectionStatusCode = StatusCodes.Status429TooManyRequests;
+        limiter.OnRejected = (rejected, _) =>
+        {
+            rejected.HttpContext.Response.Headers.RetryAfter = "1";
+            return new(
+                ProblemMapper.WriteAsync(
+                    rejected.HttpContext,
+                    StatusCodes.Status429TooManyRequests,
+                    "busy",
+                    $"This silo has {http.MaxOperationsInFlight} operations under way, which is the limit (Pbft:Http:MaxOperationsInFlight). Nothing was sent. Try again after the time in Retry-After."
+                )
+            );
+        };
+        limiter.AddConcurrencyLimiter(OperationsPolicy, operations =>
+            operations.PermitLimit = http.MaxOperationsInFlight
+        );
+    }
+
+    /// <summary>Follows <c>MaxRequestBytes</c>, which an epoch may raise.</summary>
+    private sealed class BodyLimit(CurrentEpoch epochs) : IRequestSizeLimitMetadata
+    {
+        public long? MaxRequestBodySize => MaxBodyBytes(epochs.Cluster.Options.MaxRequestBytes);
+    }
+}

@@ -1,0 +1,90 @@
+using System.Text;
+using System.Text.Unicode;
+using Microsoft.AspNetCore.Http.Features;
+
+namespace OrleansPbft.Server;
+
+/// <summary>Reads the key of an entry from the request's path as it was sent.</summary>
+/// <remarks>
+/// The framework decodes the path, but leaves <c>%2F</c> and everything that is not UTF-8 encoded. So different keys
+/// would look the same.
+/// </remarks>
+internal static class KeyInPath
+{
+    private const string Prefix = "/v1/kv/";
+
+    /// <summary>Reads the key.</summary>
+    /// <param name="routed">
+    /// The key as the framework decoded it, for servers that do not keep the original path.
+    /// </param>
+    /// <exception cref="BadHttpRequestException">The key is not percent-encoded UTF-8.</exception>
+    public static string Read(HttpContext context, string routed)
+    {
+        var target = context.Features.Get<IHttpRequestFeature>()?.RawTarget;
+        return string.IsNullOrEmpty(target) ? routed : Decode(target);
+    }
+
+    /// <summary>Reads the key in a request's target, such as <c>/v1/kv/a%2Fb/increment?x=1</c>.</summary>
+    internal static string Decode(string target)
+    {
+        var start = target.IndexOf(Prefix, StringComparison.OrdinalIgnoreCase);
+        if (start < 0)
+            throw new BadHttpRequestException(
+                $"The path must be {Prefix} and the key, without any escapes before the key."
+            );
+        if (HasDotSegments(target))
+            throw new BadHttpRequestException(
+                "The path has a segment '.' or '..'. For a key of that name use the console or KeyValueClient."
+            );
+        var encoded = target.AsSpan(start + Prefix.Length);
+        var end = encoded.IndexOfAny("/?#");
+        if (end >= 0)
+            encoded = encoded[..end];
+
+        var bytes = new byte[Encoding.UTF8.GetMaxByteCount(encoded.Length)];
+        var length = 0;
+        for (var i = 0; i < encoded.Length; i++)
+        {
+            if (encoded[i] != '%')
+            {
+                length += Encoding.UTF8.GetBytes(encoded.Slice(i, 1), bytes.AsSpan(length));
+                continue;
+            }
+
+            var digits = encoded[(i + 1)..];
+            if (digits.Length < 2 || !char.IsAsciiHexDigit(digits[0]) || !char.IsAsciiHexDigit(digits[1]))
+            {
+                throw new BadHttpRequestException(
+                    "The key has a '%' that two hexadecimal digits do not follow. Write a percent sign as %25."
+                );
+            }
+
+            bytes[length++] = Convert.FromHexString(digits[..2])[0];
+            i += 2;
+        }
+
+        var key = bytes.AsSpan(0, length);
+        return Utf8.IsValid(key)
+            ? Encoding.UTF8.GetString(key)
+            : throw new BadHttpRequestException("The key is not UTF-8.");
+    }
+
+    /// <summary>
+    /// True if the path has a segment <c>.</c> or <c>..</c>. A proxy in front of the silo could take that for another
+    /// path.
+    /// </summary>
+    private static bool HasDotSegments(string target)
+    {
+        var path = target.AsSpan();
+        var end = path.IndexOfAny('?', '#');
+        if (end >= 0)
+            path = path[..end];
+        foreach (var range in path.Split('/'))
+        {
+            if (path[range].ToString().Replace("%2e", ".", StringComparison.OrdinalIgnoreCase) is "." or "..")
+                return true;
+        }
+
+        return false;
+    }
+}

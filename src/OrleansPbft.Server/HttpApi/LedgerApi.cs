@@ -1,0 +1,112 @@
+using System.ComponentModel;
+using Microsoft.AspNetCore.Http.HttpResults;
+using OrleansPbft.Admin;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Server;
+
+/// <summary><c>/v1/receipts</c> and <c>/v1/history</c>. The operator may read all that this silo's replica has.</summary>
+internal static class LedgerApi
+{
+    private const int MaxHistoryEntries = 1000;
+
+    public static void MapLedgerApi(this IEndpointRouteBuilder endpoints)
+    {
+        var ledger = endpoints
+            .MapGroup("/v1")
+            .WithTags("Ledger")
+            .RequireRateLimiting(HttpApi.OperationsPolicy)
+            .AddEndpointFilter(
+                static (invocation, next) =>
+                    RefuseWithoutLedger(invocation.HttpContext) is { } refusal ? new(refusal) : next(invocation)
+            );
+        ledger
+            .MapGet("/receipts/{index:long:min(0)}", GetReceiptAsync)
+            .Produces<string>(contentType: "text/plain")
+            .ProducesOrderingProblems()
+            .WithSummary(
+                "The receipt of the operation with this ledgerIndex: a C2SP tlog-proof that a quorum has signed."
+            );
+        ledger
+            .MapGet("/history", GetHistoryAsync)
+            .ProducesProblem(StatusCodes.Status400BadRequest)
+            .WithSummary("The calls that changed a key or a grain, newest first, as this silo's replica has them.");
+    }
+
+    /// <summary>The answer of a cluster that keeps no ledger; null if it keeps one.</summary>
+    public static IResult? RefuseWithoutLedger(HttpContext http) =>
+        http.RequestServices.GetRequiredService<PbftCluster>().Info.HasLedger
+            ? null
+            : ProblemMapper.Answer(StatusCodes.Status404NotFound, "no-ledger", LedgerClient.NoLedger);
+
+    private static async Task<ContentHttpResult> GetReceiptAsync(
+        long index,
+        OrderingClients clients,
+        HttpContext http,
+        CancellationToken cancelled
+    )
+    {
+        var receipt = await clients.Next().GetReceiptAsync(index, cancelled);
+        if (receipt.Body.IsEmpty)
+            receipt = receipt.WithBody((await OwnLedger(http).ReadEntriesAsync([index], cancelled))[0].Body);
+        return TypedResults.Text(receipt.ToString(), "text/plain; charset=utf-8");
+    }
+
+    private static async Task<Ok<HistoryList>> GetHistoryAsync(
+        HttpContext http,
+        [Description("The key of an entry of the key-value store, or of a grain.")] string key,
+        [Description("The grain's name, such as Account. Without it, the key is one of the store.")] string? grain,
+        CancellationToken cancelled,
+        [Description("Only entries with a lower index. This is next of the previous page.")]
+            long before = long.MaxValue,
+        [Description("The most entries to list: 1 to 1000.")] int limit = 20
+    )
+    {
+        if (limit is < 1 or > MaxHistoryEntries)
+            throw new BadHttpRequestException($"The limit is {limit}; 1 to {MaxHistoryEntries} is allowed.");
+        var history = grain is null
+            ? OwnLedger(http).GetKeyHistoryAsync(key, before, cancelled)
+            : OwnLedger(http).GetGrainHistoryAsync(grain, key, before, cancelled);
+        return TypedResults.Ok(HistoryList.Of(await history.Take(limit + 1).ToArrayAsync(cancelled), limit));
+    }
+
+    private static LedgerClient OwnLedger(HttpContext http) =>
+        new(new OwnReplica(http.RequestServices.GetRequiredService<MachineHosts>()));
+
+    /// <summary>Asks only the most advanced replica of this silo, as its operator.</summary>
+    private sealed class OwnReplica(MachineHosts machines) : IPbftClient
+    {
+        public IPbftClient For(string service) => this;
+
+        public Task<BundleOutcome> SubmitAsync(
+            IReadOnlyList<ReadOnlyMemory<byte>> operations,
+            CancellationToken cancellationToken
+        ) => throw new NotSupportedException("One replica can only be read.");
+
+        public async Task<BundleOutcome> QueryAsync(
+            IReadOnlyList<ReadOnlyMemory<byte>> operations,
+            CancellationToken cancellationToken
+        )
+        {
+            await Task.Yield(); // the replica's lock is not fair, and a history may take many reads
+            cancellationToken.ThrowIfCancellationRequested();
+            return new([.. operations.Select(Inspect)], default, default, default);
+        }
+
+        private OperationResult Inspect(ReadOnlyMemory<byte> operation)
+        {
+            try
+            {
+                return new(
+                    OperationStatus.Done,
+                    machines.TryInspect((LedgerService ledger) => ledger.Inspect(operation.Span))
+                        ?? throw new OperationRejectedException("This silo runs no replica now. Ask another member.")
+                );
+            }
+            catch (OperationRejectedException refusal)
+            {
+                throw new BadHttpRequestException(refusal.Message, refusal);
+            }
+        }
+    }
+}

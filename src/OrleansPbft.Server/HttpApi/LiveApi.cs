@@ -1,0 +1,30 @@
+using OrleansPbft.Admin;
+using OrleansPbft.Node;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// <c>/v1/live</c> and <c>/v1/journal</c>: how fast the cluster is now, and the journals of this silo.
+/// </summary>
+internal static class LiveApi
+{
+    public static void MapLiveApi(this IEndpointRouteBuilder endpoints)
+    {
+        var group = endpoints.MapGroup("").WithTags("What happened");
+        group
+            .MapGet(LiveDocument.Path, Measure)
+            .Produces<LiveDocument>()
+            .ProducesProblem(StatusCodes.Status404NotFound)
+            .WithSummary(
+                "The operations executed in a second, the durations of requests and phases, and their history over the last two minutes."
+            );
+        group
+            .MapGet(JournalListDocument.Path, static (ClusterJournals journals) => TypedResults.Ok(journals.Describe()))
+            .WithSummary(
+                "The size of the journals of this silo's replicas, and how long their flushes take. The list is empty if no journals are kept."
+            );
+    }
+
+    private static IResult Measure(ProtocolHistory history) =>
+        TracesApi.RefuseWithoutRecorder(history) ?? TypedResults.Ok(history.Measure());
+}

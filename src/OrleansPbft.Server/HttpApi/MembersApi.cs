@@ -1,0 +1,112 @@
+using Microsoft.AspNetCore.Http.HttpResults;
+using Microsoft.AspNetCore.Mvc;
+using OrleansPbft.Client;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Server;
+
+/// <summary><c>/v1/members</c>, <c>/v1/epochs</c> and <c>/v1/backup</c>: what only a cluster of several processes has.</summary>
+internal static class MembersApi
+{
+    public static void MapMembersApi(this IEndpointRouteBuilder endpoints)
+    {
+        var group = endpoints.MapGroup("").WithTags("Members").AddEndpointFilter(RequireMembersAsync);
+        group
+            .MapGet(MembersDocument.Path, Describe)
+            .Produces<MembersDocument>()
+            .WithSummary("The members, the open proposals and the past epochs, as this silo knows them.");
+        group
+            .MapGet(ClusterFile.EpochsPath, static (PbftCluster cluster, long from = 0) =>
+                TypedResults.Bytes(cluster.EncodeEpochs(from), "application/json")
+            )
+            .AllowAnonymous()
+            .WithSummary(
+                $"The certificates of up to {ClusterFile.PageSize} epochs, beginning with 'from'. They prove themselves, so anybody may ask."
+            );
+        group
+            .MapPost(MemberPaths.VotingKey, PrepareVotingKey)
+            .WithSummary(
+                "Makes the key that is to follow the voting key with the fingerprint 'replaces'. The member's administrator has it installed."
+            );
+        group
+            .MapPost(MemberPaths.Backup, BackUpAsync)
+            .WithSummary(
+                $"The certified state, as a file. With 'allowStale' also one that is behind the cluster. The header {MemberPaths.MissingHeader} says by how many batches."
+            );
+    }
+
+    private static ValueTask<object?> RequireMembersAsync(
+        EndpointFilterInvocationContext invocation,
+        EndpointFilterDelegate next
+    ) =>
+        invocation.HttpContext.RequestServices.GetRequiredService<PbftCluster>().IsLocal
+            ? new(
+                ProblemMapper.Answer(
+                    StatusCodes.Status404NotFound,
+                    "local-cluster",
+                    "A local cluster has no members and no epochs. To back it up, stop it and copy its JournalDirectory."
+                )
+            )
+            : next(invocation);
+
+    private static JsonHttpResult<MembersDocument> Describe(PbftCluster cluster, [FromServices] MemberAgent? agent) =>
+        TypedResults.Json(
+            MembersDocument.Of(cluster.Configuration!, agent!.Proposals, cluster.File) with
+            {
+                Self = agent.Member,
+                Inactive = cluster.Inactive,
+            },
+            MembersJson.Default.MembersDocument
+        );
+
+    private static IResult PrepareVotingKey([FromServices] MemberHost? host, string replaces) =>
+        host!.PrepareVotingKey(replaces) is { } next
+            ? TypedResults.Json(next, EpochJson.Default.ProvenKey)
+            : ProblemMapper.Answer(
+                StatusCodes.Status409Conflict,
+                "other-key",
+                $"This silo does not have the voting key {replaces}. It is behind, or of another member or cluster. If the journal is lost, run 'members declare-lost'."
+            );
+
+    private static async Task<IResult> BackUpAsync(
+        [FromServices] BackupSource? backups,
+        HttpContext http,
+        bool allowStale = false
+    )
+    {
+        if (await backups!.TakeAsync(http.RequestAborted) is not var (pieces, lease, missing))
+        {
+            return ProblemMapper.Answer(
+                StatusCodes.Status409Conflict,
+                "no-state",
+                "This silo has no certified state: its replica is behind or does not run, or the cluster has reached no checkpoint. Ask another member."
+            );
+        }
+
+        http.Response.RegisterForDispose(lease);
+        if (missing != 0 && !allowStale)
+        {
+            return ProblemMapper.Answer(
+                StatusCodes.Status409Conflict,
+                "stale-backup",
+                $"This silo's newest certified state is that at {lease.State.Sequence}, of {lease.State.Header.Timestamp.ToDateTimeOffset():u}. "
+                    + (
+                        missing is null
+                            ? "The cluster does not answer, so nothing shows what that lacks. "
+                            : $"It lacks the cluster's last {missing} batches. "
+                    )
+                    + "'pbft doctor' says why. Ask another member, or take it anyway with 'pbft backup --allow-stale'."
+            );
+        }
+
+        http.Response.Headers[MemberPaths.MissingHeader] = missing is null ? "unknown" : $"{missing}";
+        return TypedResults.Stream(
+            async stream =>
+            {
+                if (!await backups.TryWriteAsync(pieces, stream, http.RequestAborted))
+                    http.Abort(); // so that nobody takes the part for the whole
+            },
+            "application/octet-stream"
+        );
+    }
+}

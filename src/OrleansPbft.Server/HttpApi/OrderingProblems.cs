@@ -1,0 +1,29 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Server;
+
+/// <summary>The errors that all endpoints with an ordered operation share.</summary>
+internal static class OrderingProblems
+{
+    /// <summary>Documents the errors that every ordered operation can have.</summary>
+    public static RouteHandlerBuilder ProducesOrderingProblems(this RouteHandlerBuilder route) =>
+        route
+            .ProducesProblem(StatusCodes.Status400BadRequest)
+            .ProducesProblem(StatusCodes.Status413PayloadTooLarge)
+            .ProducesProblem(StatusCodes.Status422UnprocessableEntity)
+            .ProducesProblem(StatusCodes.Status429TooManyRequests)
+            .ProducesProblem(StatusCodes.Status503ServiceUnavailable);
+
+    /// <summary>Makes the answer for an operation that is too large for a request; null if it fits.</summary>
+    public static IResult? FindTooLarge(int operationBytes, PbftCluster cluster)
+    {
+        var bytes = MessageEncoding.RequestEnvelopeBytes(1, operationBytes);
+        return bytes <= cluster.Options.MaxRequestBytes
+            ? null
+            : ProblemMapper.Answer(
+                StatusCodes.Status413PayloadTooLarge,
+                "too-large",
+                $"The operation makes a request of {bytes} bytes, but this cluster allows {cluster.Options.MaxRequestBytes} (MaxRequestBytes)."
+            );
+    }
+}

@@ -1,0 +1,180 @@
+using System.Globalization;
+using System.Text.Json;
+using Microsoft.AspNetCore.Diagnostics;
+using Microsoft.AspNetCore.Mvc;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// Turns exceptions and errors into problem details (RFC 9457). Only this class maps them to status codes.
+/// </summary>
+/// <remarks>
+/// The member <c>code</c> is for programs. <c>mayHaveExecuted</c> says whether the operation may have been executed in
+/// spite of the error.
+/// </remarks>
+internal sealed class ProblemMapper : IExceptionHandler
+{
+    public async ValueTask<bool> TryHandleAsync(
+        HttpContext context,
+        Exception exception,
+        CancellationToken cancellationToken
+    )
+    {
+        switch (exception)
+        {
+            case BadHttpRequestException { StatusCode: StatusCodes.Status413PayloadTooLarge }:
+                await WriteAsync(context, StatusCodes.Status413PayloadTooLarge, "too-large", TooLarge);
+                return true;
+            case BadHttpRequestException malformed:
+                await WriteAsync(context, malformed.StatusCode, "malformed", DescribeMalformed(malformed));
+                return true;
+            case PbftException failure:
+                if (failure is PbftBusyException busy)
+                    context.Response.Headers.RetryAfter = SecondsOf(busy.RetryAfter);
+                await WriteAsync(
+                    context,
+                    StatusOf(failure),
+                    failure.Code,
+                    failure.Message,
+                    failure.MayHaveExecuted,
+                    (failure as PbftOperationException)?.Details
+                );
+                return true;
+            case OrleansException or TimeoutException:
+                var detail =
+                    $"The silo of the replica {(exception is TimeoutException ? "does not answer" : "cannot be reached")}. It may be stopping, or gone.";
+                await WriteAsync(
+                    context,
+                    StatusCodes.Status503ServiceUnavailable,
+                    "unavailable",
+                    detail,
+                    mayHaveExecuted: true
+                );
+                return true;
+            default:
+                return false; // a defect of the silo, which is logged and answered with 500
+        }
+    }
+
+    public static async Task WriteAsync(
+        HttpContext context,
+        int status,
+        string code,
+        string detail,
+        bool? mayHaveExecuted = null,
+        ExceptionDetails? thrown = null
+    )
+    {
+        var problem = Describe(status, code, detail, mayHaveExecuted);
+        if (thrown is not null)
+            (problem.Extensions["exception"], problem.Extensions["fields"]) = (thrown.ClassName, thrown.Fields);
+        context.Response.StatusCode = status;
+        await context
+            .RequestServices.GetRequiredService<IProblemDetailsService>()
+            .TryWriteAsync(new() { HttpContext = context, ProblemDetails = problem });
+    }
+
+    public static IResult Answer(
+        int status,
+        string code,
+        string detail,
+        params ReadOnlySpan<KeyValuePair<string, object?>> more
+    )
+    {
+        var problem = Describe(status, code, detail, mayHaveExecuted: null);
+        foreach (var (name, value) in more)
+            problem.Extensions[name] = value;
+        return TypedResults.Problem(problem);
+    }
+
+    private static ProblemDetails Describe(int status, string code, string detail, bool? mayHaveExecuted)
+    {
+        var problem = new ProblemDetails
+        {
+            Status = status,
+            Detail = detail,
+            Extensions = { ["code"] = code },
+        };
+        if (mayHaveExecuted is { } may)
+            problem.Extensions["mayHaveExecuted"] = may;
+        return problem;
+    }
+
+    /// <summary>Gives a code and a sentence to problems that the framework found by itself, and adds the receipt.</summary>
+    public static void Complete(ProblemDetailsContext context)
+    {
+        var problem = context.ProblemDetails;
+        var (code, detail) = problem.Status switch
+        {
+            StatusCodes.Status404NotFound => (
+                "not-found",
+                $"There is nothing at this path. {HttpApi.OpenApiPath} lists all paths."
+            ),
+            StatusCodes.Status405MethodNotAllowed => (
+                "malformed",
+                $"This path does not allow this method. {HttpApi.OpenApiPath} lists all methods."
+            ),
+            StatusCodes.Status413PayloadTooLarge => ("too-large", TooLarge),
+            StatusCodes.Status415UnsupportedMediaType => (
+                "malformed",
+                "The body must be JSON. Send it with Content-Type: application/json."
+            ),
+            StatusCodes.Status500InternalServerError => (
+                "failure",
+                "The silo failed, and its log says why. It is unknown whether an operation was executed."
+            ),
+            _ => ("failure", null),
+        };
+        problem.Detail ??= detail;
+        problem.Extensions.TryAdd("code", code);
+        if (context.HttpContext.Features.Get<ReceiptFilter>() is not { LedgerIndex: { } index } ordered)
+            return;
+        problem.Extensions["ledgerIndex"] = index;
+        if ((ordered.Receipt ?? ordered.ReceiptProblem) is { } text)
+            problem.Extensions[ordered.Receipt is null ? "receiptProblem" : "receipt"] = text;
+    }
+
+    /// <summary>The error for a body that is too large.</summary>
+    public const string TooLarge = "The body is larger than this cluster's MaxRequestBytes allows.";
+
+    // The framework's message names the parameter. The JSON reader's message says where in the body the problem is, but
+    // also names .NET types, which mean nothing to the caller.
+    private static string DescribeMalformed(BadHttpRequestException malformed)
+    {
+        if (malformed.InnerException is not JsonException json)
+            return malformed.Message;
+        var place = json.Path is null
+            ? ""
+            : $" at {json.Path}, line {json.LineNumber + 1}, byte {json.BytePositionInLine}";
+        return $"The body is not the JSON expected here{place}: {DescribeReason(json.Message)}";
+    }
+
+    private static string DescribeReason(string message)
+    {
+        if (message.StartsWith("The JSON value could not be converted", StringComparison.Ordinal))
+            return "the value has the wrong type.";
+        foreach (
+            var end in (ReadOnlySpan<string>)[" Path: $", " to any .NET member", " encountered during deserialization"]
+        )
+        {
+            var index = message.IndexOf(end, StringComparison.Ordinal);
+            if (index >= 0)
+                return message[..index].TrimEnd('.') + ".";
+        }
+
+        return message;
+    }
+
+    private static int StatusOf(PbftException failure) =>
+        failure switch
+        {
+            PbftOperationException { Status: OperationStatus.Rejected } => StatusCodes.Status400BadRequest,
+            PbftOperationException => StatusCodes.Status422UnprocessableEntity,
+            PbftBusyException => StatusCodes.Status429TooManyRequests,
+            _ => StatusCodes.Status503ServiceUnavailable,
+        };
+
+    private static string SecondsOf(TimeSpan wait) =>
+        Math.Max(1, (long)Math.Ceiling(wait.TotalSeconds)).ToString(CultureInfo.InvariantCulture);
+}

@@ -1,0 +1,94 @@
+using Microsoft.OpenApi;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// Adds <c>ledgerIndex</c> to the answer of an ordered operation, and with <c>?receipt=true</c> its receipt. A refusal
+/// gets both too. One object is a feature of one request.
+/// </summary>
+internal sealed class ReceiptFilter(bool isWanted)
+{
+    public const string Parameter = "receipt";
+
+    private readonly bool _isWanted = isWanted;
+    private ReceiptClient? _client;
+
+    public long? LedgerIndex => _client?.LedgerIndex;
+
+    public string? Receipt { get; private set; }
+
+    /// <summary>Why the receipt is missing. That is no failure of the operation.</summary>
+    public string? ReceiptProblem { get; private set; }
+
+    /// <summary>Adds the filter to endpoints, whose handlers then use <see cref="Track"/>.</summary>
+    public static TBuilder AddTo<TBuilder>(TBuilder endpoints)
+        where TBuilder : IEndpointConventionBuilder =>
+        endpoints
+            .AddEndpointFilter(InvokeAsync)
+            .AddOpenApiOperationTransformer(
+                static (operation, _, _) =>
+                {
+                    (operation.Parameters ??= []).Add(
+                        new OpenApiParameter
+                        {
+                            Name = Parameter,
+                            In = ParameterLocation.Query,
+                            Description = "true: add a receipt to the answer. A read is then ordered.",
+                            Schema = new OpenApiSchema { Type = JsonSchemaType.Boolean },
+                        }
+                    );
+                    return Task.CompletedTask;
+                }
+            );
+
+    /// <summary>Returns the client through which a request must make its operation.</summary>
+    public static IPbftClient Track(HttpContext http, IPbftClient client)
+    {
+        var filter = http.Features.Get<ReceiptFilter>()!;
+        return filter._client = new(client, ordersReads: filter._isWanted);
+    }
+
+    private static async ValueTask<object?> InvokeAsync(
+        EndpointFilterInvocationContext invocation,
+        EndpointFilterDelegate next
+    )
+    {
+        var (http, isWanted) = (invocation.HttpContext, false);
+        if (http.Request.Query.TryGetValue(Parameter, out var text) && !bool.TryParse(text, out isWanted))
+            throw new BadHttpRequestException($"{Parameter} must be true or false.");
+        if (isWanted && LedgerApi.RefuseWithoutLedger(http) is { } refusal)
+            return refusal;
+        var filter = new ReceiptFilter(isWanted);
+        http.Features.Set(filter);
+        object? result;
+        try
+        {
+            result = await next(invocation);
+        }
+        finally
+        {
+            await filter.FetchAsync(http.RequestAborted);
+        }
+
+        if (result is IValueHttpResult { Value: Agreed answer })
+            (answer.LedgerIndex, answer.Receipt, answer.ReceiptProblem) = (
+                filter.LedgerIndex,
+                filter.Receipt,
+                filter.ReceiptProblem
+            );
+        return result;
+    }
+
+    private async Task FetchAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            if (_isWanted && LedgerIndex is not null)
+                Receipt = (await _client!.GetReceiptAsync(cancellationToken)).ToString();
+        }
+        catch (PbftNoReceiptException failure)
+        {
+            ReceiptProblem = $"{failure.Message} To get it: GET /v1/receipts/{LedgerIndex}";
+        }
+    }
+}

@@ -1,0 +1,74 @@
+using Microsoft.Extensions.Options;
+using OrleansPbft.Admin;
+using OrleansPbft.Node;
+
+namespace OrleansPbft.Server;
+
+/// <summary>Injects faults into the replicas of this silo, and reads them.</summary>
+internal sealed class ReplicaFaults(
+    PbftCluster cluster,
+    IGrainFactory grains,
+    IOptions<PbftOptions> options,
+    TimeProvider time
+)
+{
+    private static readonly TimeSpan AnswerTimeout = TimeSpan.FromSeconds(2);
+
+    public bool IsEnabled => options.Value.FaultInjection.Enabled;
+
+    /// <summary>Makes the answer for a replica that this silo does not have; null if it has it.</summary>
+    public IResult? FindMissing(int id) => ClusterApi.FindMissing(id, cluster);
+
+    public Task<FaultDocument[]> ReadAsync(CancellationToken cancellationToken) =>
+        Task.WhenAll(
+            cluster.Callable.Select(async id =>
+            {
+                var answer = await grains.AskAsync<FaultDocument>(
+                    cluster,
+                    id,
+                    async replica => await replica.GetFault(),
+                    AnswerTimeout,
+                    time,
+                    cancellationToken
+                );
+                return answer ?? FaultDocument.None(id.Index);
+            })
+        );
+
+    public Task<FaultDocument> ReadAsync(int id, CancellationToken cancellationToken) =>
+        grains
+            .GetGrain<IReplicaGrain>(cluster.GrainKeyOf(new(id)))
+            .GetFault()
+            .WaitAsync(AnswerTimeout, time, cancellationToken);
+
+    public async Task<FaultAnswer> SetAsync(int id, Fault? fault, CancellationToken cancellationToken)
+    {
+        await grains
+            .GetGrain<IReplicaGrain>(cluster.GrainKeyOf(new(id)))
+            .SetFault(fault?.ToString())
+            .WaitAsync(AnswerTimeout, time, cancellationToken);
+        var replicas = await ReadAsync(cancellationToken);
+        var (faulty, tolerated, warning) = Summarize(replicas);
+        return new()
+        {
+            Replica = id,
+            Mode = replicas.Single(replica => replica.Replica == id).Mode,
+            Faulty = faulty,
+            Tolerated = tolerated,
+            Warning = warning,
+        };
+    }
+
+    /// <summary>Counts the faulty replicas, and warns if they are more than the cluster tolerates.</summary>
+    public (int Faulty, int Tolerated, string? Warning) Summarize(FaultDocument[] replicas)
+    {
+        var faulty = replicas.Count(static replica => replica.Mode is not null);
+        var size = cluster.Options.Cluster;
+        var warning =
+            faulty <= size.MaxFaulty
+                ? null
+                : $"{faulty} replicas are faulty, and n = {size.Replicas} tolerates {size.MaxFaulty}. The cluster may stop or give wrong answers. "
+                    + $"Heal {faulty - size.MaxFaulty} or more.";
+        return (faulty, size.MaxFaulty, warning);
+    }
+}

@@ -1,0 +1,129 @@
+using System.Collections.Immutable;
+using System.Security.Cryptography;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
+using OrleansPbft.Storage;
+
+namespace OrleansPbft.Server;
+
+/// <summary>The keys of a local cluster with journals. The first start makes them, and later ones read them.</summary>
+internal static class LocalKeys
+{
+    private const string Folder = "keys";
+    private const string RoleAuthorityFile = "role-authority.txt";
+
+    /// <summary>Reads the keys of n replicas, or makes them if there are none.</summary>
+    /// <exception cref="JournalMismatchException">
+    /// The keys belong to a cluster of another size or role authority, or are missing although there are journals.
+    /// </exception>
+    /// <exception cref="JournalAccessException">
+    /// A key cannot be read or written, its file holds no key, or others than its owner can open it.
+    /// </exception>
+    public static ImmutableArray<KeyPair> LoadOrCreate(
+        string journalDirectory,
+        int replicas,
+        ImmutableArray<ClientId> roleAuthority
+    )
+    {
+        try
+        {
+            return LoadOrCreateAll(journalDirectory, replicas, roleAuthority);
+        }
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or CryptographicException)
+        {
+            throw new JournalAccessException(journalDirectory, failure);
+        }
+    }
+
+    /// <summary>
+    /// Reads the key of the silo's own client, or makes it. The keys of the replicas must be there already.
+    /// </summary>
+    public static KeyPair LoadOrCreateClient(string journalDirectory) =>
+        KeyFile.LoadOrCreate(Path.Combine(journalDirectory, Folder, "client.pem"));
+
+    private static ImmutableArray<KeyPair> LoadOrCreateAll(
+        string journalDirectory,
+        int replicas,
+        ImmutableArray<ClientId> roleAuthority
+    )
+    {
+        var folder = Path.Combine(journalDirectory, Folder);
+        if (!Directory.Exists(folder))
+        {
+            if (Enumerable.Range(0, replicas).Any(replica => HasJournal(journalDirectory, replica)))
+            {
+                throw new JournalMismatchException(
+                    $"{journalDirectory} has journals, but their keys in {folder} are missing. Put that folder back. Nothing was changed."
+                );
+            }
+
+            Create(folder, replicas, roleAuthority);
+        }
+
+        var found = Directory.GetFiles(folder, "replica-*.pem").Length;
+        if (found != replicas)
+        {
+            throw new JournalMismatchException(
+                $"{folder} has the keys of {found} replicas, but Replicas is {replicas}. The size of a cluster cannot change. Set Replicas back, or give a new cluster "
+                    + "another JournalDirectory."
+            );
+        }
+
+        RequireRoleAuthority(folder, roleAuthority);
+        return [.. Enumerable.Range(0, replicas).Select(i => KeyFile.Load(PathOf(folder, i)))];
+    }
+
+    /// <summary>
+    /// Refuses another role authority than that of the first start. The journals would refuse it too, but they know
+    /// only the cluster's id. They could not tell somebody who has lost the authority's key which value to set.
+    /// </summary>
+    private static void RequireRoleAuthority(string folder, ImmutableArray<ClientId> roleAuthority)
+    {
+        var path = Path.Combine(folder, RoleAuthorityFile);
+        var original = File.Exists(path) ? File.ReadAllText(path).Trim() : "";
+        if (RoleAuthorityList.Matches(original, roleAuthority))
+            return;
+        throw new JournalMismatchException(
+            $"The cluster in {Path.GetDirectoryName(folder)} was founded with RoleAuthority '{original}', but Pbft:RoleAuthority is now '{RoleAuthorityList.Format(roleAuthority.AsSpan())}'. "
+                + "It cannot change. Set it back, or give a new cluster another JournalDirectory. Nothing was changed."
+        );
+    }
+
+    private static void SaveRoleAuthority(string folder, ImmutableArray<ClientId> roleAuthority)
+    {
+        var path = Path.Combine(folder, RoleAuthorityFile);
+        File.WriteAllText(path, RoleAuthorityList.Format(roleAuthority.AsSpan()) + "\n");
+        using var file = File.OpenHandle(path, access: FileAccess.Write);
+        FileSync.Flush(file, path);
+    }
+
+    private static bool HasJournal(string journalDirectory, int replica)
+    {
+        var path = ConfigFolder.JournalOf(journalDirectory, replica);
+        return Directory.Exists(path) && Directory.EnumerateFiles(path, "*.segment").Any();
+    }
+
+    /// <summary>Makes all keys or none. The folder gets its name only when it is complete.</summary>
+    private static void Create(string folder, int replicas, ImmutableArray<ClientId> roleAuthority)
+    {
+        var unfinished = folder + ".new";
+        if (Directory.Exists(unfinished))
+            Directory.Delete(unfinished, recursive: true);
+        Directory.CreateDirectory(unfinished);
+        for (var i = 0; i < replicas; i++)
+        {
+            using var key = KeyPair.Create();
+            KeyFile.Save(PathOf(unfinished, i), key);
+        }
+
+        if (!roleAuthority.IsEmpty)
+            SaveRoleAuthority(unfinished, roleAuthority);
+        for (var i = 0; i < replicas; i++)
+            new BootstrapMarker(ConfigFolder.JournalOf(Path.GetDirectoryName(folder)!, i)).Create();
+        new DirectoryStorage(unfinished).FlushDirectory(); // the keys must be on disk before any journal is
+        Directory.Move(unfinished, folder);
+        new DirectoryStorage(Path.GetDirectoryName(folder)!).FlushDirectory();
+    }
+
+    private static string PathOf(string folder, int replica) => Path.Combine(folder, $"replica-{replica}.pem");
+}

@@ -1,0 +1,48 @@
+namespace OrleansPbft.Server;
+
+/// <summary>The section <c>Pbft:Http</c>: limits and access for the silo's port and its HTTP API.</summary>
+internal sealed class HttpOptions
+{
+    public const string Section = "Http";
+
+    /// <summary>The most connections at each address of the silo. One more evicts an idle one.</summary>
+    public int MaxConnections { get; set; } = 2048;
+
+    /// <summary>The most operations that the HTTP API has under way. One more is answered with 429.</summary>
+    public int MaxOperationsInFlight { get; set; } = 512;
+
+    /// <summary>How long a connection may be open without a request.</summary>
+    public TimeSpan KeepAliveTimeout { get; set; } = TimeSpan.FromMinutes(1);
+
+    /// <summary>The most listeners to <c>/v1/events</c> at a time. One more is answered with 429.</summary>
+    public int MaxEventStreams { get; set; } = 16;
+
+    /// <summary>
+    /// The bearer token that all callers of the HTTP API must send. If it is empty, only programs on the silo's machine
+    /// are served.
+    /// </summary>
+    public string Token { get; set; } = "";
+
+    /// <summary>The host names beside <c>localhost</c> that requests with the token may use, with ';'.</summary>
+    public string Hosts { get; set; } = "";
+
+    internal string[] HostNames =>
+        Hosts.Split(';', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
+
+    public IEnumerable<string> Problems()
+    {
+        if (MaxConnections is < 16 or > 65_536)
+            yield return $"Http:MaxConnections ({MaxConnections}) must be 16 to 65536.";
+        if (MaxOperationsInFlight is < 1 or > 65_536)
+            yield return $"Http:MaxOperationsInFlight ({MaxOperationsInFlight}) must be 1 to 65536.";
+        if (MaxEventStreams is < 1 or > 1024)
+            yield return $"Http:MaxEventStreams ({MaxEventStreams}) must be 1 to 1024.";
+        if (KeepAliveTimeout <= TimeSpan.Zero || KeepAliveTimeout > TimeSpan.FromHours(1))
+            yield return $"Http:KeepAliveTimeout ({KeepAliveTimeout}) must be above 0, and at most 1 h.";
+        // The message never quotes the token.
+        if (Token.Length is (> 0 and < 16) or > 256 || Token.Any(static letter => letter is <= ' ' or > '~'))
+            yield return "Http:Token must be 16 to 256 visible ASCII characters without spaces. To make one: openssl rand -hex 24";
+        foreach (var host in HostNames.Where(static host => Uri.CheckHostName(host) == UriHostNameType.Unknown))
+            yield return $"Http:Hosts ('{host}') must be host names without ports, separated by ';'.";
+    }
+}

@@ -1,0 +1,167 @@
+using Microsoft.Extensions.Options;
+using OrleansPbft.Core;
+using OrleansPbft.Server;
+
+namespace OrleansPbft;
+
+/// <summary>
+/// The section <c>Pbft</c> of the configuration. The settings of the protocol must be the same for all replicas.
+/// </summary>
+/// <remarks>Times are written as <c>hours:minutes:seconds</c>, as in <c>00:00:00.250</c>.</remarks>
+public sealed class PbftOptions
+{
+    /// <summary>The section's name.</summary>
+    internal const string Section = "Pbft";
+
+    /// <summary>The parts of the section that <see cref="HostSettings"/> and the console read.</summary>
+    internal static readonly string[] ForeignSections = ["Client", "Http", "Links", "Silos"];
+
+    /// <summary>n, the number of replicas.</summary>
+    /// <value>
+    /// 4 by default, the smallest cluster that survives one Byzantine replica. 4 to 64, or 1 for development.
+    /// </value>
+    public int Replicas { get; set; } = 4;
+
+    /// <summary>The name of the service to replicate.</summary>
+    /// <value>By default all that were added with <c>AddService</c>, or else <c>KeyValueStore</c>.</value>
+    public string Service { get; set; } = "";
+
+    /// <summary>
+    /// The ids of the clients that alone may give clients names and roles, separated by commas. It is part of a
+    /// local cluster's id, so it cannot change there after the first start.
+    /// </summary>
+    /// <value>
+    /// Empty by default, so nobody can have roles. An id has 32 hexadecimal digits, as in
+    /// <c>KeyFile.LoadOrCreate("admin.pem").ClientId.ToString()</c>. A replica with a folder gets it from the cluster
+    /// file.
+    /// </value>
+    public string RoleAuthority { get; set; } = "";
+
+    /// <summary>How long a session key is used for MACs before a new one replaces it.</summary>
+    /// <value>1 h by default; 1 s to 7 days. Each replica may have its own.</value>
+    public TimeSpan SessionKeyLifetime { get; set; } = TimeSpan.FromHours(1);
+
+    /// <summary>
+    /// The settings of the protocol itself. The configuration names them without this word, as in
+    /// <c>Pbft:CheckpointInterval</c>.
+    /// </summary>
+    /// <value>The defaults of <see cref="ProtocolOptions"/>. <see cref="Replicas"/> overrides its size.</value>
+    public ProtocolOptions Protocol { get; set; } = new() { Cluster = new(4) };
+
+    /// <summary>How long client grains, and with them the HTTP API, wait for f + 1 equal replies.</summary>
+    /// <value>10 s by default; above 0, at most 1 h.</value>
+    public TimeSpan ClientTimeout { get; set; } = TimeSpan.FromSeconds(10);
+
+    /// <summary>
+    /// The directory of the journals, with which a restart of any or all replicas loses nothing. It is made if it does
+    /// not exist.
+    /// </summary>
+    /// <value>
+    /// For a local cluster: relative to the working directory. Empty by default, and then each start makes a new
+    /// cluster. For a member: relative to its folder, and <c>journal</c> by default.
+    /// </value>
+    public string JournalDirectory { get; set; } = "";
+
+    /// <summary>
+    /// About how many MiB of its state each replica keeps in memory, if it is durable. Half of it is for what has changed
+    /// since the last checkpoint. Replicas may differ in this.
+    /// </summary>
+    /// <value>96 by default; 1 or more.</value>
+    public int StateCacheMiB { get; set; } = (int)(PageStore.DefaultBytes >> 20);
+
+    /// <summary>Traces and metrics.</summary>
+    public TelemetryOptions Telemetry { get; set; } = new();
+
+    /// <summary>The address for probes and for Prometheus.</summary>
+    public MonitoringOptions Monitoring { get; set; } = new();
+
+    /// <summary>Fault injection, for tests and demonstrations.</summary>
+    public FaultInjectionOptions FaultInjection { get; set; } = new();
+
+    /// <summary>The problems that were found while the configuration was read.</summary>
+    internal List<string> ConfigurationProblems { get; } = [];
+
+    internal bool HasJournals => !string.IsNullOrWhiteSpace(JournalDirectory);
+
+    /// <summary>Makes the exception with which a silo refuses its configuration.</summary>
+    internal static OptionsValidationException Invalid(IEnumerable<string> problems) =>
+        new(Section, typeof(PbftOptions), problems);
+
+    /// <summary>Reads the section, and keeps its problems for the validator.</summary>
+    internal void Bind(IConfiguration configuration, IHostEnvironment environment)
+    {
+        FaultInjection.Enabled = environment.IsDevelopment();
+        StrictConfiguration.Bind(configuration.GetSection(Section), this, ConfigurationProblems, ForeignSections);
+    }
+
+    /// <summary>The settings of the protocol, for a local cluster of <see cref="Replicas"/>.</summary>
+    /// <exception cref="ArgumentOutOfRangeException">A cluster cannot have that many replicas.</exception>
+    /// <remarks>
+    /// One machine handles all n² messages of each retransmission here. If that takes longer than the interval, nothing
+    /// else is ever done. So in a large cluster, the intervals are at least their defaults times (n / 16)².
+    /// </remarks>
+    internal ProtocolOptions ToProtocolOptions()
+    {
+        var options = Protocol with { Cluster = new(Replicas) };
+        var factor = Math.Pow(Replicas / 16.0, 2);
+        if (factor <= 1)
+            return options;
+        var defaults = new PbftOptions().Protocol;
+        return options with
+        {
+            StatusInterval = AtLeast(options.StatusInterval, defaults.StatusInterval * factor),
+            HeartbeatInterval = AtLeast(options.HeartbeatInterval, defaults.HeartbeatInterval * factor),
+        };
+
+        static TimeSpan AtLeast(TimeSpan interval, TimeSpan least) => interval > least ? interval : least;
+    }
+}
+
+/// <summary>The section <c>Pbft:Telemetry</c>.</summary>
+public sealed class TelemetryOptions
+{
+    /// <summary>
+    /// Whether finished spans are written to the console. This works only in the Development environment.
+    /// </summary>
+    /// <value>False by default.</value>
+    public bool Console { get; set; }
+
+    /// <summary>The share of requests to trace, among those that come without a trace of their own.</summary>
+    /// <value>0.01 by default, which is 1 %. From 0 (none) to 1 (all).</value>
+    public double SampleRatio { get; set; } = 0.01;
+
+    /// <summary>
+    /// Whether replicas record what they receive, do and send. The diagrams of <c>/v1/traces</c>, the events and the
+    /// rates of the HTTP API need it.
+    /// </summary>
+    /// <value>True by default. It takes about 1 MB for each replica at n = 4, and 3 MB at n = 64.</value>
+    public bool Recorder { get; set; } = true;
+}
+
+/// <summary>The section <c>Pbft:Monitoring</c>.</summary>
+public sealed class MonitoringOptions
+{
+    /// <summary>
+    /// Where the silo serves <c>/health/live</c>, <c>/health/ready</c> and <c>/metrics</c> to anybody, and nothing else.
+    /// </summary>
+    /// <value>Empty by default, for nowhere. An address such as http://0.0.0.0:9464, or several with ';'.</value>
+    public string Urls { get; set; } = "";
+}
+
+/// <summary>The section <c>Pbft:FaultInjection</c>.</summary>
+public sealed class FaultInjectionOptions
+{
+    /// <summary>The error when someone asks for a fault but fault injection is off.</summary>
+    internal const string Disabled =
+        "Fault injection is disabled. Set Pbft:FaultInjection:Enabled to true, or run in the Development environment, and start the silo again.";
+
+    /// <summary>Whether faults can be injected into replicas while they run.</summary>
+    /// <value>True by default in the Development environment, false in every other.</value>
+    public bool Enabled { get; set; }
+
+    /// <summary>How far this silo's clock is set ahead of the machine's. A negative offset puts it behind.</summary>
+    /// <value>0 by default; at most one day, ahead or behind. Needs <see cref="Enabled"/>.</value>
+    public TimeSpan ClockOffset { get; set; }
+
+    internal static bool IsInRange(TimeSpan clockOffset) => Math.Abs(clockOffset.TotalDays) <= 1;
+}

@@ -1,0 +1,123 @@
+using System.ComponentModel;
+using System.Globalization;
+using System.Reflection;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// Reads a section of the configuration into options, and reports every unknown key and every value of the wrong type.
+/// </summary>
+/// <remarks>The binder of .NET ignores a misspelt key, and stops at the first value that it cannot read.</remarks>
+internal static class StrictConfiguration
+{
+    /// <summary>
+    /// Sets the properties of <paramref name="target"/> that the section names. The others keep their values.
+    /// </summary>
+    /// <param name="target">Options with public properties. One that is itself an object has its own section.</param>
+    /// <param name="foreignSections">Sections under this one that other classes read.</param>
+    public static void Bind(
+        IConfigurationSection section,
+        object target,
+        ICollection<string> problems,
+        params ReadOnlySpan<string> foreignSections
+    )
+    {
+        foreach (var child in section.GetChildren())
+        {
+            if (foreignSections.Contains(child.Key, StringComparer.OrdinalIgnoreCase))
+                continue;
+            var (owner, property) = SettingsOf(target)
+                .FirstOrDefault(setting =>
+                    string.Equals(setting.Property.Name, child.Key, StringComparison.OrdinalIgnoreCase)
+                );
+            if (property is null)
+            {
+                problems.Add($"{child.Path} is not a setting. {Suggest(target, child.Key)}");
+            }
+            else if (IsSection(property.PropertyType))
+            {
+                if (child.Value is { Length: > 0 })
+                    problems.Add($"{child.Path} is a section, not a value.");
+                Bind(child, property.GetValue(owner)!, problems);
+            }
+            else
+            {
+                SetValue(child, owner, property, problems);
+            }
+        }
+    }
+
+    /// <summary>Lists the keys that <see cref="Bind"/> accepts, such as <c>Telemetry:Console</c>.</summary>
+    public static IEnumerable<string> KeysOf(object target) =>
+        SettingsOf(target)
+            .SelectMany(static one =>
+                IsSection(one.Property.PropertyType)
+                    ? KeysOf(one.Property.GetValue(one.Owner)!).Select(key => $"{one.Property.Name}:{key}")
+                    : [one.Property.Name]
+            );
+
+    /// <summary>Lists the properties that a section can name.</summary>
+    /// <remarks>
+    /// The options of the protocol have no section of their own. Their settings stand beside those of the host, except
+    /// for the size of the cluster, which the host sets.
+    /// </remarks>
+    private static IEnumerable<(object Owner, PropertyInfo Property)> SettingsOf(object target) =>
+        target
+            .GetType()
+            .GetProperties(BindingFlags.Public | BindingFlags.Instance)
+            .Where(static property => property.PropertyType != typeof(ClusterSize))
+            .SelectMany(property =>
+                property.PropertyType == typeof(ProtocolOptions)
+                    ? SettingsOf(property.GetValue(target)!)
+                    : [(target, property)]
+            );
+
+    private static bool IsSection(Type type) => type.IsClass && type != typeof(string);
+
+    private static void SetValue(
+        IConfigurationSection child,
+        object target,
+        PropertyInfo property,
+        ICollection<string> problems
+    )
+    {
+        if (child.Value is not { } text)
+        {
+            problems.Add($"{child.Path} must be {Describe(property.PropertyType)}, not a section.");
+            return;
+        }
+
+        try
+        {
+            property.SetValue(
+                target,
+                TypeDescriptor
+                    .GetConverter(property.PropertyType)
+                    .ConvertFromString(null, CultureInfo.InvariantCulture, text)
+            );
+        }
+        catch (Exception refusal)
+            when (refusal is ArgumentException or FormatException or OverflowException or NotSupportedException)
+        {
+            // Type converters have no Try method, and each type throws another of these.
+            problems.Add($"{child.Path} ('{text}') must be {Describe(property.PropertyType)}.");
+        }
+    }
+
+    private static string Describe(Type type) =>
+        type == typeof(int) ? "a whole number"
+        : type == typeof(double) ? "a number"
+        : type == typeof(bool) ? "true or false"
+        : type == typeof(TimeSpan) ? "a time as hours:minutes:seconds"
+        : "a string";
+
+    private static string Suggest(object target, string key)
+    {
+        var near = KeysOf(target)
+            .FirstOrDefault(name =>
+                name.StartsWith(key, StringComparison.OrdinalIgnoreCase)
+                || key.StartsWith(name, StringComparison.OrdinalIgnoreCase)
+            );
+        return near is null ? "Remove it, or look up its name in docs/reference/options.md." : $"Did you mean {near}?";
+    }
+}

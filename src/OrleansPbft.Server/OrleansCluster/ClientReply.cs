@@ -1,0 +1,25 @@
+namespace OrleansPbft.Server;
+
+/// <summary>An authenticated reply on its way to the silo where the client listens.</summary>
+[GenerateSerializer]
+[Immutable]
+[Alias("OrleansPbft.ClientReply")]
+internal readonly struct ClientReply
+{
+    /// <summary>The client's id.</summary>
+    [Id(0)]
+    public UInt128 Client { get; init; }
+
+    /// <summary>The reply. Its origin is the replica that answers.</summary>
+    [Id(1)]
+    public Envelope Envelope { get; init; }
+}
+
+/// <summary>
+/// Stands in a replica's silo for a client that listens at another one. Two for the same client and silo are equal.
+/// </summary>
+internal sealed record RemoteListener(ClientId Client, BatchingSender<ClientReply> Silo) : IReplySink
+{
+    public void Send(ReplicaId from, in Envelope envelope) =>
+        Silo.Add(new() { Client = Client.Value, Envelope = envelope });
+}

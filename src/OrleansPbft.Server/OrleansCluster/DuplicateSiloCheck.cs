@@ -1,0 +1,68 @@
+using System.Net.Sockets;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// Before the silo joins an Orleans cluster of several, makes sure that its replica does not run elsewhere. Two
+/// processes with one key could contradict each other, and Orleans would take the first one for dead.
+/// </summary>
+internal sealed class DuplicateSiloCheck(
+    PbftCluster cluster,
+    ReplicaFolder folder,
+    TimeProvider time,
+    IServiceProvider services
+) : LifecycleService
+{
+    // How long after its last heartbeat a dead silo may still be one that was paused, and will continue.
+    private static readonly TimeSpan MaxPaused = TimeSpan.FromMinutes(1);
+
+    public override async Task StartingAsync(CancellationToken cancellationToken)
+    {
+        if (cluster.Elsewhere.IsEmpty || services.GetService<IMembershipTable>() is not { } table)
+            return;
+        var name = ReplicaPlacement.NameOf(folder.Member, cluster.Id);
+        var silos = await ReadAsync(table, cancellationToken);
+
+        // An address may have been used by several silos, one after another. Only the last one can answer there.
+        var latest = silos
+            .GroupBy(static silo => silo.SiloAddress.Endpoint)
+            .Select(static silos => silos.MaxBy(static silo => silo.SiloAddress.Generation)!);
+        foreach (var silo in latest)
+        {
+            var isOfReplica = silo.SiloName.StartsWith(ReplicaPlacement.NameStart, StringComparison.Ordinal);
+            var isOfOtherCluster =
+                isOfReplica
+                && silo.Status == SiloStatus.Active
+                && !silo.SiloName.EndsWith(name[^9..], StringComparison.Ordinal);
+            var isGone = silo.Status == SiloStatus.Dead && time.GetUtcNow().UtcDateTime - silo.IAmAliveTime > MaxPaused;
+            if (
+                isGone
+                || (!isOfOtherCluster && silo.SiloName != name)
+                || await PrimaryMonitor.DialAsync(silo.SiloAddress.Endpoint, cancellationToken) != SocketError.Success
+            )
+                continue;
+            throw new CannotJoinException(
+                isOfOtherCluster
+                    ? $"The silo at {silo.SiloAddress.Endpoint} has another cluster file than this one. Start all silos from folders that were made together."
+                    : $"The silo of {folder.Member} seems to run already: something answers at {silo.SiloAddress.Endpoint}, where it ran last. Two processes with one key could "
+                        + "contradict each other. Stop that one first, or give this one the folder of another member. If it is another program, stop it, or wait for a minute."
+            );
+        }
+    }
+
+    private static async Task<MembershipEntry[]> ReadAsync(IMembershipTable table, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await table.InitializeMembershipTableAsync(tryInitTableVersion: true, cancellationToken);
+            return [.. (await table.ReadAllAsync(cancellationToken)).Members.Select(static member => member.Item1)];
+        }
+        catch (Exception failure) // the store of whichever clustering the application uses
+        {
+            throw new CannotJoinException(
+                $"The list of this cluster's silos cannot be read: {failure.Message}",
+                failure
+            );
+        }
+    }
+}

@@ -1,0 +1,101 @@
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.AspNetCore.Connections;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// In an Orleans cluster of several silos, tells this silo's replica when the primary's process is gone. Orleans itself
+/// needs many seconds to say so.
+/// </summary>
+/// <remarks>
+/// A connection does not say which silo is at its other end. So whenever one ends, the primary is called. If it does
+/// not answer at once, its silo is dialled. A silo that runs logs a warning for that.
+/// </remarks>
+internal sealed class PrimaryMonitor(CurrentEpoch epochs, IServiceProvider services, ILogger<PrimaryMonitor> log)
+{
+    /// <summary>
+    /// How long the call may take. By then a process that was killed has also closed the port where it listened.
+    /// </summary>
+    private static readonly TimeSpan CallTimeout = TimeSpan.FromMilliseconds(20);
+
+    private static readonly TimeSpan DialTimeout = TimeSpan.FromSeconds(1);
+
+    private int _unchecked; // connections that have ended since the last check
+
+    /// <summary>Watches the connections between silos, in one direction.</summary>
+    public static void Watch(IConnectionBuilder connections) =>
+        connections.Use(next =>
+            async connection =>
+            {
+                await next(connection);
+                connections.ApplicationServices.GetRequiredService<PrimaryMonitor>().OnEndedAsync().Ignore();
+            }
+        );
+
+    /// <summary>
+    /// Dials a silo and hangs up. Returns <see cref="SocketError.Success"/> if something listens there.
+    /// </summary>
+    public static async Task<SocketError> DialAsync(IPEndPoint address, CancellationToken cancellationToken)
+    {
+        using var late = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        late.CancelAfter(DialTimeout);
+        using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        try
+        {
+            await socket.ConnectAsync(address, late.Token);
+            return SocketError.Success;
+        }
+        catch (SocketException failure)
+        {
+            return failure.SocketErrorCode;
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            return SocketError.TimedOut;
+        }
+    }
+
+    /// <summary>Runs one check at a time, and another if more connections ended meanwhile.</summary>
+    private async Task OnEndedAsync()
+    {
+        if (epochs.Cluster.Elsewhere.IsEmpty || Interlocked.Increment(ref _unchecked) > 1)
+            return;
+        for (var ends = 1; ends > 0; ends = Interlocked.Add(ref _unchecked, -ends))
+        {
+            try
+            {
+                await CheckPrimaryAsync();
+            }
+            catch (Exception failure) // usual while this silo starts or stops. SilenceTimeout still applies
+            {
+                log.PrimaryNotChecked(failure);
+            }
+        }
+    }
+
+    private async Task CheckPrimaryAsync()
+    {
+        var machines = services.GetRequiredService<MachineHosts>();
+        if ((machines.Cluster, machines.Own) is not (var cluster, { } replica))
+            return;
+        var primary = replica.Primary;
+        if (
+            primary == replica.Id
+            || ReplicaPlacement.TryFind(primary, cluster, services.GetRequiredService<IClusterMembershipService>())
+                is not { } silo
+        )
+            return;
+        var call = services
+            .GetRequiredService<IGrainFactory>()
+            .GetGrain<IReplicaGrain>(cluster.GrainKeyOf(primary))
+            .DeliverAll(replica.Id.Index, []);
+        call.Ignore(); // only the dial says why it failed
+        await Task.Delay(CallTimeout);
+        if (
+            !call.IsCompletedSuccessfully
+            && await DialAsync(silo.Endpoint, CancellationToken.None) == SocketError.ConnectionRefused
+        )
+            replica.OnGone(primary);
+    }
+}

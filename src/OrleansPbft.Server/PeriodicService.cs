@@ -1,0 +1,18 @@
+namespace OrleansPbft.Server;
+
+/// <summary>A background service that does one thing at an interval, until the host stops.</summary>
+internal abstract class PeriodicService(TimeSpan interval, TimeProvider time) : BackgroundService
+{
+    protected TimeProvider Time => time;
+
+    protected abstract ValueTask OnTickAsync(CancellationToken stop);
+
+    protected sealed override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        using var timer = new PeriodicTimer(interval, time);
+        // After a failed start, the host would log a cancellation as an error.
+        await using var stopping = stoppingToken.Register(timer.Dispose);
+        while (await timer.WaitForNextTickAsync(CancellationToken.None))
+            await OnTickAsync(stoppingToken);
+    }
+}

@@ -1,0 +1,43 @@
+using OrleansPbft.Admin;
+
+namespace OrleansPbft.Server;
+
+/// <summary>Reports the size of the journals of this process's replicas, and how long their flushes take.</summary>
+internal sealed class ClusterJournals(ReplicaJournals journals, CurrentEpoch epochs)
+{
+    /// <summary>Describes all journals. This lists their files, but opens none.</summary>
+    public JournalListDocument Describe() =>
+        new() { Items = [.. journals.Opened.Select(one => Describe(one.Replica.Index, one.Journal, one.Directory))] };
+
+    private JournalDocument Describe(int replica, Storage.ReplicaJournal journal, string directory)
+    {
+        var (bytes, segments) = Measure(directory);
+        var flushes = epochs.Value.History.MeasureFlushes(replica);
+        return new()
+        {
+            Replica = replica,
+            Bytes = bytes,
+            Segments = segments,
+            Flushes = journal.Statistics.Flushes,
+            FlushP50Us = flushes?.P50Us,
+            FlushP99Us = flushes?.P99Us,
+        };
+    }
+
+    private static (long Bytes, int Segments) Measure(string directory)
+    {
+        var folder = new DirectoryInfo(directory);
+        if (!folder.Exists)
+            return (0, 0); // the journal is kept somewhere else than in a folder
+        var (bytes, segments) = (0L, 0);
+        foreach (var file in folder.EnumerateFiles())
+        {
+            if (file.Exists)
+                bytes += file.Length; // a segment may have been deleted meanwhile
+            if (file.Extension == ".segment")
+                segments++;
+        }
+
+        return (bytes, segments);
+    }
+}

@@ -1,0 +1,75 @@
+using OrleansPbft.Client;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// Logs the exceptions of failed operations with their stacks, which their callers do not get. Thread-safe.
+/// </summary>
+/// <remarks>
+/// Any client can cause failures, and each replica of a local cluster reports the same one. So in each period it logs
+/// one exception of a type from each method, and at most <see cref="MaxPerPeriod"/> in all.
+/// </remarks>
+internal sealed class FailureLog(TimeProvider time, ILogger<FailureLog> log)
+{
+    /// <summary>How many exceptions are logged in a period.</summary>
+    public const int MaxPerPeriod = 10;
+
+    /// <summary>How long a period lasts.</summary>
+    public static readonly TimeSpan Period = TimeSpan.FromSeconds(10);
+
+    private const int MaxNameLength = 200;
+
+    private readonly Lock _gate = new();
+    private readonly HashSet<(string Method, Type Exception)> _logged = [];
+    private long _periodBegan;
+    private long _suppressed;
+
+    /// <summary>Logs the failure of an operation.</summary>
+    public void Report(ReadOnlySpan<byte> operation, Exception failure)
+    {
+        if (IsExplained(failure))
+            return;
+        Report(GrainCall.NameIn(operation) ?? "An operation", failure);
+    }
+
+    /// <summary>Logs the failure of a call or a reminder.</summary>
+    /// <param name="call">Its name, such as <c>Account/alice.Deposit</c>.</param>
+    /// <param name="failure">The exception.</param>
+    public void Report(string call, Exception failure)
+    {
+        var cause = failure is OperationRejectedException { InnerException: { } inner } ? inner : failure;
+        if (!TryAdmit(call[(call.LastIndexOf('.') + 1)..], cause.GetType(), out var suppressed))
+            return;
+        if (call.Length > MaxNameLength)
+            call = $"{call[..(MaxNameLength / 2)]}...{call[^(MaxNameLength / 2)..]}";
+        try
+        {
+            log.OperationFailed(call, suppressed, cause);
+        }
+        // The application's exception threw from its Message or ToString, which must not halt the replica.
+        catch (AggregateException)
+        {
+            log.FailureNotLogged(call, cause.GetType().Name);
+        }
+    }
+
+    /// <summary>True for a deliberate refusal, whose message tells its caller all there is to know.</summary>
+    private static bool IsExplained(Exception failure) =>
+        failure is OperationRejectedException { InnerException: null };
+
+    private bool TryAdmit(string method, Type exception, out long suppressed)
+    {
+        lock (_gate)
+        {
+            if (_logged.Count == 0 || time.GetElapsedTime(_periodBegan) >= Period)
+            {
+                _periodBegan = time.GetTimestamp();
+                _logged.Clear();
+            }
+
+            var isAdmitted = _logged.Count < MaxPerPeriod && _logged.Add((method, exception));
+            (suppressed, _suppressed) = (_suppressed, isAdmitted ? 0 : _suppressed + 1);
+            return isAdmitted;
+        }
+    }
+}

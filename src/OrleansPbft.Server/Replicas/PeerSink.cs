@@ -1,0 +1,17 @@
+using OrleansPbft.Core;
+using OrleansPbft.Security;
+
+namespace OrleansPbft.Server;
+
+/// <summary>Sends the envelopes of one replica to its peers and clients.</summary>
+internal sealed class PeerSink(ReplicaId self, IPeers peers) : IEnvelopeSink
+{
+    public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+        peers.Send(self, to, new(envelope, self.Index, traceParent));
+
+    public void ToSelf(PrePrepare proposal, string? traceParent) =>
+        peers.Send(self, self, new(proposal.Envelope, self.Index, traceParent, proposal));
+
+    public void ToClient(ClientId to, ReadOnlyMemory<byte> envelope) =>
+        peers.Reply(self, to, new(envelope, self.Index));
+}

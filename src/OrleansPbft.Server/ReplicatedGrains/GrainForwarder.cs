@@ -1,0 +1,74 @@
+using System.Reflection;
+using Orleans.Metadata;
+using OrleansPbft.Client;
+using OrleansPbft.ReplicatedGrains;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// What Orleans activates in place of a replicated grain. It has the grain's interface and none of its code: it takes
+/// each call as a filter, and has the replicas execute it.
+/// </summary>
+internal class GrainForwarder : DispatchProxy, IIncomingGrainCallFilter, IGrainReferenceFactory
+{
+    private IServiceProvider _services = null!;
+    private GrainPath _path;
+
+    Task IIncomingGrainCallFilter.Invoke(IIncomingGrainCallContext context) =>
+        context.InterfaceMethod.DeclaringType!.IsAssignableTo(typeof(IReplicatedGrain))
+            ? ForwardAsync(context)
+            : context.Invoke();
+
+    /// <summary>A reference in a result must be one of Orleans, which can send it on.</summary>
+    object IGrainReferenceFactory.CreateReference(Type contract, GrainPath grain)
+    {
+        var (found, path) = _services.GetRequiredService<GrainClasses>().Resolve(grain, contract);
+        return _services
+            .GetRequiredService<IGrainFactory>()
+            .GetGrain(found.Interface.Type, found.Interface.ToIdSpan(path.Key));
+    }
+
+    protected override object Invoke(MethodInfo? targetMethod, object?[]? args) =>
+        throw new NotSupportedException(
+            $"{targetMethod!.Name} of {_path} is no method of a replicated grain's interface, so Orleans cannot call it."
+        );
+
+    private async Task ForwardAsync(IIncomingGrainCallContext context)
+    {
+        var arguments = new object?[context.Request.GetArgumentCount()];
+        for (var i = 0; i < arguments.Length; i++)
+            arguments[i] = context.Request.GetArgument(i);
+        if (arguments is [.., CancellationToken])
+            arguments[^1] = context.Request.GetCancellationToken();
+        var caller = _services.GetRequiredService<IGrainCaller>();
+        context.Result = await ClientGrainFactory.SendAsync(
+            caller,
+            new(this),
+            _path,
+            GrainMethod.Of(context.InterfaceMethod),
+            arguments,
+            CallIdProxy.Take()
+        );
+    }
+
+    /// <summary>Has Orleans make forwarders for the classes of replicated grains.</summary>
+    internal sealed class Activator(GrainClassMap classes) : IConfigureGrainTypeComponents, IGrainActivator
+    {
+        public void Configure(GrainType grainType, GrainProperties properties, GrainTypeSharedContext shared)
+        {
+            if (classes.TryGetGrainClass(grainType, out var type) && type.IsAssignableTo(typeof(ReplicatedGrain)))
+                shared.SetComponent<IGrainActivator>(this);
+        }
+
+        public object CreateInstance(IGrainContext context)
+        {
+            classes.TryGetGrainClass(context.GrainId.Type, out var type);
+            var contract = GrainInterface.Of(GrainInterface.LeavesOf(type!)[0]);
+            var forwarder = (GrainForwarder)Create(contract.Type, typeof(GrainForwarder));
+            (forwarder._services, forwarder._path) = (context.ActivationServices, contract.PathOf(context.GrainId.Key));
+            return forwarder;
+        }
+
+        public ValueTask DisposeInstance(IGrainContext context, object instance) => default;
+    }
+}

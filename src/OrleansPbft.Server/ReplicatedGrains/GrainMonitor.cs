@@ -1,0 +1,56 @@
+using System.Runtime.CompilerServices;
+using System.Text.Json;
+using OrleansPbft.Client;
+using OrleansPbft.ReplicatedGrains;
+
+namespace OrleansPbft.Server;
+
+/// <summary>Shows this silo's operator what its replicated grains do, and what they have stored. Thread-safe.</summary>
+internal sealed class GrainMonitor(IServiceProvider services, FailureLog failures, ILogger<GrainMonitor> log)
+    : IGrainServiceObserver
+{
+    /// <summary>How many operations are kept.</summary>
+    public const int Kept = 256;
+
+    private readonly Lock _gate = new();
+    private readonly Queue<GrainOperationTrace> _operations = [];
+    private (long Sequence, int Position) _newest;
+
+    /// <summary>The latest operations, newest first.</summary>
+    public GrainOperationTrace[] Operations
+    {
+        get
+        {
+            lock (_gate)
+                return [.. _operations.Reverse()];
+        }
+    }
+
+    /// <summary>Asks the most advanced replica of this silo, and no other one.</summary>
+    /// <inheritdoc cref="ReplicatedGrainService.Inspect"/>
+    public JsonElement Inspect(GrainCall call) =>
+        services
+            .GetRequiredService<MachineHosts>()
+            .TryInspect<ReplicatedGrainService, StrongBox<JsonElement>>(grains => new(grains.Inspect(call)))
+            ?.Value
+        ?? throw new OperationRejectedException("This silo runs no replica now. Ask another member.");
+
+    public void OnEnded(GrainOperationTrace operation)
+    {
+        lock (_gate)
+        {
+            // Each replica of a local cluster reports it.
+            if ((operation.Sequence, operation.Position).CompareTo(_newest) <= 0)
+                return;
+            _newest = (operation.Sequence, operation.Position);
+            _operations.Enqueue(operation);
+            if (_operations.Count > Kept)
+                _operations.Dequeue();
+        }
+    }
+
+    public void OnFailed(string call, Exception failure) => failures.Report(call, failure);
+
+    public void OnHalting(string call, in OperationContext context, Exception failure) =>
+        log.CallHalts(call, context.Client, context.Sequence, failure.GetBaseException().GetType().Name);
+}

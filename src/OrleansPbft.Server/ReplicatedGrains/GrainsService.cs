@@ -1,0 +1,51 @@
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Options;
+using Orleans.Serialization.Configuration;
+using OrleansPbft.Client;
+using OrleansPbft.ReplicatedGrains;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// The key with which this silo signs the calls of replicated grains that others make through it. It stays the same
+/// when the silo starts again, so that a call can be repeated.
+/// </summary>
+internal sealed record CallerKey(KeyPair Keys);
+
+/// <summary>Runs the application's replicated grains, if it has any.</summary>
+internal static class GrainsService
+{
+    public static void AddReplicatedGrains(this IServiceCollection services)
+    {
+        services.TryAddSingleton(static provider => new GrainClasses(TypesIn(provider), provider));
+        services.TryAddSingleton<ReminderClock>();
+        services.TryAddSingleton<GrainMonitor>();
+        // Before Orleans' own, which would fail on a constructor whose states have no storage provider.
+        services.Insert(0, ServiceDescriptor.Singleton<IConfigureGrainTypeComponents, GrainForwarder.Activator>());
+        services.TryAddSingleton(static provider =>
+        {
+            var options = provider.GetRequiredService<IOptions<PbftOptions>>().Value;
+            return new CallerKey(
+                options.HasJournals ? LocalKeys.LoadOrCreateClient(options.JournalDirectory) : KeyPair.Create()
+            );
+        });
+        services.TryAddKeyedSingleton(GrainCall.Service, static (provider, _) =>
+            SiloClient.Create(provider, provider.GetRequiredService<CallerKey>().Keys)
+        );
+        services.TryAddSingleton(static provider => new GrainClient(
+            provider.GetRequiredKeyedService<SiloClient>(GrainCall.Service)
+        ));
+        services.TryAddSingleton<IGrainCaller, OrleansCaller>();
+        services.TryAddEnumerable(ServiceDescriptor.Singleton<IOutgoingGrainCallFilter, TransactionBoundary>());
+        services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, GrainsBackgroundService>());
+    }
+
+    /// <summary>
+    /// Finds the classes as Orleans does: in the program, and in everything that it refers to. It includes those that
+    /// only have the interface, so that they can be refused.
+    /// </summary>
+    public static IEnumerable<Type> TypesIn(IServiceProvider provider) =>
+        provider
+            .GetRequiredService<IOptions<TypeManifestOptions>>()
+            .Value.InterfaceImplementations.Where(GrainClassCheck.IsGrain);
+}

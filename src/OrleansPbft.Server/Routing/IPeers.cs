@@ -1,0 +1,37 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// Carries authenticated envelopes away from a replica: by grain calls within one silo, and by links between
+/// organisations.
+/// </summary>
+/// <remarks>
+/// Many threads call it, but for one sender in order. It never waits and never throws. What it cannot send is lost, and
+/// the protocol sends it again.
+/// </remarks>
+internal interface IPeers
+{
+    /// <summary>Sends an envelope to another replica.</summary>
+    /// <param name="from">The replica that sends it.</param>
+    /// <param name="to">The destination.</param>
+    /// <param name="envelope">
+    /// An envelope that <paramref name="from"/> authenticated, or one that it passes on unchanged.
+    /// </param>
+    void Send(ReplicaId from, ReplicaId to, in Envelope envelope);
+
+    /// <summary>Sends a reply to its client. If the client is not listening, the reply is lost.</summary>
+    /// <param name="from">The replica that answers.</param>
+    /// <param name="to">The client.</param>
+    /// <param name="envelope">The authenticated reply.</param>
+    void Reply(ReplicaId from, ClientId to, in Envelope envelope);
+
+    /// <summary>
+    /// Reports that a peer's envelope was refused. A transport can then disconnect a peer that sends garbage. Does
+    /// nothing by default.
+    /// </summary>
+    /// <param name="self">The replica that refused it.</param>
+    /// <param name="from">The peer.</param>
+    /// <param name="reason">Why.</param>
+    void OnRejected(ReplicaId self, ReplicaId from, RejectReason reason) { }
+}

@@ -1,0 +1,176 @@
+using System.Net;
+using System.Security.Cryptography;
+using System.Text;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.DependencyInjection;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// Says who is at the other end of a connection. Every endpoint asks this before it does something for a caller.
+/// </summary>
+/// <remarks>
+/// Trust comes from the connection: its addresses, the port it came in by, and the key that TLS has proven. What a
+/// request says about itself, such as its scheme, host or forwarded address, can only take trust away, because another
+/// site's web page or a proxy may be using the operator's machine. The one exception is the operator's token.
+/// </remarks>
+internal sealed class Caller
+{
+    private const string TokenScheme = "Bearer ";
+
+    // ASP.NET renames the headers that it has already applied to X-Original-*.
+    private static readonly string[] ProxyHeaders =
+    [
+        "Forwarded",
+        "Via",
+        "X-Forwarded-For",
+        "X-Forwarded-Host",
+        "X-Forwarded-Proto",
+        "X-Original-For",
+        "X-Original-Host",
+        "X-Original-Proto",
+        "X-Real-IP",
+    ];
+
+    private Caller(ConnectionIdentity connection, CallerKind kind) => (Connection, Kind) = (connection, kind);
+
+    /// <summary>The kind of caller, as far as it is proven.</summary>
+    public CallerKind Kind { get; }
+
+    /// <summary>True if the caller may do everything that the silo's operator may.</summary>
+    public bool IsOperator => Kind is CallerKind.LocalOperator or CallerKind.Operator;
+
+    /// <summary>
+    /// True if the connection came in by the TLS port for peers and clients. That port serves nothing to operators.
+    /// </summary>
+    public bool IsOverTls => Connection.IsOverTls;
+
+    /// <summary>The address of the connection. Headers that a proxy adds do not change it.</summary>
+    public IPAddress Address => Connection.Address;
+
+    /// <summary>
+    /// The client whose key the connection has proven; null if none. The client may still not be allowed to use this
+    /// cluster.
+    /// </summary>
+    public ClientId? Client => Connection.Client;
+
+    /// <summary>
+    /// True if the request addresses the silo by a host name that the silo does not know. Another site can point its
+    /// own name at the silo, so that the browser takes its page for the silo's.
+    /// </summary>
+    public bool AsksByForeignName { get; private init; }
+
+    /// <summary>
+    /// True if a browser says that the request comes from another site's page. Other programs send no such headers.
+    /// </summary>
+    public bool IsForeignPage { get; private init; }
+
+    /// <summary>True if the request has a token, but not the silo's.</summary>
+    public bool HasWrongToken { get; private init; }
+
+    internal ConnectionIdentity Connection { get; }
+
+    /// <summary>Identifies the caller of a request. The answer is kept with the request.</summary>
+    public static Caller Of(HttpContext context)
+    {
+        ArgumentNullException.ThrowIfNull(context);
+        if (context.Features.Get<Caller>() is { } known)
+            return known;
+        var connection = context.Features.Get<ConnectionIdentity>() ?? ConnectionIdentity.Unknown;
+        var caller = Identify(
+            context.Request,
+            connection,
+            context.RequestServices.GetService<OperatorAccess>() ?? new()
+        );
+        caller.Connection.Place?.Use(isProven: caller.Kind == CallerKind.Operator);
+        context.Features.Set(caller);
+        return caller;
+    }
+
+    /// <summary>
+    /// True if this connection may bring messages of a client, and hear the replies. Over TLS, it must have proven the
+    /// client's key.
+    /// </summary>
+    /// <remarks>
+    /// A faulty replica has the signed requests of all clients. It could repeat them here, listen to the replies, and
+    /// have old sessions opened again: replicas accept less of what a peer passes on.
+    /// </remarks>
+    internal bool MaySpeakFor(ClientId client) => !IsOverTls || Client == client;
+
+    private static Caller Identify(HttpRequest request, ConnectionIdentity connection, OperatorAccess access)
+    {
+        var host = request.Host.Host;
+        var isLocalName = host.Length == 0 || IsLocalName(host); // every browser sends a host
+        var header = request.Headers.Authorization.ToString();
+        var token = header.StartsWith(TokenScheme, StringComparison.OrdinalIgnoreCase)
+            ? header[TokenScheme.Length..].Trim()
+            : null;
+        var isTokenRight =
+            token is not null
+            && access.Token.Length > 0
+            && CryptographicOperations.FixedTimeEquals(HashOf(token), HashOf(access.Token));
+        var isLocal =
+            connection.IsLocal
+            && isLocalName
+            && access.Token.Length == 0
+            && !Array.Exists(ProxyHeaders, request.Headers.ContainsKey);
+        var kind =
+            connection.IsOverTls ? connection.Kind
+            : isTokenRight ? CallerKind.Operator
+            : isLocal ? CallerKind.LocalOperator
+            : CallerKind.Stranger;
+        return new(connection, kind)
+        {
+            AsksByForeignName =
+                !isLocalName
+                && !IPAddress.TryParse(host, out _)
+                && !access.Hosts.Contains(host, StringComparer.OrdinalIgnoreCase),
+            IsForeignPage = IsOfAnotherSite(request),
+            HasWrongToken = token is not null && !isTokenRight,
+        };
+    }
+
+    private static bool IsOfAnotherSite(HttpRequest request)
+    {
+        var site = request.Headers["Sec-Fetch-Site"];
+        if (site.Count > 0 && site != "same-origin" && site != "none")
+            return true;
+        var origin = request.Headers.Origin;
+        return origin.Count > 0
+            && !(
+                Uri.TryCreate(origin.ToString(), UriKind.Absolute, out var uri)
+                && string.Equals(uri.Authority, request.Host.Value, StringComparison.OrdinalIgnoreCase)
+            );
+    }
+
+    private static bool IsLocalName(string host)
+    {
+        var name = host.TrimEnd('.');
+        return name.Equals("localhost", StringComparison.OrdinalIgnoreCase)
+            || name.EndsWith(".localhost", StringComparison.OrdinalIgnoreCase)
+            || (IPAddress.TryParse(name.Trim('[', ']'), out var address) && IPAddress.IsLoopback(address));
+    }
+
+    // Hashes have equal lengths, whatever the caller sends.
+    private static byte[] HashOf(string token) => SHA256.HashData(Encoding.UTF8.GetBytes(token));
+}
+
+/// <summary>What a silo knows about the other end of a connection.</summary>
+internal enum CallerKind
+{
+    /// <summary>Nothing is proven.</summary>
+    Stranger,
+
+    /// <summary>A client of this cluster: the connection has proven its key.</summary>
+    Client,
+
+    /// <summary>A replica of this cluster: the connection has proven its key.</summary>
+    Replica,
+
+    /// <summary>The silo's operator, or a program of theirs, on the same machine.</summary>
+    LocalOperator,
+
+    /// <summary>The silo's operator, on any machine: the request has the token.</summary>
+    Operator,
+}

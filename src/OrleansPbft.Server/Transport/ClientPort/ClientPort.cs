@@ -1,0 +1,228 @@
+using System.Collections.Concurrent;
+using System.Diagnostics.Metrics;
+using System.Net.WebSockets;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using OrleansPbft.Core;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// Accepts clients from outside the process. Their authentic requests and reads go to the replicas, and the replies
+/// come back.
+/// </summary>
+/// <remarks>
+/// A client that misbehaves is disconnected and costs the others nothing: <see cref="ClientPortOptions"/> limits
+/// everything it can occupy. Whatever is refused is counted by reason.
+/// </remarks>
+internal sealed class ClientPort : IHostedLifecycleService
+{
+    private readonly IClientGateway _gateway;
+    private readonly ClientPortOptions _options;
+
+    // How many clients' limits are remembered.
+    private const int MaxClients = 16_384;
+    private const int MaxOffenders = 4096;
+
+    private readonly ClientPortMetrics _metrics;
+    private readonly TokenBucket _rejects;
+    private readonly TokenBuckets<object> _offenders; // by the owner of the connection
+    private readonly TokenBuckets<ClientId> _refusals;
+    private readonly RecentSignatures _signatures = new();
+    private readonly TimeProvider _time;
+    private readonly ILogger<ClientPort> _log;
+    private readonly ConcurrentDictionary<ClientPortConnection, bool> _connections = new();
+    private volatile bool _isStopping;
+
+    /// <summary>Makes a port. It closes all connections when the host stops.</summary>
+    public ClientPort(
+        IClientGateway gateway,
+        IOptions<ClientPortOptions> options,
+        IMeterFactory meters,
+        TimeProvider time,
+        ILogger<ClientPort> log
+    )
+    {
+        ArgumentNullException.ThrowIfNull(gateway);
+        ArgumentNullException.ThrowIfNull(options);
+        _gateway = gateway;
+        _options = options.Value;
+        _metrics = new(meters);
+        _time = time;
+        _log = log;
+        _rejects = new(_options.MaxRejectsPerSecond, _options.MaxRejectsPerSecond, time.TimestampFrequency);
+        _offenders = new(_options.MaxOffencesPerSecond, MaxOffenders, time);
+        _refusals = new(_options.MaxRefusalsPerSecond, MaxClients, time);
+    }
+
+    /// <summary>How many connections are open.</summary>
+    public int Connections => _connections.Count;
+
+    /// <summary>A connection verifies only while it has one of these.</summary>
+    public SemaphoreSlim Turns { get; } = new(Environment.ProcessorCount);
+
+    /// <summary>Serves one connection until it ends.</summary>
+    public async Task HandleAsync(HttpContext context)
+    {
+        ArgumentNullException.ThrowIfNull(context);
+        var gateway = _gateway.Current;
+        var ended = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        using (gateway.Ended.Register(ended.SetResult))
+            await EpochParameter.WaitIfNextAsync(context, gateway.Membership.Epoch, ended.Task, _time);
+        gateway = _gateway.Current;
+        if (FindObstacle(context, gateway) is { } obstacle)
+        {
+            await RefuseAsync(context, obstacle);
+            return;
+        }
+
+        var caller = Caller.Of(context);
+        if (_offenders.WaitOf(caller.Connection.Owner) is var wait && wait > TimeSpan.Zero)
+        {
+            var waiting = Task.Delay(wait, _time, context.RequestAborted);
+            _metrics.OnDelayed(); // after the delay has begun: tests rely on that
+            await waiting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (context.RequestAborted.IsCancellationRequested)
+                return;
+        }
+
+        using var socket = await context.WebSockets.AcceptWebSocketAsync(
+            new WebSocketAcceptContext
+            {
+                SubProtocol = context.WebSockets.WebSocketRequestedProtocols.Contains(LinkFrame.SubprotocolWithTraces)
+                    ? LinkFrame.SubprotocolWithTraces
+                    : LinkFrame.Subprotocol,
+                KeepAliveInterval = _options.MaxSilence,
+                KeepAliveTimeout = _options.MaxSilence,
+            }
+        );
+        await ServeAsync(context.Connection.Id, caller, socket, gateway);
+    }
+
+    /// <summary>Accepts no more connections, and closes all that are open.</summary>
+    public Task StoppingAsync(CancellationToken cancellationToken)
+    {
+        _isStopping = true;
+        foreach (var connection in _connections.Keys)
+            connection.BeginClose(CloseCause.Shutdown);
+        return Task.CompletedTask;
+    }
+
+    public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    private async Task ServeAsync(string name, Caller caller, WebSocket socket, IClientGateway gateway)
+    {
+        using var connection = new ClientPortConnection(
+            socket,
+            caller,
+            gateway,
+            _options,
+            _rejects,
+            _refusals,
+            _signatures,
+            Turns,
+            _metrics,
+            _time
+        );
+        _connections.TryAdd(connection, true);
+        _log.ConnectionOpened(name, Connections);
+        // The port may have stopped before this connection was in the list.
+        if (_isStopping)
+            connection.BeginClose(CloseCause.Shutdown);
+        using var ending = gateway.Ended.Register(() => connection.BeginClose(CloseCause.EpochEnded));
+        var cause = CloseCause.Lost;
+        try
+        {
+            cause = await connection.RunAsync();
+        }
+        finally
+        {
+            _connections.TryRemove(connection, out _);
+            // Else the client would reconnect at once.
+            if (cause.IsOffence() || caller.Connection.Place is { HeldTooMuch: true })
+                _offenders.Take(caller.Connection.Owner);
+            _metrics.OnClosed(cause);
+            _log.ConnectionClosed(name, cause);
+        }
+    }
+
+    private Obstacle? FindObstacle(HttpContext context, IClientGateway gateway)
+    {
+        if (!context.WebSockets.IsWebSocketRequest)
+        {
+            return new(
+                "NotWebSocket",
+                StatusCodes.Status400BadRequest,
+                "This is the client port. It accepts only WebSocket connections. For HTTP, see /openapi/v1.json."
+            );
+        }
+
+        var offered = context.WebSockets.WebSocketRequestedProtocols;
+        if (!offered.Contains(LinkFrame.Subprotocol) && !offered.Contains(LinkFrame.SubprotocolWithTraces))
+        {
+            return new(
+                "OtherProtocol",
+                StatusCodes.Status400BadRequest,
+                $"The client port requires the WebSocket subprotocol {LinkFrame.Subprotocol}."
+            );
+        }
+
+        // A web page that somebody in this network opens must not reach the cluster through their browser.
+        if (Caller.Of(context).IsForeignPage)
+        {
+            return new(
+                "OtherOrigin",
+                StatusCodes.Status403Forbidden,
+                "Web pages of other sites may not use the client port."
+            );
+        }
+
+        var cluster = context.Request.Query["cluster"].ToString();
+        if (cluster.Length > 0 && cluster != gateway.Membership.ClusterId.ToString())
+        {
+            return new(
+                "OtherCluster",
+                StatusCodes.Status421MisdirectedRequest,
+                $"This silo serves the cluster {gateway.Membership.ClusterId}."
+            );
+        }
+
+        var own = gateway.Membership.Epoch;
+        var epoch = EpochParameter.Read(context) ?? own;
+        if (epoch < own)
+            return new(
+                "OldEpoch",
+                StatusCodes.Status410Gone,
+                $"Epoch {epoch} has ended. {ClusterFile.EpochsPath} proves what followed."
+            );
+        if (epoch > own || !gateway.IsServing)
+            return new(
+                "NoReplica",
+                StatusCodes.Status503ServiceUnavailable,
+                $"This silo runs no replica of epoch {epoch} now."
+            );
+
+        return _isStopping ? new("Stopping", StatusCodes.Status503ServiceUnavailable, "This silo is stopping.") : null;
+    }
+
+    private Task RefuseAsync(HttpContext context, Obstacle obstacle)
+    {
+        _metrics.OnRefused(obstacle.Reason);
+        _log.ConnectionRefused(obstacle.Reason);
+        return TypedResults.Problem(obstacle.Detail, statusCode: obstacle.Status).ExecuteAsync(context);
+    }
+
+    private sealed record Obstacle(string Reason, int Status, string Detail);
+}

@@ -1,0 +1,438 @@
+using System.Net.WebSockets;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Security;
+
+namespace OrleansPbft.Server;
+
+/// <summary>One open connection of a client port. One loop reads and verifies, another sends.</summary>
+/// <remarks>
+/// The reading loop verifies each request before it reads on. So a client that sends faster than this fills only its
+/// own TCP window. Only a few connections of a port verify at a time, and the others wait for one of the
+/// <paramref name="turns"/>. If hundreds waited in the thread pool, the replica's own work would wait behind them, and
+/// its peers would think it faulty.
+/// </remarks>
+internal sealed class ClientPortConnection(
+    WebSocket socket,
+    Caller caller,
+    IClientGateway gateway,
+    ClientPortOptions options,
+    TokenBucket budget,
+    TokenBuckets<ClientId> refusals,
+    RecentSignatures signatures,
+    SemaphoreSlim turns,
+    ClientPortMetrics metrics,
+    TimeProvider time
+) : IReplyReceiver, IDisposable
+{
+    // A connection that would have to pause for longer than this, because of rejected envelopes, is closed.
+    private static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(2);
+
+    // After this many frames, other connections get the thread.
+    private const int FramesPerTurn = 32;
+
+    // After this many held-back frames, nothing is read for a while: even reading them only to drop them takes time
+    // from the other clients. Each frame that is looked at makes up for several. A client that is held back now and
+    // then, in an overload that others share in, would only lose time by pausing.
+    private const int MaxHeldBack = 32;
+    private const int HeldBackMadeUp = 8;
+    private static readonly TimeSpan HeldBackPause = TimeSpan.FromMilliseconds(50);
+
+    // Held memory is reported only after it changed by this much, because each report takes a lock that all connections
+    // share.
+    private const int HeldStep = 64 << 10;
+
+    private readonly WireLimits _limits = gateway.Verifier.Limits;
+    private readonly AskedRequests _asked = new(new(gateway.Verifier.Limits.Replicas));
+    private readonly FramePump _pump = new(
+        Math.Max(options.MaxReplyBytes, LinkFrame.BytesOf(gateway.Verifier.Limits.MaxReplyBytes)),
+        options.PackedBytes
+    );
+    private readonly CancellationTokenSource _abort = new(Timeout.InfiniteTimeSpan, time);
+
+    // This and the fields below, up to the blank line: only for the reading loop.
+    private readonly Queue<ClientId> _clients = [];
+    private readonly HashSet<ClientId> _isClient = [];
+    private IClientLink _link = null!; // set before anything is read
+    private ReadOnlyMemory<byte> _lastEnvelope;
+    private RequestId _lastRequest; // the request in _lastEnvelope
+    private ReplicaSet _lastTo; // the replicas that got _lastEnvelope
+    private MessageKind _lastKind;
+    private TimeSpan _pause; // to wait before the next frame is read
+    private int _frames; // since others last got the thread
+    private int _rejects;
+    private int _heldBack; // since the last pause, less what other frames made up for
+
+    private readonly Lock _gate = new();
+    private CloseCause? _cause; // gate
+    private bool _ended; // gate
+    private long _lastRequestAt = time.GetTimestamp();
+    private (long Number, long At) _message = (-1, 0); // only for the timer
+    private volatile bool _hasRequested;
+    private readonly Lock _holding = new(); // keeps an older report of held memory from overtaking a newer one
+    private int _messageHeld; // bytes, as last reported
+    private int _repliesHeld; // written under _holding
+    private volatile MessageReader? _reader;
+
+    /// <inheritdoc/>
+    public void Send(ReplicaId from, ReadOnlyMemory<byte> envelope)
+    {
+        // In a federation a client asks one replica and gets replies from all. So a reply also keeps
+        // a connection alive, if the connection has proven its key.
+        if (caller.Client is not null)
+        {
+            Volatile.Write(ref _lastRequestAt, time.GetTimestamp());
+            caller.Connection.Place?.Use(isProven: false); // a use, but no new proof
+        }
+
+        if (ReplyHeader.IsRefusal(envelope, _limits, out var refused) && _asked.Refuse(refused, from))
+            refusals.Take(refused.Client);
+        var dropped = _pump.AddDroppingOldest(from, envelope);
+        if (dropped > 0)
+            metrics.OnDropped(dropped);
+        if (Math.Abs(_pump.Bytes - Volatile.Read(ref _repliesHeld)) >= HeldStep)
+            HoldReplies();
+    }
+
+    // A later epoch may allow more than the options did at the start.
+    private int MaxMessageBytes => Math.Max(options.MaxMessageBytes, LinkFrame.BytesOf(_limits.MaxRequestBytes));
+
+    /// <summary>
+    /// Starts to close the connection: first sends what is waiting, then a close message. The connection ends when the
+    /// client answers or the time-out expires. Only the first cause counts.
+    /// </summary>
+    public void BeginClose(CloseCause cause)
+    {
+        lock (_gate)
+        {
+            if (_ended || _cause is not null)
+                return;
+            _cause = cause;
+            _abort.CancelAfter(options.CloseTimeout);
+        }
+
+        _pump.Close(cause.Status(), cause.Reason());
+    }
+
+    /// <summary>Serves the connection until it ends, and returns the cause.</summary>
+    public async Task<CloseCause> RunAsync()
+    {
+        _link = gateway.Attach(this);
+        if (caller.Client is { } holder)
+            Greet(holder);
+        using var reader = new MessageReader(MaxMessageBytes, onGrown: HoldMessage);
+        _reader = reader;
+        var sending = SendAllAsync();
+        try
+        {
+            await using var timer = time.CreateTimer(
+                static connection => ((ClientPortConnection)connection!).OnTimer(),
+                this,
+                LookEvery(),
+                LookEvery()
+            );
+            metrics.OnOpened(); // now its limits hold
+            await ReceiveToTheEndAsync(reader);
+        }
+        finally
+        {
+            if (socket.State is not (WebSocketState.CloseReceived or WebSocketState.Closed))
+                Abort(CloseCause.Lost);
+            await sending;
+            foreach (var client in _clients)
+                _link.Unregister(client);
+        }
+
+        lock (_gate)
+            return _cause!.Value;
+    }
+
+    private void Greet(ClientId client)
+    {
+        if (gateway.Verifier.Allows(client))
+        {
+            Register(client);
+            _hasRequested = true;
+            return;
+        }
+
+        metrics.OnRejected(RejectReason.ClientNotAllowed);
+        SayNotListed(client);
+    }
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        lock (_gate)
+        {
+            _ended = true;
+            _abort.Dispose();
+        }
+    }
+
+    private async Task ReceiveToTheEndAsync(MessageReader reader)
+    {
+        try
+        {
+            BeginClose(await ReceiveAllAsync(reader));
+            if (!await reader.TryDrainAsync(socket, MaxMessageBytes, _abort.Token))
+                Abort(CloseCause.Lost);
+        }
+        catch (Exception e) when (e is WebSocketException or OperationCanceledException)
+        {
+            BeginClose(CloseCause.Lost); // no effect if another cause came first
+        }
+    }
+
+    private async Task<CloseCause> ReceiveAllAsync(MessageReader reader)
+    {
+        while (true)
+        {
+            switch (await reader.ReadAsync(socket, _abort.Token))
+            {
+                case MessageReadResult.Closed:
+                    return CloseCause.ByClient;
+                case MessageReadResult.NotBinary:
+                    return CloseCause.NotBinary;
+                case MessageReadResult.TooLarge:
+                    metrics.OnRejected(RejectReason.TooLarge);
+                    return CloseCause.MessageTooLarge;
+            }
+
+            var position = 0;
+            do
+            {
+                if (_frames >= FramesPerTurn || !turns.Wait(0))
+                    await WaitForTurnAsync();
+                try
+                {
+                    if (OnFrames(reader.Message, ref position) is { } cause)
+                        return cause;
+                }
+                finally
+                {
+                    turns.Release();
+                }
+
+                if (_pause > TimeSpan.Zero)
+                    await PauseAsync();
+            } while (position < reader.Message.Length);
+            _lastEnvelope = default;
+        }
+    }
+
+    private async Task WaitForTurnAsync()
+    {
+        await turns.WaitAsync(_abort.Token);
+        await Task.Yield(); // behind all other work of the pool, which a continuation would overtake
+        _frames = 0;
+    }
+
+    private Task PauseAsync()
+    {
+        var pause = _pause;
+        _pause = TimeSpan.Zero;
+        return Task.Delay(pause, time, _abort.Token);
+    }
+
+    private async Task SendAllAsync()
+    {
+        try
+        {
+            await _pump.RunAsync(
+                socket,
+                options.MaxSilence,
+                time,
+                onSendTimeout: () => Abort(CloseCause.NotReading),
+                _abort.Token
+            );
+        }
+        catch (Exception e) when (e is WebSocketException or OperationCanceledException)
+        {
+            Abort(CloseCause.Lost); // nothing more can be sent, not even a close message
+        }
+    }
+
+    private void Abort(CloseCause cause)
+    {
+        BeginClose(cause);
+        lock (_gate)
+        {
+            if (!_ended)
+                _abort.Cancel();
+        }
+    }
+
+    private CloseCause? OnFrames(ReadOnlyMemory<byte> message, ref int position)
+    {
+        var frames = new WireReader(message[position..]);
+        while (_frames < FramesPerTurn)
+        {
+            _frames++;
+            LinkNotice.TryReadTrace(ref frames, out var traceParent);
+            var reason = LinkFrame.TryRead(
+                ref frames,
+                _limits.Replicas,
+                _limits.MaxRequestBytes,
+                out var to,
+                out var envelope
+            );
+            if (reason != RejectReason.None)
+            {
+                metrics.OnRejected(reason);
+                return CloseCause.BadFrame;
+            }
+
+            reason = TryAdmit(to, envelope, traceParent);
+            if (reason != RejectReason.None)
+            {
+                metrics.OnRejected(reason);
+                _pause = budget.Take(time.GetTimestamp());
+                if (++_rejects > options.MaxRejects || _pause > MaxPause)
+                    return CloseCause.TooManyRejects;
+            }
+
+            if (frames.Remaining == 0 || _pause > TimeSpan.Zero)
+                break;
+        }
+
+        position += frames.Position;
+        return null;
+    }
+
+    /// <summary>
+    /// Hands an authentic request or read to its replica. Drops anything else and returns the reason.
+    /// </summary>
+    private RejectReason TryAdmit(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent)
+    {
+        if (!gateway.Serves(to))
+            return RejectReason.SenderNotInCluster;
+        IClientMessage? opened = null;
+
+        // A request or read for all replicas comes once for each of them. It is verified and copied only once. The
+        // others open it again, because each has a MAC of its own.
+        if (_lastEnvelope.IsEmpty || _lastTo.Contains(to) || !envelope.Span.SequenceEqual(_lastEnvelope.Span))
+        {
+            var reason = EnvelopeFrame.TryRead(envelope, _limits, out var frame);
+            if (reason != RejectReason.None)
+                return reason;
+            var isOfClients =
+                EnvelopeEncoding.IsOfClients(frame.Kind)
+                || (frame.Kind == MessageKind.SessionKey && frame.IsFromClient);
+            if (!isOfClients)
+                return RejectReason.WrongSender;
+            if (frame.Cluster != gateway.Membership.Id)
+                return RejectReason.WrongCluster;
+
+            var claimed = ClientId.Of(frame.ClientKey.Span);
+            if (!caller.MaySpeakFor(claimed))
+                return RejectReason.WrongSender;
+            if (refusals.WaitOf(claimed) > TimeSpan.Zero)
+            {
+                metrics.OnHeldBack();
+                HoldBack();
+                return RejectReason.None;
+            }
+
+            _heldBack = Math.Max(0, _heldBack - HeldBackMadeUp);
+            ReadOnlyMemory<byte> copy = envelope.ToArray(); // replicas keep it, but the buffer is reused
+            reason = gateway.VerifierOf(to).TryVerifyOfClient(copy, out var client, out opened);
+            if (reason == RejectReason.ClientNotAllowed)
+                SayNotListed(claimed);
+            if (reason != RejectReason.None)
+                return reason;
+            // Not before the signature is proven: anybody can name this client.
+            if (signatures.IsRepeated(frame.Signature.Span))
+                refusals.Take(client);
+            _lastEnvelope = copy;
+            _lastKind = frame.Kind;
+            _lastTo = ReplicaSet.Empty;
+            _lastRequest = ReplyHeader.AnswerTo(frame, client);
+            Register(client);
+        }
+
+        _lastTo = _lastTo.With(to);
+        _asked.Add(_lastRequest, to); // before Deliver, as the answer may come at once
+        Volatile.Write(ref _lastRequestAt, time.GetTimestamp());
+        _hasRequested = true;
+        caller.Connection.Place?.Use(isProven: true);
+        if (_lastKind != MessageKind.SessionKey)
+            metrics.OnRequest(); // also before Deliver
+        _link.Deliver(to, _lastEnvelope, traceParent, opened);
+        return RejectReason.None;
+    }
+
+    private void HoldBack()
+    {
+        if (++_heldBack < MaxHeldBack)
+            return;
+        _heldBack = 0;
+        _pause = HeldBackPause;
+    }
+
+    private void SayNotListed(ClientId client)
+    {
+        var dropped = _pump.AddDroppingOldest(new(LinkNotice.Replica), LinkNotice.OfNotListed(client));
+        if (dropped > 0)
+            metrics.OnDropped(dropped);
+    }
+
+    private void Register(ClientId client)
+    {
+        if (_isClient.Add(client))
+        {
+            if (_clients.Count == options.MaxClientsPerConnection)
+            {
+                var first = _clients.Dequeue();
+                _isClient.Remove(first);
+                _link.Unregister(first);
+            }
+
+            _clients.Enqueue(client);
+        }
+
+        _link.Register(client); // every time, because the node forgets the clients that were quiet longest
+    }
+
+    private void HoldMessage(int bytes)
+    {
+        Volatile.Write(ref _messageHeld, bytes);
+        HoldReplies();
+    }
+
+    private void HoldReplies()
+    {
+        lock (_holding)
+        {
+            Volatile.Write(ref _repliesHeld, _pump.Bytes);
+            caller.Connection.Place?.Hold((long)_repliesHeld + Volatile.Read(ref _messageHeld));
+        }
+    }
+
+    /// <summary>
+    /// Closes the connection if the client has been idle for too long, or takes too long for one message.
+    /// </summary>
+    private void OnTimer()
+    {
+        if (Volatile.Read(ref _repliesHeld) > 0)
+            HoldReplies(); // the client may have read some meanwhile
+        var limit = _hasRequested ? options.IdleTimeout : options.FirstRequestTimeout;
+        if (time.GetElapsedTime(Volatile.Read(ref _lastRequestAt)) >= limit)
+            BeginClose(CloseCause.Idle);
+        if (_reader is not { IsInMessage: true, Messages: var number })
+            return;
+
+        // The time starts when this timer first sees the message, so a message may take up to 1.5 times the limit.
+        if (_message.Number != number)
+            _message = (number, time.GetTimestamp());
+        else if (time.GetElapsedTime(_message.At) >= options.MessageTimeout)
+            BeginClose(CloseCause.MessageTimeout);
+    }
+
+    private TimeSpan LookEvery()
+    {
+        var shortest =
+            options.FirstRequestTimeout < options.IdleTimeout ? options.FirstRequestTimeout : options.IdleTimeout;
+        return (shortest < options.MessageTimeout ? shortest : options.MessageTimeout) / 2;
+    }
+}

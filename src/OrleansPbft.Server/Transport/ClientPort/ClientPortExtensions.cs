@@ -1,0 +1,53 @@
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Routing;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Hosting;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Server;
+
+/// <summary>Adds a client port to a host.</summary>
+internal static class ClientPortExtensions
+{
+    /// <summary>
+    /// Adds the client port. The host must also supply an <see cref="IClientGateway"/> and call
+    /// <see cref="MapPbftClientPort"/>.
+    /// </summary>
+    /// <param name="services">The host's services.</param>
+    /// <param name="configure">Sets the limits of the port.</param>
+    public static IServiceCollection AddPbftClientPort(
+        this IServiceCollection services,
+        Action<ClientPortOptions>? configure = null
+    )
+    {
+        ArgumentNullException.ThrowIfNull(services);
+        if (configure is not null)
+            services.Configure(configure);
+        services.AddMetrics();
+        services.TryAddSingleton(TimeProvider.System);
+        services.TryAddSingleton<ClientPort>();
+
+        // Services stop in reverse order. So the port stays open while a primary hands over, and its clients need not
+        // reconnect at the same time.
+        services.Insert(
+            0,
+            ServiceDescriptor.Singleton<IHostedService>(static provider => provider.GetRequiredService<ClientPort>())
+        );
+        return services;
+    }
+
+    /// <summary>Serves the client port at <paramref name="pattern"/>.</summary>
+    public static IEndpointConventionBuilder MapPbftClientPort(
+        this IEndpointRouteBuilder endpoints,
+        string pattern = LinkFrame.ClientPath
+    )
+    {
+        ArgumentNullException.ThrowIfNull(endpoints);
+        var port = endpoints.ServiceProvider.GetRequiredService<ClientPort>();
+        var pipeline = endpoints.CreateApplicationBuilder();
+        pipeline.UseWebSockets();
+        pipeline.Run(port.HandleAsync);
+        return endpoints.Map(pattern, pipeline.Build());
+    }
+}

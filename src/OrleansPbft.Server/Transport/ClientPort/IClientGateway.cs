@@ -1,0 +1,37 @@
+using OrleansPbft.Security;
+
+namespace OrleansPbft.Server;
+
+/// <summary>What a client port needs from the node behind it. Thread-safe.</summary>
+internal interface IClientGateway
+{
+    /// <summary>The gateway of the epoch that the node is in now. A connection stays with the one that it began with.</summary>
+    IClientGateway Current => this;
+
+    /// <summary>The cluster and the epoch that clients reach through this node.</summary>
+    Membership Membership { get; }
+
+    /// <summary>False if the node reaches no replica in this epoch.</summary>
+    bool IsServing => true;
+
+    /// <summary>Is cancelled when the node has left this epoch.</summary>
+    CancellationToken Ended => CancellationToken.None;
+
+    /// <summary>Opens envelopes of this cluster. It shares the process's cache of verified
+    /// signatures, so the replicas need not verify them again.</summary>
+    EnvelopeVerifier Verifier { get; }
+
+    /// <summary>
+    /// Opens envelopes for one of the node's replicas, with that replica's session keys if it has any.
+    /// </summary>
+    EnvelopeVerifier VerifierOf(ReplicaId replica) => Verifier;
+
+    /// <summary>
+    /// True if this replica runs on the node. Requests for other replicas must go to their own nodes.
+    /// </summary>
+    bool Serves(ReplicaId replica);
+
+    /// <summary>Adds a connection of clients.</summary>
+    /// <param name="replies">Gets the replies to the clients of this connection.</param>
+    IClientLink Attach(IReplyReceiver replies);
+}

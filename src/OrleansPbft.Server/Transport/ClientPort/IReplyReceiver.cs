@@ -1,0 +1,13 @@
+namespace OrleansPbft.Server;
+
+/// <summary>A connection that takes replies. Thread-safe.</summary>
+internal interface IReplyReceiver
+{
+    /// <summary>
+    /// Sends a reply. Never waits and never throws. If there is no room, older replies are dropped, and their clients
+    /// ask again.
+    /// </summary>
+    /// <param name="from">The replica that answers.</param>
+    /// <param name="envelope">The authenticated reply. It must not change any more.</param>
+    void Send(ReplicaId from, ReadOnlyMemory<byte> envelope);
+}

@@ -1,0 +1,132 @@
+using System.Net;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// Gives each connection of an endpoint a place, and notes for <see cref="Caller"/> what the connection has proven.
+/// </summary>
+/// <remarks>Over TLS, nothing is proven until the handshake is over. So handshakes have their own places. Each
+/// peer also has places that nobody else can take.</remarks>
+internal sealed class ConnectionGuard
+{
+    /// <summary>How many handshakes may be in progress, unless even fewer connections are allowed.</summary>
+    public const int MaxHandshakes = 512;
+
+    /// <summary>
+    /// How many connections one peer may have: the one in use, and broken ones that are not yet known to be broken.
+    /// </summary>
+    public const int MaxPerPeer = 8;
+
+    private const long BytesMaxLeast = 256 << 20;
+    private const int MessagesMaxLeast = 16;
+
+    private readonly IServiceProvider _services;
+    private readonly TimeProvider _time;
+    private readonly ConnectionPlaces _handshakes;
+    private readonly ConnectionPlaces _others;
+    private readonly ConnectionPlaces[] _ofPeers;
+
+    // The last address of each peer.
+    private readonly IPAddress?[] _peerAddresses = new IPAddress[ClusterSize.MaxReplicas];
+
+    /// <summary>Makes a guard for one endpoint.</summary>
+    /// <param name="services">The host's services.</param>
+    /// <param name="maxConnections">How many connections there may be, not counting those of peers.</param>
+    /// <param name="maxBytes">
+    /// How much memory these connections may hold together, for unfinished messages and unread replies. The default is
+    /// enough for several of the longest messages.
+    /// </param>
+    public ConnectionGuard(IServiceProvider services, int maxConnections, long? maxBytes = null)
+    {
+        maxBytes ??= Math.Max(
+            BytesMaxLeast,
+            MessagesMaxLeast * (long)services.GetRequiredService<IOptions<ClientPortOptions>>().Value.MaxMessageBytes
+        );
+        _services = services;
+        _time = services.GetService<TimeProvider>() ?? TimeProvider.System;
+        _handshakes = new(Math.Min(MaxHandshakes, maxConnections), long.MaxValue, _time);
+        _others = new(maxConnections, maxBytes.Value, _time);
+        _ofPeers =
+        [
+            .. Enumerable
+                .Range(0, ClusterSize.MaxReplicas)
+                .Select(_ => new ConnectionPlaces(MaxPerPeer, long.MaxValue, _time)),
+        ];
+    }
+
+    /// <summary>
+    /// Wraps the handshake. In a flood of handshakes, those from a peer's last known address are displaced last.
+    /// </summary>
+    public ConnectionDelegate AroundHandshake(ConnectionDelegate next) =>
+        connection =>
+        {
+            var connected = ConnectionIdentity.Of(connection);
+            return ServeAsync(
+                _handshakes,
+                connected,
+                isProven: Array.IndexOf(_peerAddresses, connected.Address) >= 0,
+                connection,
+                next
+            );
+        };
+
+    /// <summary>Wraps everything after the handshake.</summary>
+    public ConnectionDelegate AfterHandshake(ConnectionDelegate next) =>
+        connection =>
+        {
+            connection.Features.Get<ConnectionIdentity>()?.Place?.Dispose();
+            // A silo without a replica has no links, but members still ask it for certificates.
+            var gateway = _services.GetService<IClientGateway>()?.Current;
+            var connected = ConnectionIdentity.OfTls(
+                connection,
+                _services.GetService<ReplicaLinks>() is { } links
+                    ? links.Identity?.Membership ?? gateway?.Membership
+                    : null,
+                gateway?.Verifier
+            );
+            if (connected.Replica is not { } peer)
+                return ServeAsync(_others, connected, connected.Kind == CallerKind.Client, connection, next);
+            _peerAddresses[peer.Index] = connected.Address;
+            return ServeAsync(_ofPeers[peer.Index], connected, isProven: true, connection, next);
+        };
+
+    /// <summary>Wraps a connection without TLS.</summary>
+    public ConnectionDelegate AroundPlain(ConnectionDelegate next) =>
+        connection =>
+        {
+            var connected = ConnectionIdentity.Of(connection);
+            return ServeAsync(_others, connected, isProven: false, connection, next);
+        };
+
+    private static async Task ServeAsync(
+        ConnectionPlaces places,
+        ConnectionIdentity connected,
+        bool isProven,
+        ConnectionContext connection,
+        ConnectionDelegate next
+    )
+    {
+        if (
+            !places.TryTake(
+                connected.Owner,
+                isProven,
+                reason => connection.Abort(new ConnectionAbortedException(reason)),
+                out var place
+            )
+        )
+        {
+            connection.Abort(new ConnectionAbortedException("All places are taken by connections that are in use."));
+            return;
+        }
+
+        using (place)
+        {
+            connected.Place = place;
+            connection.Features.Set(connected);
+            await next(connection);
+        }
+    }
+}

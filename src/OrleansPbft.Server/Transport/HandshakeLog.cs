@@ -1,0 +1,67 @@
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.Extensions.Logging;
+
+namespace OrleansPbft.Server;
+
+/// <summary>Logs connections that end before their first request. If a peer refuses this silo's
+/// certificate, this is the only sign of it on this side.</summary>
+/// <remarks>
+/// In TLS 1.3 the handshake may succeed here before the other side has checked the certificate, so failed handshakes
+/// alone are not enough. Anybody can make such connections, so at most one line per interval is logged.
+/// </remarks>
+internal sealed class HandshakeLog(TimeProvider time, ILogger log)
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromMinutes(1);
+    private static readonly object Asked = new();
+
+    private readonly Lock _gate = new();
+    private long? _saidAt; // gate
+    private long _unsaid; // gate
+
+    /// <summary>Wraps the handshake and everything after it.</summary>
+    public ConnectionDelegate Around(ConnectionDelegate next) =>
+        async connection =>
+        {
+            await next(connection);
+            if (!connection.Items.ContainsKey(Asked))
+                OnUnasked(connection);
+        };
+
+    private void OnUnasked(ConnectionContext connection)
+    {
+        long unsaid;
+        lock (_gate)
+        {
+            if (_saidAt is { } at && time.GetElapsedTime(at) < Interval)
+            {
+                _unsaid++;
+                return;
+            }
+
+            (_saidAt, unsaid, _unsaid) = (time.GetTimestamp(), _unsaid, 0);
+        }
+
+        log.NothingAsked(connection.RemoteEndPoint, unsaid);
+    }
+
+    /// <summary>Marks each connection that has made a request.</summary>
+    internal sealed class Filter : IStartupFilter
+    {
+        public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) =>
+            app =>
+            {
+                app.Use(
+                    static (context, next) =>
+                    {
+                        if (context.Features.Get<IConnectionItemsFeature>() is { } connection)
+                            connection.Items[Asked] = null;
+                        return next(context);
+                    }
+                );
+                next(app);
+            };
+    }
+}

@@ -1,0 +1,28 @@
+namespace OrleansPbft.Server;
+
+/// <summary>Takes what peers sent over their links. Thread-safe. Its methods never wait and never throw.</summary>
+internal interface IPeerInbox
+{
+    /// <summary>True if there is room for more messages of this peer. Until then its link is not
+    /// read, so the messages wait in the peer's own queue.</summary>
+    bool HasRoom(ReplicaId from);
+
+    /// <summary>Takes an envelope that nobody has checked yet.</summary>
+    /// <param name="from">
+    /// The peer, proven by its certificate. The envelope itself may be authenticated by another replica.
+    /// </param>
+    /// <param name="envelope">The envelope. It no longer changes.</param>
+    /// <param name="traceParent">
+    /// The W3C trace context that came with it, or null. It is only a hint: never trust it.
+    /// </param>
+    void Deliver(ReplicaId from, ReadOnlyMemory<byte> envelope, string? traceParent);
+
+    /// <summary>Notes that the link to this peer was lost, and that nobody listens at its address now.</summary>
+    void OnGone(ReplicaId peer);
+
+    /// <summary>
+    /// Drops everything from this peer that still waits. The peer was disconnected because too much of what it sent was
+    /// invalid.
+    /// </summary>
+    void Forget(ReplicaId from);
+}

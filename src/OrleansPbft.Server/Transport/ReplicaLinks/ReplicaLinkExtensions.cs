@@ -1,0 +1,124 @@
+using System.Net.Security;
+using System.Security.Authentication;
+using System.Security.Cryptography.X509Certificates;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Routing;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.AspNetCore.Server.Kestrel.Https;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Logging;
+
+namespace OrleansPbft.Server;
+
+/// <summary>Adds the links of a replica to a host.</summary>
+internal static class ReplicaLinkExtensions
+{
+    /// <summary>The path at which a silo serves its peers.</summary>
+    public const string Path = ReplicaProtocol.Path;
+
+    private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(5);
+
+    /// <summary>
+    /// Adds the links. The host must also call <see cref="ReplicaLinks.Connect"/>,
+    /// <see cref="UsePbftTls"/> and <see cref="MapPbftReplicaLinks"/>.
+    /// </summary>
+    /// <param name="services">The host's services.</param>
+    /// <param name="configure">Sets the options of the links.</param>
+    public static IServiceCollection AddPbftReplicaLinks(
+        this IServiceCollection services,
+        Action<ReplicaLinkOptions>? configure = null
+    )
+    {
+        ArgumentNullException.ThrowIfNull(services);
+        if (configure is not null)
+            services.Configure(configure);
+        services.AddMetrics();
+        services.TryAddSingleton(TimeProvider.System);
+        services.TryAddSingleton<ReplicaLinks>();
+        services.TryAddEnumerable(ServiceDescriptor.Singleton<IStartupFilter, HandshakeLog.Filter>());
+        services.AddHostedService(static provider => provider.GetRequiredService<ReplicaLinks>());
+        return services;
+    }
+
+    /// <summary>Serves the links from peers.</summary>
+    public static IEndpointConventionBuilder MapPbftReplicaLinks(this IEndpointRouteBuilder endpoints)
+    {
+        ArgumentNullException.ThrowIfNull(endpoints);
+        var links = endpoints.ServiceProvider.GetRequiredService<ReplicaLinks>();
+        var pipeline = endpoints.CreateApplicationBuilder();
+        pipeline.UseWebSockets();
+        pipeline.Run(links.HandleAsync);
+        return endpoints.Map(ReplicaProtocol.Path, pipeline.Build());
+    }
+
+    /// <summary>
+    /// Configures an endpoint as peers and clients expect it: TLS 1.3 with this replica's certificate. The handshake
+    /// accepts any certificate from the other side, which proves only that it has the key. Whose key that is, is
+    /// checked afterwards. Failed handshakes are logged, but not each of them.
+    /// </summary>
+    /// <param name="listen">The endpoint.</param>
+    /// <param name="certificate">Gets this replica's current certificate with its private key. The host disposes it.</param>
+    /// <param name="maxConnections">How many connections there may be, not counting those of peers. Each
+    /// peer has a few places that nobody else can take.</param>
+    public static ListenOptions UsePbftTls(
+        this ListenOptions listen,
+        Func<X509Certificate2> certificate,
+        int maxConnections = 2048
+    )
+    {
+        ArgumentNullException.ThrowIfNull(listen);
+        var services = listen.ApplicationServices;
+        var handshakes = new HandshakeLog(
+            services.GetService<TimeProvider>() ?? TimeProvider.System,
+            services.GetRequiredService<ILogger<ReplicaLinks>>()
+        );
+        var guard = new ConnectionGuard(services, maxConnections);
+        listen.Protocols = HttpProtocols.Http1;
+        listen.Use(handshakes.Around);
+        listen.Use(guard.AroundHandshake);
+        listen.UseHttps(https => Pin(https, certificate));
+        listen.Use(guard.AfterHandshake);
+        return listen;
+    }
+
+    /// <summary>Shares the places of an endpoint without TLS fairly among all who connect.</summary>
+    /// <remarks>
+    /// Every endpoint needs this or <see cref="UsePbftTls"/>. Without them, a <see cref="Caller"/> is a stranger unless
+    /// the request has the operator's token.
+    /// </remarks>
+    /// <param name="listen">The endpoint.</param>
+    /// <param name="maxConnections">How many connections there may be.</param>
+    public static ListenOptions UsePbftPlaces(this ListenOptions listen, int maxConnections = 2048)
+    {
+        ArgumentNullException.ThrowIfNull(listen);
+        listen.Use(new ConnectionGuard(listen.ApplicationServices, maxConnections).AroundPlain);
+        return listen;
+    }
+
+    private static void Pin(HttpsConnectionAdapterOptions https, Func<X509Certificate2> certificate)
+    {
+        SslStreamCertificateContext? shown = null; // making it takes a millisecond
+        https.ServerCertificate = certificate();
+        https.SslProtocols = SslProtocols.Tls13;
+        https.CheckCertificateRevocation = false;
+        https.ClientCertificateMode = ClientCertificateMode.AllowCertificate;
+        https.ClientCertificateValidation = static (_, _, _) => true;
+        https.HandshakeTimeout = HandshakeTimeout;
+        https.OnAuthenticate = (_, tls) =>
+        {
+            var (current, context) = (certificate(), shown);
+            if (!ReferenceEquals(context?.TargetCertificate, current))
+                context = shown = SslStreamCertificateContext.Create(
+                    current,
+                    additionalCertificates: null,
+                    offline: true
+                );
+            tls.ServerCertificateContext = context;
+            tls.AllowTlsResume = false; // so that every connection shows its certificate
+            tls.AllowRenegotiation = false;
+        };
+    }
+}

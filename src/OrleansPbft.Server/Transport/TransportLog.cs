@@ -1,0 +1,60 @@
+using Microsoft.Extensions.Logging;
+
+namespace OrleansPbft.Server;
+
+/// <summary>All log messages of links. The 3100s are about clients, the 3200s about replicas.</summary>
+internal static partial class Log
+{
+    [LoggerMessage(3101, LogLevel.Debug, "Client connection {Connection} opened; {Open} are open")]
+    public static partial void ConnectionOpened(this ILogger log, string connection, int open);
+
+    [LoggerMessage(3102, LogLevel.Debug, "Client connection {Connection} closed: {Cause}")]
+    public static partial void ConnectionClosed(this ILogger log, string connection, CloseCause cause);
+
+    [LoggerMessage(3103, LogLevel.Debug, "Client connection refused: {Reason}")]
+    public static partial void ConnectionRefused(this ILogger log, string reason);
+
+    [LoggerMessage(3201, LogLevel.Information, "The link to {Peer} is open")]
+    public static partial void LinkOpened(this ILogger log, string peer);
+
+    [LoggerMessage(3202, LogLevel.Warning, "{Problem}")]
+    public static partial void NoLink(this ILogger log, string problem);
+
+    [LoggerMessage(3203, LogLevel.Information, "The link from replica {Peer} is open")]
+    public static partial void PeerLinkOpened(this ILogger log, int peer);
+
+    [LoggerMessage(3204, LogLevel.Information, "The link from replica {Peer} ended: {End}")]
+    public static partial void PeerLinkClosed(this ILogger log, int peer, LinkEnd end);
+
+    [LoggerMessage(
+        3205,
+        LogLevel.Warning,
+        "The link from replica {Peer} was closed for misconduct: {End}. The replica is refused for a while"
+    )]
+    public static partial void PeerMisconduct(this ILogger log, int peer, LinkEnd end);
+
+    [LoggerMessage(
+        3206,
+        LogLevel.Warning,
+        "Refused a link from {Who} at {Address} ({Reason}): {Detail} {Unsaid} similar refusals were not logged"
+    )]
+    public static partial void PeerRefused(
+        this ILogger log,
+        string who,
+        System.Net.IPAddress? address,
+        LinkRefusal reason,
+        string detail,
+        long unsaid
+    );
+
+    [LoggerMessage(
+        3207,
+        LogLevel.Warning,
+        "A TLS connection from {Address} ended before its first request: the other side does not accept this silo's certificate, or has no TLS 1.3. "
+            + "{Unsaid} similar connections were not logged"
+    )]
+    public static partial void NothingAsked(this ILogger log, System.Net.EndPoint? address, long unsaid);
+
+    [LoggerMessage(3208, LogLevel.Error, "{Problem}")]
+    public static partial void PeerRunsTwice(this ILogger log, string problem);
+}

@@ -1,0 +1,169 @@
+using System.Reflection;
+using System.Runtime.Loader;
+using System.Security.Cryptography;
+using System.Text;
+using Microsoft.Extensions.Options;
+using OrleansPbft.Core;
+using OrleansPbft.ReplicatedGrains;
+
+namespace OrleansPbft.Server;
+
+/// <summary>The registrations of the silo's container, which name the classes behind what grains inject.</summary>
+internal sealed record ServiceDescriptors(IServiceCollection All);
+
+/// <summary>The application code that this process's replicas execute (ADR 0039).</summary>
+/// <param name="services">The replicated services of one replica.</param>
+internal sealed class ApplicationProgram(IServiceProvider provider, IStateMachine[] services)
+{
+    private ReplicatedGrainService? Grains => services.OfType<ReplicatedGrainService>().SingleOrDefault();
+
+    /// <summary>
+    /// Digests the assemblies of grains and services, of what their constructors inject, and all that these refer to.
+    /// It leaves out .NET, Orleans and this library. It also digests which of the application's classes are injected.
+    /// </summary>
+    public ProgramIdentity Identify()
+    {
+        Type[] classes =
+        [
+            .. services.Select(static service => service.GetType()),
+            .. Grains is null ? [] : GrainsService.TypesIn(provider),
+        ];
+        var factories = provider
+            .GetServices<ServiceRegistration>()
+            .Select(static one => one.Create.Method.Module.Assembly);
+        var found = new HashSet<Assembly>(
+            classes.Select(static type => type.Assembly).Where(static assembly => !IsOurs(assembly))
+        );
+        var injected = FindInjected(classes);
+        found.UnionWith(
+            factories.Concat(injected.SelectMany(AssembliesOf)).Where(static assembly => !IsPlatform(assembly))
+        );
+        for (var next = new Queue<Assembly>(found); next.TryDequeue(out var assembly); )
+        {
+            foreach (var used in LoadReferences(assembly).Where(used => !IsPlatform(used) && found.Add(used)))
+                next.Enqueue(used);
+        }
+
+        var choices = provider
+            .GetRequiredService<ServiceDescriptors>()
+            .All.Where(injected.Contains)
+            .GroupBy(static one => one.ServiceType)
+            .Where(static group => group.Any(static one => ClassOf(one) is { } type && !IsPlatform(type.Assembly)));
+        return new(
+            found
+                .Select(static assembly => (assembly.GetName().Name!, AssemblyDigest.Of(assembly)))
+                .Concat(choices.Select(DigestChoice))
+        );
+    }
+
+    /// <summary>Reads every grain in a saved state with this code.</summary>
+    /// <returns>A sentence for each kind of value that would be lost.</returns>
+    public IReadOnlyList<string> FindLosses(StateSnapshot state)
+    {
+        var tree = state.OpenTrees().Where((_, i) => state.Header.Trees[i].Name == Grains?.Name).SingleOrDefault();
+        return tree is null ? [] : StoredStateCheck.FindLosses(provider.GetRequiredService<GrainClasses>(), tree);
+    }
+
+    /// <summary>
+    /// Finds the registrations behind the constructors' parameters, and behind theirs in turn. It creates nothing.
+    /// </summary>
+    private HashSet<ServiceDescriptor> FindInjected(Type[] classes)
+    {
+        var descriptors = provider.GetRequiredService<ServiceDescriptors>().All;
+        var (found, seen) = (new HashSet<ServiceDescriptor>(), new HashSet<Type>(classes));
+        for (var next = new Queue<Type>(classes); next.TryDequeue(out var type); )
+        {
+            var parameters = type.GetConstructors()
+                .SelectMany(static one => one.GetParameters())
+                .Select(static one => one.ParameterType);
+            var wanted = parameters.SelectMany(static one => one.GenericTypeArguments.Prepend(one)).ToArray();
+            foreach (var one in descriptors.Where(one => wanted.Any(parameter => Supplies(one.ServiceType, parameter))))
+            {
+                found.Add(one);
+                if (
+                    ClassOf(one) is { } implementation
+                    && !IsPlatform(implementation.Assembly)
+                    && seen.Add(implementation)
+                )
+                    next.Enqueue(implementation);
+            }
+        }
+
+        return found;
+    }
+
+    private static bool Supplies(Type service, Type parameter) =>
+        service == parameter
+        || (parameter.IsGenericType && service == parameter.GetGenericTypeDefinition())
+        || OptionsConfiguredBy(service) == parameter;
+
+    /// <summary>The application's options class that a service configures; null for any other service.</summary>
+    private static Type? OptionsConfiguredBy(Type service)
+    {
+        if (service.GenericTypeArguments is not [var options] || IsPlatform(options.Assembly))
+            return null;
+        var definition = service.GetGenericTypeDefinition();
+        return definition == typeof(IConfigureOptions<>) || definition == typeof(IPostConfigureOptions<>) ? options : null;
+    }
+
+    private static Type? ClassOf(ServiceDescriptor one) =>
+        InstanceOf(one)?.GetType() ?? (one.IsKeyedService ? one.KeyedImplementationType : one.ImplementationType);
+
+    private static object? InstanceOf(ServiceDescriptor one) =>
+        one.IsKeyedService ? one.KeyedImplementationInstance : one.ImplementationInstance;
+
+    /// <summary>
+    /// The assemblies that decide what a registration supplies. An object does not tell who made it, so the host stands
+    /// in for that.
+    /// </summary>
+    private static IEnumerable<Assembly> AssembliesOf(ServiceDescriptor one)
+    {
+        Delegate? factory = one.IsKeyedService ? one.KeyedImplementationFactory : one.ImplementationFactory;
+        var assembly = ClassOf(one)?.Assembly ?? factory!.Method.Module.Assembly;
+        var isValue =
+            OptionsConfiguredBy(one.ServiceType) is not null || (InstanceOf(one) is not null && !IsPlatform(assembly));
+        return isValue && Assembly.GetEntryAssembly() is { } host ? [assembly, host] : [assembly];
+    }
+
+    /// <summary>
+    /// Digests which classes are registered for a service, in their order. The host can change that without changing
+    /// any of them.
+    /// </summary>
+    private static (string Name, string Digest) DigestChoice(IGrouping<Type, ServiceDescriptor> registrations)
+    {
+        var choice = string.Join(
+            '\n',
+            registrations.Select(static one => $"{one.ServiceKey} {one.Lifetime} {ClassOf(one)}")
+        );
+        return (
+            $"the registration of {registrations.Key}",
+            Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(choice)))
+        );
+    }
+
+    private static IEnumerable<Assembly> LoadReferences(Assembly assembly)
+    {
+        var context = AssemblyLoadContext.GetLoadContext(assembly) ?? AssemblyLoadContext.Default;
+        return assembly.GetReferencedAssemblies().Select(TryLoad).OfType<Assembly>();
+
+        Assembly? TryLoad(AssemblyName name)
+        {
+            try
+            {
+                return context.LoadFromAssemblyName(name);
+            }
+            catch (FileNotFoundException)
+            {
+                return null; // an optional dependency that is not deployed, so it cannot run either
+            }
+        }
+    }
+
+    private static bool IsPlatform(Assembly assembly) =>
+        assembly.IsDynamic
+        || IsOurs(assembly)
+        || assembly.GetCustomAttribute<AssemblyCompanyAttribute>()?.Company is "Microsoft" or "Microsoft Corporation";
+
+    private static bool IsOurs(Assembly assembly) =>
+        assembly.GetCustomAttributes<AssemblyMetadataAttribute>().Any(static one => one.Key == "OrleansPbft.Library");
+}

@@ -1,0 +1,206 @@
+using System.Reflection;
+using System.Reflection.Metadata;
+using System.Reflection.Metadata.Ecma335;
+using System.Reflection.PortableExecutable;
+using System.Security.Cryptography;
+using System.Text;
+using System.Text.RegularExpressions;
+
+namespace OrleansPbft.Server;
+
+/// <summary>Digests what an assembly does: its types, IL, constants and resources (ECMA-335, partition II).</summary>
+/// <remarks>
+/// It leaves out the version, the assembly's attributes, the module's id and the symbols. Those change with the commit
+/// or the directory of a build, and the same source must give the same digest.
+/// </remarks>
+internal sealed partial class AssemblyDigest : IDisposable
+{
+    private readonly IncrementalHash _hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+    private readonly PEReader _image;
+    private readonly MetadataReader _metadata;
+
+    private AssemblyDigest(string path)
+    {
+        _image = new(File.OpenRead(path));
+        _metadata = _image.GetMetadataReader();
+    }
+
+    /// <summary>
+    /// Digests a loaded assembly. One without a file, as in a single-file application, is named by its module's id.
+    /// </summary>
+    public static string Of(Assembly assembly) =>
+        assembly.Location.Length > 0
+            ? OfFile(assembly.Location)
+            : assembly.ManifestModule.ModuleVersionId.ToString("N");
+
+    /// <summary>Digests the file of an assembly.</summary>
+    /// <returns>SHA-256, as 64 hexadecimal digits.</returns>
+    public static string OfFile(string path)
+    {
+        using var digest = new AssemblyDigest(path);
+        digest.AddReferences();
+        foreach (var type in digest._metadata.TypeDefinitions)
+            digest.AddType(type);
+        digest.AddAttributes();
+        digest.AddLiterals();
+        return Convert.ToHexStringLower(digest._hash.GetCurrentHash());
+    }
+
+    public void Dispose()
+    {
+        _hash.Dispose();
+        _image.Dispose();
+    }
+
+    /// <summary>Adds the rows that tokens in IL and in signatures point to.</summary>
+    private void AddReferences()
+    {
+        foreach (var one in _metadata.AssemblyReferences.Select(_metadata.GetAssemblyReference))
+            Add(one.Name);
+        foreach (var one in _metadata.TypeReferences.Select(_metadata.GetTypeReference))
+            Add(one.ResolutionScope, one.Namespace, one.Name);
+        foreach (var one in _metadata.MemberReferences.Select(_metadata.GetMemberReference))
+            Add(one.Parent, one.Name, one.Signature);
+        foreach (var row in Rows(TableIndex.TypeSpec))
+            Add(_metadata.GetTypeSpecification(MetadataTokens.TypeSpecificationHandle(row)).Signature);
+        foreach (var row in Rows(TableIndex.StandAloneSig))
+            Add(_metadata.GetStandaloneSignature(MetadataTokens.StandaloneSignatureHandle(row)).Signature);
+        foreach (
+            var one in Rows(TableIndex.MethodSpec)
+                .Select(MetadataTokens.MethodSpecificationHandle)
+                .Select(_metadata.GetMethodSpecification)
+        )
+            Add(one.Method, one.Signature);
+    }
+
+    private void AddType(TypeDefinitionHandle handle)
+    {
+        var type = _metadata.GetTypeDefinition(handle);
+        Add(type.Namespace, type.Name, type.BaseType, type.GetDeclaringType());
+        Add((int)type.Attributes, type.GetLayout().Size, type.GetLayout().PackingSize);
+        foreach (var one in type.GetInterfaceImplementations().Select(_metadata.GetInterfaceImplementation))
+            Add(one.Interface);
+        foreach (var one in type.GetMethodImplementations().Select(_metadata.GetMethodImplementation))
+            Add(one.MethodDeclaration, one.MethodBody);
+        foreach (var one in type.GetProperties().Select(_metadata.GetPropertyDefinition))
+            Add(one.Name, one.Signature, one.GetAccessors().Getter, one.GetAccessors().Setter);
+        foreach (var field in type.GetFields().Select(_metadata.GetFieldDefinition))
+            AddField(field);
+        foreach (var method in type.GetMethods().Select(_metadata.GetMethodDefinition))
+            AddMethod(method);
+    }
+
+    private void AddField(FieldDefinition field)
+    {
+        Add(field.Name, field.Signature);
+        Add((int)field.Attributes, field.GetOffset());
+        var address = field.GetRelativeVirtualAddress();
+        if (address > 0)
+            Add(_image.GetSectionData(address).GetContent(0, DataBytesOf(field)).AsSpan());
+    }
+
+    /// <summary>
+    /// Gets the length of the data of an array initializer. The compiler gives its field a number's type, or a struct
+    /// of that size.
+    /// </summary>
+    private int DataBytesOf(FieldDefinition field)
+    {
+        var signature = _metadata.GetBlobReader(field.Signature);
+        signature.ReadSignatureHeader();
+        return signature.ReadSignatureTypeCode() switch
+        {
+            SignatureTypeCode.TypeHandle when signature.ReadTypeHandle() is { Kind: HandleKind.TypeDefinition } type =>
+                _metadata.GetTypeDefinition((TypeDefinitionHandle)type).GetLayout().Size,
+            SignatureTypeCode.Int64 or SignatureTypeCode.UInt64 or SignatureTypeCode.Double => sizeof(long),
+            SignatureTypeCode.Int32 or SignatureTypeCode.UInt32 or SignatureTypeCode.Single => sizeof(int),
+            SignatureTypeCode.Int16 or SignatureTypeCode.UInt16 or SignatureTypeCode.Char => sizeof(short),
+            _ => sizeof(byte),
+        };
+    }
+
+    private void AddMethod(MethodDefinition method)
+    {
+        Add(method.Name, method.Signature);
+        Add((int)method.Attributes, (int)method.ImplAttributes);
+        foreach (var parameter in method.GetParameters().Select(_metadata.GetParameter))
+            Add(parameter.Name);
+        if (method.RelativeVirtualAddress == 0)
+            return;
+        var size = _image.GetMethodBody(method.RelativeVirtualAddress).Size; // with its locals and exception handlers
+        Add(_image.GetSectionData(method.RelativeVirtualAddress).GetContent(0, size).AsSpan());
+    }
+
+    private void AddAttributes()
+    {
+        foreach (var one in _metadata.CustomAttributes.Select(_metadata.GetCustomAttribute))
+        {
+            if (one.Parent.Kind != HandleKind.AssemblyDefinition)
+                Add(one.Parent, one.Constructor, one.Value);
+        }
+    }
+
+    private void AddLiterals()
+    {
+        foreach (
+            var one in Rows(TableIndex.Constant).Select(MetadataTokens.ConstantHandle).Select(_metadata.GetConstant)
+        )
+            Add(one.Parent, one.Value);
+        Add(
+            _image
+                .GetMetadata()
+                .GetContent(
+                    _metadata.GetHeapMetadataOffset(HeapIndex.UserString),
+                    _metadata.GetHeapSize(HeapIndex.UserString)
+                )
+                .AsSpan()
+        );
+        foreach (var one in _metadata.ManifestResources.Select(_metadata.GetManifestResource))
+            Add(one.Name);
+        var resources = _image.PEHeaders.CorHeader!.ResourcesDirectory;
+        if (resources.Size > 0)
+            Add(_image.GetSectionData(resources.RelativeVirtualAddress).GetContent(0, resources.Size).AsSpan());
+    }
+
+    private IEnumerable<int> Rows(TableIndex table) => Enumerable.Range(1, _metadata.GetTableRowCount(table));
+
+    /// <summary>
+    /// Adds strings and blobs by their contents, because their places in the heaps move. Adds rows by their tokens.
+    /// </summary>
+    private void Add(params ReadOnlySpan<Handle> handles)
+    {
+        foreach (var handle in handles)
+        {
+            if (handle.Kind == HandleKind.String)
+                AddWithoutPaths(_metadata.GetString((StringHandle)handle));
+            else if (handle.Kind == HandleKind.Blob)
+                AddWithoutPaths(Encoding.Latin1.GetString(_metadata.GetBlobBytes((BlobHandle)handle)));
+            else
+                Add(MetadataTokens.GetToken(handle));
+        }
+    }
+
+    private void AddWithoutPaths(string text) => Add(Encoding.UTF8.GetBytes(PathChecksum().Replace(text, "")));
+
+    /// <summary>
+    /// The compiler puts a checksum of the file's path into the name of each <c>file class</c>. Source generators make
+    /// many.
+    /// </summary>
+    [GeneratedRegex("(?<=>)F[0-9A-F]{64}(?=__)")]
+    private static partial Regex PathChecksum();
+
+    private void Add(ReadOnlySpan<byte> bytes)
+    {
+        Add(bytes.Length);
+        _hash.AppendData(bytes);
+    }
+
+    private void Add(params ReadOnlySpan<int> numbers)
+    {
+        Span<byte> bytes = stackalloc byte[sizeof(int)];
+        foreach (var number in numbers)
+        {
+            System.Buffers.Binary.BinaryPrimitives.WriteInt32LittleEndian(bytes, number);
+            _hash.AppendData(bytes);
+        }
+    }
+}

@@ -1,0 +1,66 @@
+using System.Globalization;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// Names a version of the application code that replicas execute: a line with name and digest for each assembly and
+/// injected service.
+/// </summary>
+internal sealed class ProgramIdentity
+{
+    private readonly SortedDictionary<string, string> _digests = new(StringComparer.Ordinal);
+
+    public ProgramIdentity(IEnumerable<(string Name, string Digest)> assemblies)
+    {
+        foreach (var (name, digest) in assemblies)
+            _digests[name] = digest;
+    }
+
+    /// <summary>True if the replicas run only services that come with the library.</summary>
+    public bool IsEmpty => _digests.Count == 0;
+
+    /// <summary>The same with quota and retention. They shape the state too, and a local cluster has no epochs to change them.</summary>
+    public ProgramIdentity WithLimits(ProtocolOptions options) =>
+        new([
+            .. _digests.Select(static one => (one.Key, one.Value)),
+            (nameof(options.MaxStateMiB), $"{options.MaxStateMiB}"),
+            .. options.LedgerMiB == 0 ? [] : new[] { (nameof(options.LedgerMiB), $"{options.LedgerMiB}") },
+        ]);
+
+    /// <summary>Says which assemblies differ, such as "Bank.Grains has changed, Bank.Fees is new".</summary>
+    /// <param name="earlier">The text of another identity.</param>
+    public string DescribeChangeFrom(string earlier)
+    {
+        var lines = earlier
+            .Split('\n')
+            .Select(static line => line.Split(' ', 2))
+            .Where(static words => words.Length == 2);
+        var before = new ProgramIdentity(lines.Select(static words => (words[1], words[0])))._digests;
+        var changes = _digests
+            .Keys.Union(before.Keys)
+            .Where(name => _digests.GetValueOrDefault(name) != before.GetValueOrDefault(name))
+            .Select(name =>
+                $"{name} {(!before.ContainsKey(name) ? "is new" : _digests.ContainsKey(name) ? "has changed" : "is gone")}"
+            );
+        return string.Join(", ", changes.DefaultIfEmpty("its file 'program' was edited"));
+    }
+
+    /// <summary>Names it as a cluster's configuration does. Application code also depends on the runtime.</summary>
+    public Dictionary<string, string> ToSettings()
+    {
+        var settings = new Dictionary<string, string>(ClusterConfiguration.BuiltInProgram);
+        if (IsEmpty)
+            return settings;
+        settings[Setting.Program + "runtime"] = $".NET {Environment.Version.Major}";
+        settings[Setting.Program + "globalization"] =
+            CultureInfo.InvariantCulture.CompareInfo.Compare("a", "B") > 0 ? "invariant" : "cultures";
+        foreach (var (name, digest) in _digests)
+            settings[$"{Setting.Program}code:{(System.Text.Ascii.IsValid(name) ? name : Uri.EscapeDataString(name))}"] =
+                digest;
+        return settings;
+    }
+
+    /// <summary>The text that the journal of a local cluster keeps.</summary>
+    public override string ToString() => string.Concat(_digests.Select(static one => $"{one.Value} {one.Key}\n"));
+}

@@ -1,0 +1,328 @@
+using System.Collections.Immutable;
+using System.Globalization;
+using OrleansPbft.Core;
+using OrleansPbft.Security;
+
+namespace OrleansPbft.Services;
+
+/// <summary>
+/// Everything that the replicas of one epoch agree on: members, services, options, clients and program (ADR 0049).
+/// </summary>
+/// <remarks>
+/// It is a set of named settings, and its digest covers all of them. Each configuration has only one spelling. The
+/// other properties are read from the settings.
+/// </remarks>
+internal sealed class ClusterConfiguration
+{
+    /// <summary>The version of the protocol. It is part of every program.</summary>
+    public const string ProtocolVersion = "1";
+
+    private const int MaxServiceLength = 256;
+    private const int MaxLength = 100_000; // it is one entry of the state
+
+    private readonly HashSet<string> _read = [];
+    private readonly HashSet<PublicKey> _validKeys;
+
+    /// <summary>Reads the settings.</summary>
+    /// <exception cref="InvalidDataException">They describe no cluster. The message says why.</exception>
+    public ClusterConfiguration(ConfigurationChanges settings)
+        : this(settings, validKeys: []) { }
+
+    // Checking a key is slow, and most keys stay the same from one epoch to the next.
+    private ClusterConfiguration(ConfigurationChanges settings, HashSet<PublicKey> validKeys)
+    {
+        _validKeys = validKeys;
+        Require(settings.Length <= MaxLength, $"A configuration has at most {MaxLength} characters.");
+        Require(!settings.Values.ContainsValue(null), "A setting has no value.");
+        Settings = settings.Values!;
+        (Digest, Length) = (settings.Digest, settings.Length);
+        Epoch = Number(Setting.Epoch);
+        Members = ReadMembers();
+        Service = Text(Setting.Service);
+        Require(
+            Service.Length is > 0 and <= MaxServiceLength,
+            $"The services' names must have 1 to {MaxServiceLength} characters."
+        );
+        Options = ReadOptions();
+        Clients = ReadClients();
+        RoleAuthority = ReadRoleAuthority();
+        Program = Named(Setting.Program);
+        if (Settings.ContainsKey(Setting.RecoveredFrom))
+        {
+            Text(Setting.RecoveredFrom);
+            Recovered = new(new(Number(Setting.RecoveredSequence)), DigestIn(Setting.RecoveredState));
+            Require(
+                Recovered.Sequence.Value > 0 && Recovered.Sequence.Value % Options.CheckpointInterval == 0,
+                $"{Setting.RecoveredSequence} must be a multiple of CheckpointInterval."
+            );
+        }
+
+        Membership = ReadMembership();
+        if (Settings.Keys.FirstOrDefault(name => !_read.Contains(name)) is { } unknown)
+        {
+            throw new InvalidDataException(
+                $"'{unknown}' is not a setting of this cluster. Its options are {string.Join(", ", ClusterParameters.Names)}."
+            );
+        }
+    }
+
+    /// <summary>All settings, by name.</summary>
+    public ImmutableSortedDictionary<string, string> Settings { get; }
+
+    public Digest Digest { get; }
+
+    /// <inheritdoc cref="ConfigurationChanges.Length"/>
+    public int Length { get; }
+
+    /// <summary>The number of its epoch; 0 for the founding document.</summary>
+    public long Epoch { get; }
+
+    /// <summary>The members. The place of each is the id of its replica in this epoch.</summary>
+    public ImmutableArray<Member> Members { get; }
+
+    /// <summary>The keys that authenticate messages, and the ids of epoch and cluster.</summary>
+    public Membership Membership { get; }
+
+    /// <summary>The names of the application's services, with commas.</summary>
+    public string Service { get; }
+
+    /// <summary>The names of all services: the application's, the ledger, the client list, the configuration.</summary>
+    public string AllServices =>
+        $"{IClientList.AddTo(ILedger.AddTo(Service, Options), isListed: !Clients.IsEmpty)},{IConfigurationService.ServiceName}";
+
+    /// <summary>n and the <see cref="ClusterParameters"/>. All other options are unused defaults.</summary>
+    public ProtocolOptions Options { get; }
+
+    /// <summary>The clients that may always use the cluster, and may allow others. None if all are served.</summary>
+    public ImmutableArray<ListedClient> Clients { get; }
+
+    /// <summary>Which clients are served.</summary>
+    public AccessMode Access => Clients.IsEmpty ? AccessMode.Open : AccessMode.Listed;
+
+    /// <summary>The clients that alone may give clients names and roles. Empty if nobody can have roles.</summary>
+    public ImmutableArray<ClientId> RoleAuthority { get; }
+
+    /// <summary>The settings that name the program. Empty until a quorum of a new cluster has declared it.</summary>
+    public ImmutableSortedDictionary<string, string> Program { get; }
+
+    /// <summary>The state with which a recovered cluster began; the empty one for any other.</summary>
+    public CheckpointId Recovered { get; }
+
+    /// <summary>The program of a cluster whose services all come with this library.</summary>
+    public static ImmutableSortedDictionary<string, string> BuiltInProgram { get; } =
+        ImmutableSortedDictionary
+            .Create<string, string>(StringComparer.Ordinal)
+            .Add(Setting.Program + "protocol", ProtocolVersion);
+
+    /// <summary>Makes a founding document.</summary>
+    /// <param name="service">The names of the services, with commas.</param>
+    /// <param name="options">Only the <see cref="ClusterParameters"/> are used.</param>
+    /// <param name="clients">The first clients; none if all are served.</param>
+    /// <param name="more">Further settings, such as the role authority and the program.</param>
+    /// <inheritdoc cref="ClusterConfiguration(ConfigurationChanges)"/>
+    public static ClusterConfiguration Found(
+        IReadOnlyList<Member> members,
+        string service,
+        ProtocolOptions options,
+        IEnumerable<ListedClient> clients,
+        IEnumerable<KeyValuePair<string, string>> more
+    ) =>
+        new(
+            ConfigurationChanges.Of([
+                new(Setting.Epoch, "0"),
+                new(Setting.Members, string.Join(',', members.Select(static one => one.Name))),
+                new(Setting.Service, service),
+                .. members.SelectMany(static one => one.Settings),
+                .. SettingsOf(options),
+                .. clients.Select(static one => KeyValuePair.Create(Setting.Client + one.Name, one.Key.ToString())),
+                .. more,
+            ])
+        );
+
+    /// <summary>The settings that a configuration has of these options.</summary>
+    public static IEnumerable<KeyValuePair<string, string>> SettingsOf(ProtocolOptions options) =>
+        ClusterParameters.Names.Zip(ClusterParameters.ValuesOf(options), static (name, value) =>
+            KeyValuePair.Create(Setting.Option + name, Format(value))
+        );
+
+    /// <summary>The member of this name; null if there is none.</summary>
+    public Member? Find(string name) => Members.FirstOrDefault(one => one.Name == name);
+
+    /// <summary>The id of a member's replica in this epoch; null if it is no member.</summary>
+    public ReplicaId? ReplicaOf(string name) => Find(name) is { } member ? new(Members.IndexOf(member)) : null;
+
+    /// <summary>Makes the configuration of the next epoch.</summary>
+    /// <inheritdoc cref="ClusterConfiguration(ConfigurationChanges)"/>
+    public ClusterConfiguration Next(ConfigurationChanges changes) =>
+        new(
+            Linked(changes.ApplyTo(Settings), Epoch + 1, Digest, Membership.ClusterId),
+            [.. Members.SelectMany(static one => one.Keys), .. Clients.Select(static one => one.Key)]
+        );
+
+    /// <summary>Adds the settings that give a configuration its place in the cluster's history.</summary>
+    public static ConfigurationChanges Linked(
+        ImmutableSortedDictionary<string, string> settings,
+        long epoch,
+        Digest previous,
+        ClusterId cluster
+    ) =>
+        ConfigurationChanges.Of(
+            settings
+                .SetItem(Setting.Epoch, Format(epoch))
+                .SetItem(Setting.Previous, previous.ToHex())
+                .SetItem(Setting.Cluster, cluster.ToString())
+        );
+
+    /// <summary>Finds a change that has no effect on <see cref="Next"/>; null if there is none.</summary>
+    public string? FindRedundant(ConfigurationChanges changes) =>
+        changes.Values.Keys.FirstOrDefault(name =>
+            name is Setting.Epoch or Setting.Previous or Setting.Cluster
+            || Settings.GetValueOrDefault(name) == changes.Values[name]
+        );
+
+    /// <summary>Says how a program differs from the agreed one ("Bank.Grains has changed"); null if equal.</summary>
+    public string? DescribeDifference(IReadOnlyDictionary<string, string> program) =>
+        Program.IsEmpty ? null : ProgramDifference.Describe(Program, program);
+
+    private static string Format(long number) => number.ToString(CultureInfo.InvariantCulture);
+
+    private static void Require(bool holds, string problem)
+    {
+        if (!holds)
+            throw new InvalidDataException(problem);
+    }
+
+    private ImmutableArray<Member> ReadMembers()
+    {
+        var names = Text(Setting.Members).Split(',');
+        Require(names.All(IClientList.IsName), $"A member's name has {IClientList.NameRule}.");
+        Require(
+            names.Length is 1 or (>= 4 and <= ClusterSize.MaxReplicas),
+            $"A cluster has 4 to {ClusterSize.MaxReplicas} members, or 1 for development, but not {names.Length}."
+        );
+        ImmutableArray<Member> members =
+        [
+            .. names.Select(name => new Member(
+                name,
+                AddressIn(Setting.AddressOf(name)),
+                KeyIn(Setting.AdminKeyOf(name)),
+                KeyIn(Setting.IdentityKeyOf(name)),
+                KeyIn(Setting.VotingKeyOf(name))
+            )),
+        ];
+        RequireDistinct(names, static name => $"Two members have the name {name}.");
+        RequireDistinct(members.Select(static one => one.Address), static address =>
+            $"Two members have the address {address}."
+        );
+        // Otherwise one holder would have two votes.
+        RequireDistinct(members.SelectMany(static one => one.Keys), static key =>
+            $"The key {key.Fingerprint} is used twice."
+        );
+        return members;
+    }
+
+    private ProtocolOptions ReadOptions()
+    {
+        var options = ClusterParameters.OptionsOf(
+            new(Members.Length),
+            [.. ClusterParameters.Names.Select(name => (int)Math.Min(int.MaxValue, Number(Setting.Option + name)))]
+        );
+        var problems = options.Problems();
+        Require(problems.Count == 0, string.Join(' ', problems));
+        return options;
+    }
+
+    private ImmutableArray<ListedClient> ReadClients()
+    {
+        ImmutableArray<ListedClient> clients =
+        [
+            .. Named(Setting.Client).Keys.Select(name => new ListedClient(KeyIn(name), name[Setting.Client.Length..])),
+        ];
+        Require(
+            clients.All(static one => IClientList.IsName(one.Name)),
+            $"A client's name has {IClientList.NameRule}."
+        );
+        RequireDistinct(clients.Select(static one => one.Key), static key =>
+            $"Two clients have the key {key.Fingerprint}."
+        );
+        return clients;
+    }
+
+    private ImmutableArray<ClientId> ReadRoleAuthority()
+    {
+        if (!Settings.ContainsKey(Setting.RoleAuthority))
+            return [];
+        var text = Text(Setting.RoleAuthority);
+        Require(
+            RoleAuthorityList.TryParse(text, out var ids, out _)
+                && !ids.IsEmpty
+                && RoleAuthorityList.Format(ids.AsSpan()) == text,
+            $"{Setting.RoleAuthority} must be client ids in lower case and ascending order, separated by commas."
+        );
+        return ids;
+    }
+
+    private Membership ReadMembership()
+    {
+        ImmutableArray<PublicKey> keys = [.. Members.Select(static one => one.VotingKey)];
+        ImmutableArray<PublicKey> identities = [.. Members.Select(static one => one.IdentityKey)];
+        if (Epoch == 0)
+            return new(keys, Digest) { Identities = identities };
+        DigestIn(Setting.Previous);
+        Require(
+            ClientId.TryParse(Text(Setting.Cluster), out var cluster),
+            $"{Setting.Cluster} must have 32 hexadecimal digits."
+        );
+        return new(keys, Digest)
+        {
+            Identities = identities,
+            Epoch = Epoch,
+            ClusterId = new(cluster.Value),
+        };
+    }
+
+    private static void RequireDistinct<T>(IEnumerable<T> values, Func<T, string> problem)
+    {
+        HashSet<T> seen = [];
+        foreach (var value in values)
+        {
+            if (!seen.Add(value))
+                throw new InvalidDataException(problem(value));
+        }
+    }
+
+    private string Text(string name)
+    {
+        _read.Add(name);
+        return Settings.GetValueOrDefault(name) ?? throw new InvalidDataException($"The setting {name} is missing.");
+    }
+
+    private ImmutableSortedDictionary<string, string> Named(string prefix) =>
+        Settings
+            .Keys.Where(name => name.StartsWith(prefix, StringComparison.Ordinal))
+            .ToImmutableSortedDictionary(static name => name, Text, StringComparer.Ordinal);
+
+    private long Number(string name) =>
+        long.TryParse(Text(name), NumberStyles.None, CultureInfo.InvariantCulture, out var number)
+        && number <= WireLimits.MaxNumber
+        && Format(number) == Text(name)
+            ? number
+            : throw new InvalidDataException($"{name} ('{Text(name)}') must be a number.");
+
+    private Digest DigestIn(string name) =>
+        Digest.TryParse(Text(name), out var digest) && digest.ToHex() == Text(name)
+            ? digest
+            : throw new InvalidDataException($"{name} must have 64 hexadecimal digits.");
+
+    private PublicKey KeyIn(string name) =>
+        PublicKey.TryParse(Text(name), out var key)
+        && key.ToString() == Text(name)
+        && (_validKeys.Contains(key) || key.IsValid())
+            ? key
+            : throw new InvalidDataException($"{name} is not a P-256 public key in 128 hexadecimal digits.");
+
+    private ReplicaAddress AddressIn(string name) =>
+        ReplicaAddress.TryParse(Text(name), out var address) && address.ToString() == Text(name)
+            ? address
+            : throw new InvalidDataException($"{name} ('{Text(name)}') must be host:port, such as example.org:7000.");
+}

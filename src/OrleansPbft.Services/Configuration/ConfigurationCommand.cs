@@ -1,0 +1,244 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
+
+namespace OrleansPbft.Services;
+
+/// <summary>
+/// A command to the <see cref="ConfigurationService"/>. It carries its member's signature, so any client may send it.
+/// The result is a <see cref="MemberRecord"/>: that of the proposer for a response, and else that of the member.
+/// </summary>
+[JsonDerivedType(typeof(ReadMember), "read")]
+[JsonDerivedType(typeof(RequestCheckpoint), "checkpoint")]
+[JsonDerivedType(typeof(Propose), "propose")]
+[JsonDerivedType(typeof(Respond), "respond")]
+[JsonDerivedType(typeof(RenewVotingKey), "renew")]
+[JsonDerivedType(typeof(DeclareProgram), "declare")]
+internal abstract record ConfigurationCommand(string Member)
+{
+    public byte[] Encode() => JsonSerializer.SerializeToUtf8Bytes(this, EpochJson.Default.ConfigurationCommand);
+}
+
+/// <summary>Reads a member's record. This is a query.</summary>
+internal record ReadMember(string Member) : ConfigurationCommand(Member);
+
+/// <summary>If it is ordered, it also has the primary propose empty batches up to the next checkpoint.</summary>
+internal sealed record RequestCheckpoint(string Member) : ReadMember(Member);
+
+/// <summary>Opens a proposal, and approves it.</summary>
+/// <param name="Id">Its <see cref="MemberRecord.NextProposal"/>.</param>
+/// <param name="Epoch">The epoch that the changes are meant for.</param>
+/// <param name="Proofs">Each new key's <see cref="SigningInput.Possession"/>, by its fingerprint.</param>
+/// <param name="Signature">The administrator's <see cref="SigningInput.Proposal"/>.</param>
+internal sealed record Propose(
+    string Member,
+    string Id,
+    long Epoch,
+    ConfigurationChanges Changes,
+    Dictionary<string, byte[]> Proofs,
+    byte[] Signature
+) : ConfigurationCommand(Member)
+{
+    public static Propose Of(
+        ClusterConfiguration current,
+        MemberRecord proposer,
+        ConfigurationChanges changes,
+        Dictionary<string, byte[]> proofs,
+        KeyPair admin
+    ) =>
+        new(
+            proposer.Name,
+            proposer.NextProposal,
+            current.Epoch,
+            changes,
+            proofs,
+            SigningInput.Proposal(current, proposer.NextProposal, changes).Sign(admin)
+        );
+}
+
+/// <summary>A member's answer to a proposal.</summary>
+internal enum ProposalResponse
+{
+    /// <summary>Its administrator approves it.</summary>
+    Approve,
+
+    /// <summary>The proposer's administrator takes it back.</summary>
+    Withdraw,
+
+    /// <summary>Its silo runs and has built the proposed epoch. The identity key of that epoch signs this.</summary>
+    Ready,
+}
+
+/// <summary>Answers an open proposal, with a signature of its <see cref="Statement"/>.</summary>
+internal sealed record Respond(string Member, string Id, ProposalResponse Response, byte[] Signature)
+    : ConfigurationCommand(Member)
+{
+    public static Respond Of(
+        ClusterConfiguration current,
+        string member,
+        Proposal proposal,
+        ProposalResponse response,
+        KeyPair key
+    ) => new(member, proposal.Id, response, Statement(current, proposal, response).Sign(key));
+
+    public static SigningInput Statement(ClusterConfiguration current, Proposal proposal, ProposalResponse response) =>
+        response == ProposalResponse.Ready
+            ? SigningInput.Ready(current, proposal)
+            : SigningInput.Response(current.Membership.ClusterId, response, proposal.Id, proposal.Changes);
+}
+
+/// <summary>A new key of a member.</summary>
+/// <param name="Key">The public key, in 128 hexadecimal digits.</param>
+/// <param name="Proof">Its <see cref="SigningInput.Possession"/>.</param>
+internal sealed record ProvenKey(string Key, byte[] Proof)
+{
+    public static ProvenKey Of(string member, KeyPair key) => new($"{key}", SigningInput.Possession(member).Sign(key));
+}
+
+/// <summary>Replaces a member's voting key. That needs its administrator, and nobody's approval.</summary>
+/// <param name="Epoch">The only epoch in which this is valid.</param>
+/// <param name="Time">The agreed time, in microseconds, from which it is valid for <see cref="Lifetime"/>.</param>
+/// <param name="Signature">The administrator's <see cref="SigningInput.Renewal"/>.</param>
+internal sealed record RenewVotingKey(string Member, long Epoch, long Time, ProvenKey Next, byte[] Signature)
+    : ConfigurationCommand(Member)
+{
+    /// <summary>How often a member may replace its voting key within a day. Each time is an epoch.</summary>
+    public const int MaxPerDay = 3;
+
+    /// <summary>How long the request can be ordered. A batch that was prepared in time may commit later.</summary>
+    public static readonly TimeSpan Lifetime = TimeSpan.FromMinutes(2);
+
+    public static RenewVotingKey Of(
+        ClusterConfiguration current,
+        string member,
+        ProvenKey next,
+        Instant now,
+        KeyPair admin
+    ) =>
+        new(
+            member,
+            current.Epoch,
+            now.Microseconds,
+            next,
+            SigningInput.Renewal(current, next.Key, now.Microseconds).Sign(admin)
+        );
+}
+
+/// <summary>Declares the program of a silo in a new cluster. The first one with a quorum is agreed.</summary>
+internal sealed record DeclareProgram(string Member, ConfigurationChanges Program, byte[] Signature)
+    : ConfigurationCommand(Member)
+{
+    public static DeclareProgram Of(
+        ClusterConfiguration current,
+        MemberRecord member,
+        ConfigurationChanges program,
+        KeyPair identity
+    ) =>
+        new(
+            member.Name,
+            program,
+            SigningInput.Program(current.Membership.ClusterId, program, member.Declarations).Sign(identity)
+        );
+}
+
+/// <summary>What the replicated state has about one member.</summary>
+/// <param name="Proposals">How many proposals it has made.</param>
+/// <param name="Open">Its last proposal, if that is open.</param>
+/// <param name="Outcome">How its last proposal ended, such as "took effect in epoch 3".</param>
+/// <param name="Renewals">
+/// When it last replaced its voting key, in microseconds of agreed time, the oldest first.
+/// </param>
+/// <param name="Program">The digest of the program that it has declared.</param>
+/// <param name="Declarations">How many programs it has declared.</param>
+internal sealed record MemberRecord(
+    string Name,
+    long Proposals,
+    Proposal? Open,
+    string? Outcome,
+    long[] Renewals,
+    string? Program,
+    long Declarations
+)
+{
+    /// <summary>The agreed time in microseconds. Only the result of an ordered command has it.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public long? Time { get; init; }
+
+    /// <summary>The id of its next proposal, such as "alice-3".</summary>
+    [JsonIgnore]
+    public string NextProposal => $"{Name}-{Proposals + 1}";
+
+    /// <summary>Says what became of a proposal that is not open, as far as its proposer's record knows.</summary>
+    public static string WhyNotOpen(MemberRecord? record, string id) =>
+        record?.Outcome is { } outcome && id == $"{record.Name}-{record.Proposals}"
+            ? $"The proposal {id} {outcome}."
+            : "There is no open proposal with this id.";
+
+    /// <exception cref="JsonException">The bytes are no record.</exception>
+    public static MemberRecord Decode(ReadOnlySpan<byte> json) =>
+        JsonSerializer.Deserialize(json, EpochJson.Default.MemberRecord)!;
+
+    public byte[] Encode() => JsonSerializer.SerializeToUtf8Bytes(this, EpochJson.Default.MemberRecord);
+
+    /// <summary>Says why the member cannot replace its voting key now; null if it can.</summary>
+    public string? FindRenewalObstacle(Instant now)
+    {
+        if (Renewals.Length < RenewVotingKey.MaxPerDay)
+            return null;
+        var free = new Instant(Renewals[0]).Plus(TimeSpan.FromDays(1));
+        return now < free
+            ? $"{Name} has replaced its voting key {RenewVotingKey.MaxPerDay} times within a day, and can do so again at {free.ToDateTimeOffset():u}."
+            : null;
+    }
+}
+
+/// <summary>An open proposal.</summary>
+/// <param name="Id">Its proposer's name and a number.</param>
+/// <param name="Approvals">The members whose administrators have approved it.</param>
+/// <param name="Ready">The members whose silos have said in this round that they are ready for it.</param>
+/// <param name="Round">
+/// The agreed time, in microseconds, at which that round began. Null until a quorum has approved.
+/// </param>
+internal sealed record Proposal(
+    string Id,
+    ConfigurationChanges Changes,
+    string[] Approvals,
+    string[] Ready,
+    long? Round
+)
+{
+    /// <summary>How long silos have to answer Ready. A later answer begins a new round for all of them.</summary>
+    public static readonly TimeSpan RoundLength = TimeSpan.FromSeconds(30);
+
+    /// <summary>The name of the member that made the proposal with this id.</summary>
+    public static string ProposerOf(string id) => id[..Math.Max(0, id.LastIndexOf('-'))];
+
+    /// <summary>Begins a new round if a quorum has approved.</summary>
+    public Proposal BeginRound(ClusterConfiguration current, Instant now) =>
+        Approvals.Length < current.Membership.Cluster.Quorum
+            ? this
+            : this with
+            {
+                Ready = [],
+                Round = now.Microseconds,
+            };
+
+    /// <summary>Says what it needs next, such as "1 more approval"; null if it can take effect.</summary>
+    public string? FindObstacle(ClusterConfiguration current)
+    {
+        var approvals = current.Membership.Cluster.Quorum - Approvals.Length;
+        if (approvals > 0)
+            return More(approvals, "approval");
+        var next = current.Next(Changes);
+        var staying = ConfigurationRules.Staying(current, next);
+        string[] waiting = [.. staying.Except(Ready)];
+        // Without its new code or its new identity key, a silo would drop out at once.
+        var required = Array.FindAll(waiting, name =>
+            Changes.Touches(Setting.Program) || Changes.Values.ContainsKey(Setting.IdentityKeyOf(name))
+        );
+        var forQuorum = next.Membership.Cluster.Quorum - (staying.Length - waiting.Length);
+        var (silos, of) = forQuorum > required.Length ? (forQuorum, waiting) : (required.Length, required);
+        return silos > 0 ? $"{More(silos, "ready silo")}, of {string.Join(", ", of)}" : null;
+
+        static string More(int count, string noun) => $"{count} more {noun}{(count == 1 ? "" : "s")}";
+    }
+}

@@ -1,0 +1,372 @@
+using System.Buffers;
+using System.Text;
+using System.Text.Json;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Services;
+
+/// <summary>The cluster's configuration and the proposals to change it, as a replicated service (ADR 0049).</summary>
+/// <remarks>
+/// Its tree is empty when a cluster begins. Later it has a record for each member, each retired key, and the changes
+/// with which the last epoch ended. Its header is then the digest of the configuration that those changes made.
+/// </remarks>
+/// <param name="clients">The list of clients, which follows the configuration; null if all are served.</param>
+internal sealed class ConfigurationService(ClusterConfiguration current, IClientList? clients)
+    : IStateMachine,
+        IConfigurationService,
+        ICountedService
+{
+    /// <summary>The <see cref="Work"/> after which a request or read gets no more answers.</summary>
+    private const int MaxSteps = 1 << 20;
+
+    private const int StepsOfJsonByte = 4;
+    private const int StepsOfSignature = 64 << 10; // the key is imported first
+    private const int StepsOfSettingByte = 16;
+    private const int StepsOfKey = 16 << 10;
+
+    public string Name => IConfigurationService.TreeName;
+
+    public StateTree State { get; private set; } = new();
+
+    public bool HasEnded => !State.Header.IsEmpty && new Digest(State.Header) != current.Digest;
+
+    /// <summary>It is exempt, because it must be able to raise the quota.</summary>
+    bool IStateMachine.ChecksQuota => true;
+
+    public bool IsProgramAgreed => !current.Program.IsEmpty;
+
+    public int Steps { get; private set; }
+
+    public SequenceNumber CheckpointRequestedAt { get; private set; }
+
+    /// <summary>The open proposals, in the order of their members.</summary>
+    public IEnumerable<Proposal> Proposals => current.Members.Select(one => RecordOf(one.Name).Open).OfType<Proposal>();
+
+    private static ReadOnlySpan<byte> LastChanges => "changes"u8;
+
+    /// <summary>Makes the certificate of an epoch that has ended.</summary>
+    /// <inheritdoc cref="CertifiedState.Of"/>
+    public static EpochCertificate Certify(
+        ClusterConfiguration configuration,
+        CheckpointCertificate certificate,
+        StateSnapshot final,
+        KeyPair votingKey
+    ) =>
+        new(
+            JsonSerializer.Deserialize(
+                final.OpenTrees()[^1].Find(LastChanges)!.Value.AsSpan(),
+                EpochJson.Default.ConfigurationChanges
+            )!,
+            CertifiedState.Of(configuration, certificate, final.Header, votingKey)
+        );
+
+    public MemberRecord RecordOf(string member) =>
+        State.Find(KeyOf("member", member)) is { } entry
+            ? MemberRecord.Decode(entry.Value.AsSpan())
+            : new(member, 0, null, null, [], null, 0);
+
+    public void BeginRequest() => Steps = 0;
+
+    public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result)
+    {
+        if (Read(operation) is not ReadMember read)
+            throw new OperationRejectedException("Only reading is a query.");
+        result.Write(Load(read.Member).Encode());
+    }
+
+    public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
+    {
+        var (command, before) = (Read(operation), State.Fork());
+        if (command is RequestCheckpoint)
+            CheckpointRequestedAt = context.Sequence;
+        try
+        {
+            ClusterConfiguration? next = null;
+            var name = command is ReadMember ? command.Member : Execute(command, context.Timestamp, out next);
+            result.Write((Load(name) with { Time = context.Timestamp.Microseconds }).Encode());
+            // Last, because it cannot be taken back.
+            if (next is not null)
+                clients?.SetPermanent(next.Clients.Select(static one => (one.Key.ClientId, one.Name)));
+        }
+        catch (Exception failure)
+        {
+            State = before;
+            if (failure is InvalidDataException)
+                throw new OperationRejectedException(failure.Message);
+            throw;
+        }
+    }
+
+    public bool Restore(StateTree state)
+    {
+        State = state;
+        return true;
+    }
+
+    private ConfigurationCommand Read(ReadOnlySpan<byte> operation)
+    {
+        if (Steps >= MaxSteps)
+            throw new ResultTooLargeException(); // clients send it again, in another request
+        Steps += StepsOfJsonByte * operation.Length;
+        try
+        {
+            var command = JsonSerializer.Deserialize(operation, EpochJson.Default.ConfigurationCommand);
+            return command is not null && IClientList.IsName(command.Member) ? command : throw new JsonException();
+        }
+        catch (Exception wrong) when (wrong is JsonException or NotSupportedException)
+        {
+            // The exception's own message may differ between runtimes.
+            throw new OperationRejectedException("This is no command for the configuration.");
+        }
+    }
+
+    private static byte[] KeyOf(string kind, string name) => Encoding.UTF8.GetBytes($"{kind}/{name}");
+
+    private static void Require(bool holds, string problem)
+    {
+        if (!holds)
+            throw new OperationRejectedException(problem);
+    }
+
+    /// <returns>The member whose record is the result.</returns>
+    private string Execute(ConfigurationCommand command, Instant now, out ClusterConfiguration? next)
+    {
+        Require(!HasEnded, $"Epoch {current.Epoch} has just ended. Try again.");
+        var member = current.Find(command.Member)
+            ?? throw new OperationRejectedException($"{command.Member} is no member in epoch {current.Epoch}.");
+        Require(
+            IsProgramAgreed || command is DeclareProgram or RenewVotingKey,
+            "The replicas have yet to agree on their program. Start a quorum of silos."
+        );
+        next = command switch
+        {
+            Propose propose => Open(member, propose, now),
+            Respond respond => Count(member, respond, now),
+            RenewVotingKey renew => Renew(member, renew, now),
+            _ => Declare(member, (DeclareProgram)command),
+        };
+        return command is Respond { Id: var id } ? Proposal.ProposerOf(id) : member.Name;
+    }
+
+    private ClusterConfiguration? Open(Member member, Propose propose, Instant now)
+    {
+        var record = Load(member.Name);
+        Require(
+            propose.Id == record.NextProposal,
+            $"The proposal is a replay or out of turn: the next one of {member.Name} is {record.NextProposal}."
+        );
+        Require(
+            propose.Epoch == current.Epoch,
+            $"The proposal is stale: it was made for epoch {propose.Epoch}, and this is epoch {current.Epoch}. Make it again."
+        );
+        RequireAdmin(SigningInput.Proposal(current, propose.Id, propose.Changes), member, propose.Signature);
+        Require(record.Open is null, $"{member.Name} has an open proposal already. Withdraw {record.Open?.Id} first.");
+        RequireNewKeys(Check(current, propose.Changes), propose.Proofs);
+        var proposal = new Proposal(propose.Id, propose.Changes, [member.Name], Ready: [], Round: null);
+        return Update(record with { Proposals = record.Proposals + 1 }, proposal.BeginRound(current, now));
+    }
+
+    private ClusterConfiguration? Count(Member member, Respond respond, Instant now)
+    {
+        var record = Load(Proposal.ProposerOf(respond.Id));
+        if (record.Open is not { } proposal || proposal.Id != respond.Id)
+            throw new OperationRejectedException(MemberRecord.WhyNotOpen(record, respond.Id));
+        if (respond.Response == ProposalResponse.Ready)
+            return Update(record, CountReady(member, proposal, respond.Signature, now));
+        RequireAdmin(Respond.Statement(current, proposal, respond.Response), member, respond.Signature);
+        if (respond.Response == ProposalResponse.Approve)
+        {
+            Require(!proposal.Approvals.Contains(member.Name), $"{member.Name} has approved {proposal.Id} already.");
+            var approved = proposal with { Approvals = [.. proposal.Approvals, member.Name] };
+            return Update(record, approved.BeginRound(current, now));
+        }
+
+        Require(member.Name == record.Name, $"Only {record.Name} can withdraw {proposal.Id}.");
+        Close(record, "was withdrawn");
+        return null;
+    }
+
+    /// <summary>Silos must be running when an epoch begins, so Ready counts only within one round.</summary>
+    private Proposal CountReady(Member member, Proposal proposal, byte[] signature, Instant now)
+    {
+        if (proposal.Round is not { } round)
+            throw new OperationRejectedException($"A silo can be ready for {proposal.Id} only once it is approved.");
+        Require(!proposal.Ready.Contains(member.Name), $"The silo of {member.Name} is ready already.");
+        var identity = PublicKey.TryParse(
+            proposal.Changes.Values.GetValueOrDefault(Setting.IdentityKeyOf(member.Name)),
+            out var key
+        )
+            ? key
+            : member.IdentityKey;
+        Require(
+            IsSigned(SigningInput.Ready(current, proposal), identity, signature),
+            $"This is not signed for this round with the identity key that {member.Name} is to have."
+        );
+        return now > new Instant(round).Plus(Proposal.RoundLength)
+            ? proposal.BeginRound(current, now)
+            : proposal with
+            {
+                Ready = [.. proposal.Ready, member.Name],
+            };
+    }
+
+    /// <summary>Stores a proposal, or lets it take effect if nothing is missing.</summary>
+    private ClusterConfiguration? Update(MemberRecord record, Proposal proposal)
+    {
+        Write(record with { Open = proposal, Outcome = null });
+        ChargeConfiguration(proposal.Changes);
+        if (proposal.FindObstacle(current) is not null)
+            return null;
+
+        // Each was approved for the configuration that goes now.
+        foreach (var open in WithOpenProposals())
+            Close(
+                open,
+                $"{(open.Name == record.Name ? "took effect in" : "became stale with")} epoch {current.Epoch + 1}"
+            );
+        return End(proposal.Changes, Check(current, proposal.Changes));
+    }
+
+    /// <summary>Nothing that another member has done can make this fail.</summary>
+    private ClusterConfiguration Renew(Member member, RenewVotingKey renew, Instant now)
+    {
+        Require(
+            renew.Epoch == current.Epoch,
+            $"The request was made for epoch {renew.Epoch}, and this is epoch {current.Epoch}. Make it again."
+        );
+        Require(
+            renew.Time <= now.Microseconds && renew.Time >= now.Plus(-RenewVotingKey.Lifetime).Microseconds,
+            "The request has expired. Make it again."
+        );
+        RequireAdmin(SigningInput.Renewal(current, renew.Next.Key, renew.Time), member, renew.Signature);
+        Require(PublicKey.TryParse(renew.Next.Key, out var key), "The key is malformed.");
+        Require(key != member.VotingKey, $"{member.Name} has this voting key already.");
+        var record = Load(member.Name);
+        if (record.FindRenewalObstacle(now) is { } obstacle)
+            throw new OperationRejectedException(obstacle);
+
+        var changes = ConfigurationChanges.Of([new(Setting.VotingKeyOf(member.Name), key.ToString())]);
+        ChargeConfiguration(changes);
+        var next = current.Next(changes);
+        RequireNewKeys(next, new() { [key.Fingerprint] = renew.Next.Proof });
+        Write(record with { Renewals = [.. record.Renewals.TakeLast(RenewVotingKey.MaxPerDay - 1), now.Microseconds] });
+        foreach (var open in WithOpenProposals())
+            CarryOver(open, next, now);
+        return End(changes, next);
+    }
+
+    /// <summary>
+    /// Keeps a proposal open across a new voting key. Otherwise a faulty member could prevent its own removal, because
+    /// people approve slowly. Only a proposal that gives the same key a use becomes stale.
+    /// </summary>
+    private void CarryOver(MemberRecord record, ClusterConfiguration next, Instant now)
+    {
+        try
+        {
+            Check(next, record.Open!.Changes);
+            Write(record with { Open = record.Open.BeginRound(next, now) });
+        }
+        catch (InvalidDataException)
+        {
+            Close(record, $"became stale with epoch {next.Epoch}");
+        }
+    }
+
+    private ClusterConfiguration? Declare(Member member, DeclareProgram declare)
+    {
+        Require(!IsProgramAgreed, "The program is agreed already. 'pbft cluster upgrade' changes it.");
+        var record = Load(member.Name);
+        Require(
+            IsSigned(
+                SigningInput.Program(current.Membership.ClusterId, declare.Program, record.Declarations),
+                member.IdentityKey,
+                declare.Signature
+            ),
+            $"This is a replay, or not signed with the identity key of {member.Name}."
+        );
+        Require(
+            declare.Program.Values.Keys.All(static name => name.StartsWith(Setting.Program, StringComparison.Ordinal)),
+            "This is no program."
+        );
+        var (next, digest) = (Check(current, declare.Program), declare.Program.Digest.ToHex());
+        Write(record with { Program = digest, Declarations = record.Declarations + 1 });
+        return current.Members.Count(one => Load(one.Name).Program == digest) >= current.Membership.Cluster.Quorum
+            ? End(declare.Program, next)
+            : null;
+    }
+
+    private ClusterConfiguration End(ConfigurationChanges changes, ClusterConfiguration next)
+    {
+        foreach (var retired in KeysOf(current).Except(KeysOf(next)))
+            State.Set(KeyOf("retired", retired.Fingerprint), []);
+        State.Set(LastChanges, JsonSerializer.SerializeToUtf8Bytes(changes, EpochJson.Default.ConfigurationChanges));
+        Span<byte> header = stackalloc byte[Digest.Bytes];
+        next.Digest.CopyTo(header);
+        State.SetHeader(header);
+        return next;
+
+        static IEnumerable<PublicKey> KeysOf(ClusterConfiguration one) =>
+            one.Members.SelectMany(static member => member.Keys);
+    }
+
+    /// <summary>Requires that each key which gets a new use is held by its member, and never had one.</summary>
+    private void RequireNewKeys(ClusterConfiguration next, Dictionary<string, byte[]> proofs)
+    {
+        foreach (var member in next.Members)
+        {
+            foreach (var key in member.Keys.Where((key, i) => current.Find(member.Name)?.Keys[i] != key))
+            {
+                Require(
+                    State.Find(KeyOf("retired", key.Fingerprint)) is null
+                        && !current.Members.Any(one => one.Keys.Contains(key)),
+                    $"The key {key.Fingerprint} was used before. Make a new one."
+                );
+                Require(
+                    IsSigned(SigningInput.Possession(member.Name), key, proofs.GetValueOrDefault(key.Fingerprint)),
+                    $"Nothing proves that {member.Name} holds the key {key.Fingerprint}."
+                );
+            }
+        }
+    }
+
+    private void RequireAdmin(SigningInput statement, Member member, byte[] signature) =>
+        Require(
+            IsSigned(statement, member.AdminKey, signature),
+            $"This is not signed with the administrator's key that {member.Name} has in epoch {current.Epoch}."
+        );
+
+    private bool IsSigned(SigningInput statement, PublicKey key, byte[]? signature)
+    {
+        Steps += StepsOfSignature;
+        return statement.IsSignedBy(key, signature);
+    }
+
+    private ClusterConfiguration Check(ClusterConfiguration before, ConfigurationChanges changes)
+    {
+        ChargeConfiguration(changes);
+        return ConfigurationRules.Check(before, changes);
+    }
+
+    /// <summary>Charges for building the next configuration, which validates each voting key and new key.</summary>
+    private void ChargeConfiguration(ConfigurationChanges changes) =>
+        Steps +=
+            (StepsOfSettingByte * (current.Length + changes.Length))
+            + (StepsOfKey * (current.Members.Length + changes.Values.Values.Count(IsKey)));
+
+    private static bool IsKey(string? value) => value?.Length == 2 * PublicKey.Bytes;
+
+    private MemberRecord[] WithOpenProposals() =>
+        [.. current.Members.Select(one => Load(one.Name)).Where(static one => one.Open is not null)];
+
+    /// <summary>Reads a record for a command, which pays for it.</summary>
+    private MemberRecord Load(string member)
+    {
+        var record = RecordOf(member);
+        Steps += StepsOfSettingByte * (record.Open?.Changes.Length ?? 0);
+        return record;
+    }
+
+    private void Close(MemberRecord record, string outcome) => Write(record with { Open = null, Outcome = outcome });
+
+    private void Write(MemberRecord record) => State.Set(KeyOf("member", record.Name), record.Encode());
+}

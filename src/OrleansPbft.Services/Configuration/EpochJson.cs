@@ -1,0 +1,48 @@
+using System.Buffers;
+using System.Text;
+using System.Text.Encodings.Web;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+using OrleansPbft.Storage;
+
+namespace OrleansPbft.Services;
+
+/// <summary>The strict JSON of cluster files, members' files, backups and the configuration service.</summary>
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow,
+    RespectNullableAnnotations = true,
+    RespectRequiredConstructorParameters = true,
+    AllowDuplicateProperties = false,
+    UseStringEnumConverter = true
+)]
+[JsonSerializable(typeof(Dictionary<string, string?>))]
+[JsonSerializable(typeof(ClusterFileContent))]
+[JsonSerializable(typeof(EpochCertificate[]))]
+[JsonSerializable(typeof(MemberFile))]
+[JsonSerializable(typeof(BackupHead))]
+[JsonSerializable(typeof(ConfigurationCommand))]
+[JsonSerializable(typeof(MemberRecord))]
+[JsonSerializable(typeof(ProvenKey))]
+internal sealed partial class EpochJson : JsonSerializerContext
+{
+    /// <summary>Writes a file that people read.</summary>
+    public static string Indent<T>(T value, JsonTypeInfo<T> type)
+    {
+        var text = new ArrayBufferWriter<byte>();
+        using (
+            var writer = new Utf8JsonWriter(
+                text,
+                new()
+                {
+                    Indented = true,
+                    NewLine = "\n",
+                    Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
+                }
+            )
+        )
+            JsonSerializer.Serialize(writer, value, type);
+        return Encoding.UTF8.GetString(text.WrittenSpan) + "\n";
+    }
+}

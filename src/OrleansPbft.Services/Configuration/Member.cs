@@ -1,0 +1,53 @@
+namespace OrleansPbft.Services;
+
+/// <summary>One organisation of a cluster, with its replica.</summary>
+/// <param name="Address">Where its silo listens for peers and clients.</param>
+/// <param name="AdminKey">Signs the founding document, approves proposals, and replaces the voting key.</param>
+/// <param name="IdentityKey">Proves its silo in TLS, and says that it is ready.</param>
+/// <param name="VotingKey">Signs its replica's messages. It exists only beside the journal that records them.</param>
+internal sealed record Member(
+    string Name,
+    ReplicaAddress Address,
+    PublicKey AdminKey,
+    PublicKey IdentityKey,
+    PublicKey VotingKey
+)
+{
+    public PublicKey[] Keys => [AdminKey, IdentityKey, VotingKey];
+
+    /// <summary>Its part of a configuration.</summary>
+    public IEnumerable<KeyValuePair<string, string>> Settings =>
+        [
+            new(Setting.AddressOf(Name), Address.ToString()),
+            new(Setting.AdminKeyOf(Name), AdminKey.ToString()),
+            new(Setting.IdentityKeyOf(Name), IdentityKey.ToString()),
+            new(Setting.VotingKeyOf(Name), VotingKey.ToString()),
+        ];
+}
+
+/// <summary>The names in a <see cref="ClusterConfiguration"/> (docs/reference/cluster-file.md).</summary>
+internal static class Setting
+{
+    public const string Epoch = "epoch";
+    public const string Previous = "previous";
+    public const string Cluster = "cluster";
+    public const string Members = "members";
+    public const string Service = "service";
+    public const string RoleAuthority = "roleAuthority";
+    public const string RecoveredFrom = "recovered:from";
+    public const string RecoveredSequence = "recovered:sequence";
+    public const string RecoveredState = "recovered:state";
+
+    // Each is followed by a name.
+    public const string Option = "option:";
+    public const string Client = "client:";
+    public const string Program = "program:";
+
+    public static string AddressOf(string member) => $"member:{member}:address";
+
+    public static string AdminKeyOf(string member) => $"member:{member}:adminKey";
+
+    public static string IdentityKeyOf(string member) => $"member:{member}:identityKey";
+
+    public static string VotingKeyOf(string member) => $"member:{member}:votingKey";
+}

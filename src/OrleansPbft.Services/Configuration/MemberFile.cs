@@ -1,0 +1,78 @@
+using System.Text.Json;
+using OrleansPbft.Security;
+
+namespace OrleansPbft.Services;
+
+/// <summary>The public file with which an organisation founds or joins a cluster.</summary>
+/// <param name="Address">Where its silo listens, as host:port.</param>
+/// <param name="AdminKey">See <see cref="Member"/>. Keys have 128 hexadecimal digits.</param>
+/// <param name="ClientKey">The key with which its silo calls the cluster.</param>
+/// <param name="Proofs">Each key's <see cref="SigningInput.Possession"/>, by its fingerprint.</param>
+internal sealed record MemberFile(
+    string Name,
+    string Address,
+    string AdminKey,
+    string IdentityKey,
+    string VotingKey,
+    string ClientKey,
+    Dictionary<string, byte[]> Proofs
+)
+{
+    /// <summary>Describes the holder of these keys.</summary>
+    public static MemberFile Of(
+        string name,
+        ReplicaAddress address,
+        KeyPair admin,
+        KeyPair identity,
+        KeyPair voting,
+        KeyPair client
+    ) =>
+        new(
+            name,
+            $"{address}",
+            $"{admin}",
+            $"{identity}",
+            $"{voting}",
+            $"{client}",
+            Prove(name, admin, identity, voting, client)
+        );
+
+    /// <summary>Proves that a member holds these keys.</summary>
+    public static Dictionary<string, byte[]> Prove(string member, params KeyPair[] keys) =>
+        keys.ToDictionary(static key => key.PublicKey.Fingerprint, SigningInput.Possession(member).Sign);
+
+    /// <summary>Reads and verifies a file.</summary>
+    /// <exception cref="InvalidDataException">The file is not valid. The message names it and says why.</exception>
+    public static MemberFile Load(string path)
+    {
+        try
+        {
+            var file = JsonSerializer.Deserialize(File.ReadAllBytes(path), EpochJson.Default.MemberFile)
+                ?? throw new JsonException("It is null.");
+            _ = (file.ToMember(), file.ToClient());
+            return file;
+        }
+        catch (Exception wrong) when (wrong is JsonException or InvalidDataException)
+        {
+            throw new InvalidDataException(
+                $"{path} is not a member's file, as 'pbft keys member' makes it: {wrong.Message}",
+                wrong
+            );
+        }
+    }
+
+    public Member ToMember() =>
+        ReplicaAddress.TryParse(Address, out var address)
+            ? new(Name, address, Proven(AdminKey), Proven(IdentityKey), Proven(VotingKey))
+            : throw new InvalidDataException("The address must be host:port, such as example.org:7000.");
+
+    public ListedClient ToClient() => new(Proven(ClientKey), Name);
+
+    public string ToJson() => EpochJson.Indent(this, EpochJson.Default.MemberFile);
+
+    private PublicKey Proven(string text) =>
+        PublicKey.TryParse(text, out var key)
+        && SigningInput.Possession(Name).IsSignedBy(key, Proofs.GetValueOrDefault(key.Fingerprint))
+            ? key
+            : throw new InvalidDataException("A key has not signed the member's name. Was the file edited?");
+}

@@ -1,0 +1,198 @@
+using System.Buffers.Binary;
+using System.Collections.Immutable;
+using System.Text;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft;
+
+/// <summary>What happened to an operation of a <see cref="KeyValueStore"/>.</summary>
+public enum KeyValueOutcome : byte
+{
+    /// <summary>Not an outcome.</summary>
+    None = 0,
+
+    /// <summary>The entry was read. The result has its version and value.</summary>
+    Found = 1,
+
+    /// <summary>There is no such entry.</summary>
+    NotFound = 2,
+
+    /// <summary>The entry was written. The result has its new version and, after an increment, its new value.</summary>
+    Written = 3,
+
+    /// <summary>The entry was deleted. The result has the version that it had.</summary>
+    Deleted = 4,
+
+    /// <summary>
+    /// Nothing changed, because the entry has another version. The result has that version, or 0 if there is no entry.
+    /// </summary>
+    VersionMismatch = 5,
+
+    /// <summary>
+    /// Nothing changed, because the entry is not a decimal number of 64 bits. The result has its version.
+    /// </summary>
+    NotANumber = 6,
+
+    /// <summary>
+    /// Nothing changed, because the sum would not fit into 64 bits. The result has the entry's version.
+    /// </summary>
+    Overflow = 7,
+
+    /// <summary>Entries were read. See <see cref="KeyValueResult.Items"/>.</summary>
+    Range = 8,
+}
+
+/// <summary>One entry of a range.</summary>
+/// <param name="Key">Its key.</param>
+/// <param name="Value">Its value.</param>
+/// <param name="Version">Its version.</param>
+public sealed record KeyValueItem(string Key, ReadOnlyMemory<byte> Value, long Version);
+
+/// <summary>A decoded result of a <see cref="KeyValueStore"/>.</summary>
+public sealed class KeyValueResult
+{
+    private KeyValueResult(
+        KeyValueOutcome outcome,
+        long version,
+        ReadOnlyMemory<byte> value,
+        ImmutableArray<KeyValueItem> items,
+        string? next
+    )
+    {
+        Outcome = outcome;
+        Version = version;
+        Value = value;
+        Items = items;
+        Next = next;
+    }
+
+    /// <summary>What happened.</summary>
+    public KeyValueOutcome Outcome { get; }
+
+    /// <summary>The entry's version. <see cref="KeyValueOutcome"/> says which one.</summary>
+    public long Version { get; }
+
+    /// <summary>The value read, or the number after an increment.</summary>
+    public ReadOnlyMemory<byte> Value { get; }
+
+    /// <summary>The entries of a range.</summary>
+    public ImmutableArray<KeyValueItem> Items { get; }
+
+    /// <summary>If a range is not complete, the key to continue after; else null.</summary>
+    public string? Next { get; }
+
+    /// <summary>
+    /// The value that was read or counted, the entries of a range on a line each, or else the outcome.
+    /// </summary>
+    public override string ToString() =>
+        Outcome switch
+        {
+            KeyValueOutcome.Range => string.Join('\n', Items.Select(static item => $"{item.Key} = {Show(item.Value)}")),
+            KeyValueOutcome.Found => Show(Value),
+            KeyValueOutcome.Written when Value.Length > 0 => Show(Value),
+            _ => Outcome.ToString(),
+        };
+
+    private static string Show(ReadOnlyMemory<byte> value) =>
+        new OperationResult(OperationStatus.Done, value).ToString();
+
+    /// <summary>Reads only the outcome of an encoded result. None if the bytes are not valid.</summary>
+    internal static KeyValueOutcome OutcomeOf(ReadOnlySpan<byte> encoding) =>
+        !encoding.IsEmpty && encoding[0] <= (byte)KeyValueOutcome.Range
+            ? (KeyValueOutcome)encoding[0]
+            : KeyValueOutcome.None;
+
+    /// <summary>Reads a result. False if the bytes are not valid.</summary>
+    internal static bool TryRead(ReadOnlyMemory<byte> encoding, out KeyValueResult result)
+    {
+        result = new(KeyValueOutcome.None, 0, default, [], null);
+        var reader = new OperationReader(encoding.Span);
+        if (!reader.TryReadByte(out var code))
+            return false;
+        var outcome = (KeyValueOutcome)code;
+        if (outcome == KeyValueOutcome.Range)
+            return TryReadRange(encoding, ref reader, ref result);
+        if (outcome is < KeyValueOutcome.Found or > KeyValueOutcome.Overflow)
+            return false;
+        if (!reader.TryReadInt64(out var version) || !reader.TryReadLong(out var value) || !reader.IsAtEnd)
+            return false;
+        result = new(outcome, version, LastRead(encoding, reader, value.Length), [], null);
+        return true;
+    }
+
+    private static bool TryReadRange(
+        ReadOnlyMemory<byte> encoding,
+        ref OperationReader reader,
+        ref KeyValueResult result
+    )
+    {
+        var most = Math.Min(KeyValueStore.MaxRangeItems, encoding.Length / ItemHeaderBytes);
+        if (!reader.TryReadUInt32(out var count) || count > most)
+            return false;
+        var items = ImmutableArray.CreateBuilder<KeyValueItem>((int)count);
+        for (var i = 0; i < count; i++)
+        {
+            if (
+                !reader.TryReadShort(out var key)
+                || !reader.TryReadInt64(out var version)
+                || !reader.TryReadLong(out var value)
+            )
+                return false;
+            items.Add(new(Encoding.UTF8.GetString(key), LastRead(encoding, reader, value.Length), version));
+        }
+
+        if (!reader.TryReadByte(out var more) || more > 1 || !reader.IsAtEnd || (more == 1 && count == 0))
+            return false;
+        var read = items.MoveToImmutable();
+        result = new(KeyValueOutcome.Range, 0, default, read, more == 1 ? read[^1].Key : null);
+        return true;
+    }
+
+    private static ReadOnlyMemory<byte> LastRead(
+        ReadOnlyMemory<byte> encoding,
+        in OperationReader reader,
+        int length
+    ) => encoding.Slice(reader.Position - length, length);
+
+    internal static void Write(
+        System.Buffers.IBufferWriter<byte> writer,
+        KeyValueOutcome outcome,
+        long version,
+        ReadOnlySpan<byte> value = default
+    )
+    {
+        var bytes = sizeof(byte) + sizeof(long) + sizeof(uint) + value.Length;
+        var span = writer.GetSpan(bytes);
+        span[0] = (byte)outcome;
+        BinaryPrimitives.WriteInt64LittleEndian(span[1..], version);
+        BinaryPrimitives.WriteUInt32LittleEndian(span[9..], (uint)value.Length);
+        value.CopyTo(span[13..]);
+        writer.Advance(bytes);
+    }
+
+    internal static void WriteRange(System.Buffers.IBufferWriter<byte> writer, List<PageEntry> entries, bool more)
+    {
+        var head = writer.GetSpan(sizeof(byte) + sizeof(uint));
+        head[0] = (byte)KeyValueOutcome.Range;
+        BinaryPrimitives.WriteUInt32LittleEndian(head[1..], (uint)entries.Count);
+        writer.Advance(sizeof(byte) + sizeof(uint));
+        foreach (var entry in entries)
+        {
+            var bytes = ItemHeaderBytes + entry.Key.Length + entry.Value.Length;
+            var span = writer.GetSpan(bytes);
+            BinaryPrimitives.WriteUInt16LittleEndian(span, (ushort)entry.Key.Length);
+            entry.Key.Span.CopyTo(span[2..]);
+            var rest = span[(2 + entry.Key.Length)..];
+            BinaryPrimitives.WriteInt64LittleEndian(rest, entry.Version);
+            BinaryPrimitives.WriteUInt32LittleEndian(rest[8..], (uint)entry.Value.Length);
+            entry.Value.Span.CopyTo(rest[12..]);
+            writer.Advance(bytes);
+        }
+
+        writer.GetSpan(1)[0] = more ? (byte)1 : (byte)0;
+        writer.Advance(1);
+    }
+
+    internal const int ItemHeaderBytes = sizeof(ushort) + sizeof(long) + sizeof(uint);
+}

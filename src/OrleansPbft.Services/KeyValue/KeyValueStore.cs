@@ -1,0 +1,260 @@
+using System.Buffers;
+using System.Globalization;
+using System.Text.Unicode;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft;
+
+/// <summary>A replicated map from text keys to byte values, with versions, conditions, counters and ranges.</summary>
+/// <remarks>
+/// An entry's version is the store's revision when the entry was written. The revision grows with every write to any
+/// key. So an entry that is deleted and written again never gets a version that it had before, and a condition on a
+/// version matches only one value.
+/// </remarks>
+public sealed class KeyValueStore : IStateMachine, ICountedService, IHistorySource
+{
+    /// <summary>The longest key, in bytes of UTF-8.</summary>
+    public const int MaxKeyBytes = 1024;
+
+    /// <summary>The longest value, in bytes.</summary>
+    public const int MaxValueBytes = 64 << 10;
+
+    /// <summary>The most entries that one range returns.</summary>
+    public const int MaxRangeItems = 1000;
+
+    /// <summary>
+    /// The most bytes of keys and values that one range returns. If there are any entries, it returns at least one.
+    /// </summary>
+    public const int MaxRangeBytes = 96 << 10;
+
+    private static readonly SearchValues<byte> ControlCharacters = SearchValues.Create([
+        .. Enumerable.Range(0, 0x20).Select(static c => (byte)c),
+        0x7F,
+    ]);
+
+    private readonly OrderedStore _store = new();
+    private readonly List<PageEntry> _range = [];
+
+    /// <inheritdoc/>
+    public string Name => "KeyValueStore/1";
+
+    /// <inheritdoc/>
+    public StateTree State => _store.State;
+
+    /// <summary>How many entries there are.</summary>
+    internal long Count => _store.Count;
+
+    int ICountedService.Steps => (int)Math.Min(int.MaxValue, _store.BytesVisited / Work.LeafBytesPerUnit);
+
+    IEnumerable<ReadOnlyMemory<byte>> IHistorySource.LastChanged => _store.ChangedKeys;
+
+    /// <inheritdoc/>
+    public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
+    {
+        ArgumentNullException.ThrowIfNull(result);
+        _store.Begin();
+        try
+        {
+            Run(operation, result, mayWrite: true);
+        }
+        catch
+        {
+            _store.Rollback(); // for an invalid operation, or a result that does not fit
+            throw;
+        }
+
+        _store.Commit();
+    }
+
+    /// <inheritdoc/>
+    public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result)
+    {
+        ArgumentNullException.ThrowIfNull(result);
+        Run(operation, result, mayWrite: false);
+    }
+
+    /// <inheritdoc/>
+    public bool Restore(StateTree state) => _store.Restore(state);
+
+    void ICountedService.BeginRequest() => _store.BytesVisited = 0;
+
+    // Every client that the cluster serves may read every key.
+    string IHistorySource.ResolveForHistory(string name, ClientId? reader) => name;
+
+    bool IHistorySource.MayRead(ClientId reader, ReadOnlySpan<byte> operation) => true;
+
+    private void Run(ReadOnlySpan<byte> operation, IBufferWriter<byte> result, bool mayWrite)
+    {
+        var reader = new OperationReader(operation);
+        if (!reader.TryReadByte(out var code))
+            throw new OperationRejectedException("The operation is empty.");
+        if (!mayWrite && code is not (KeyValueOperation.GetCode or KeyValueOperation.RangeCode))
+        {
+            throw new OperationRejectedException("The operation is not read-only.");
+        }
+
+        switch (code)
+        {
+            case KeyValueOperation.GetCode:
+                Get(ref reader, result);
+                break;
+            case KeyValueOperation.PutCode:
+                Put(ref reader, result);
+                break;
+            case KeyValueOperation.DeleteCode:
+                Delete(ref reader, result);
+                break;
+            case KeyValueOperation.IncrementCode:
+                Increment(ref reader, result);
+                break;
+            case KeyValueOperation.RangeCode:
+                Range(ref reader, result);
+                break;
+            default:
+                throw new OperationRejectedException($"The operation code {code} is unknown.");
+        }
+    }
+
+    private void Get(ref OperationReader reader, IBufferWriter<byte> result)
+    {
+        var key = ReadKey(ref reader);
+        RequireEnd(ref reader);
+        if (_store.Find(key) is { } entry)
+            KeyValueResult.Write(result, KeyValueOutcome.Found, entry.Version, entry.Value.Span);
+        else
+            KeyValueResult.Write(result, KeyValueOutcome.NotFound, 0);
+    }
+
+    private void Put(ref OperationReader reader, IBufferWriter<byte> result)
+    {
+        var key = ReadKey(ref reader);
+        var condition = ReadCondition(ref reader);
+        if (!reader.TryReadLong(out var value))
+            throw Malformed();
+        RequireEnd(ref reader);
+        if (value.Length > MaxValueBytes)
+            throw new OperationRejectedException($"The value has {value.Length} bytes; {MaxValueBytes} is the most.");
+
+        var version = _store.Find(key)?.Version ?? 0;
+        if (condition is { } expected && expected != version)
+            KeyValueResult.Write(result, KeyValueOutcome.VersionMismatch, version);
+        else
+            KeyValueResult.Write(result, KeyValueOutcome.Written, _store.Put(key, value).Version);
+    }
+
+    private void Delete(ref OperationReader reader, IBufferWriter<byte> result)
+    {
+        var key = ReadKey(ref reader);
+        var condition = ReadCondition(ref reader);
+        RequireEnd(ref reader);
+
+        var version = _store.Find(key)?.Version ?? 0;
+        if (condition is { } expected && expected != version)
+            KeyValueResult.Write(result, KeyValueOutcome.VersionMismatch, version);
+        else if (_store.Delete(key) is { } deleted)
+            KeyValueResult.Write(result, KeyValueOutcome.Deleted, deleted);
+        else
+            KeyValueResult.Write(result, KeyValueOutcome.NotFound, 0);
+    }
+
+    private void Increment(ref OperationReader reader, IBufferWriter<byte> result)
+    {
+        var key = ReadKey(ref reader);
+        if (!reader.TryReadInt64(out var by))
+            throw Malformed();
+        RequireEnd(ref reader);
+
+        var entry = _store.Find(key);
+        var number = 0L;
+        if (entry is { } found && !TryParse(found.Value.Span, out number))
+        {
+            KeyValueResult.Write(result, KeyValueOutcome.NotANumber, found.Version);
+            return;
+        }
+
+        var sum = (Int128)number + by;
+        if (sum > long.MaxValue || sum < long.MinValue)
+        {
+            KeyValueResult.Write(result, KeyValueOutcome.Overflow, entry?.Version ?? 0);
+            return;
+        }
+
+        Span<byte> text = stackalloc byte[20]; // as long as -9223372036854775808
+        ((long)sum).TryFormat(text, out var length, default, CultureInfo.InvariantCulture);
+        var written = _store.Put(key, text[..length]);
+        KeyValueResult.Write(result, KeyValueOutcome.Written, written.Version, written.Value.Span);
+    }
+
+    private void Range(ref OperationReader reader, IBufferWriter<byte> result)
+    {
+        if (
+            !reader.TryReadShort(out var prefix)
+            || !reader.TryReadByte(out var hasAfter)
+            || hasAfter > 1
+            || !reader.TryReadShort(out var after)
+            || (hasAfter == 0 && !after.IsEmpty)
+            || !reader.TryReadUInt32(out var limit)
+        )
+            throw Malformed();
+        RequireEnd(ref reader);
+        if (limit is < 1 or > MaxRangeItems)
+            throw new OperationRejectedException($"The limit is {limit}; 1 to {MaxRangeItems} is allowed.");
+
+        _range.Clear();
+        var bytes = 0;
+        var more = false;
+        var start = hasAfter == 1 && after.SequenceCompareTo(prefix) > 0 ? after : prefix;
+        foreach (var entry in _store.From(start))
+        {
+            if (!entry.Key.Span.StartsWith(prefix))
+                break;
+            if (hasAfter == 1 && entry.Key.Span.SequenceCompareTo(after) <= 0)
+                continue;
+            bytes += KeyValueResult.ItemHeaderBytes + entry.Key.Length + entry.Value.Length;
+            more = _range.Count == limit || (bytes > MaxRangeBytes && _range.Count > 0);
+            if (more)
+                break;
+            _range.Add(entry);
+        }
+
+        KeyValueResult.WriteRange(result, _range, more);
+        _range.Clear();
+    }
+
+    private static ReadOnlySpan<byte> ReadKey(ref OperationReader reader)
+    {
+        if (!reader.TryReadShort(out var key))
+            throw Malformed();
+        if (key.IsEmpty)
+            throw new OperationRejectedException("The key is empty.");
+        if (key.Length > MaxKeyBytes)
+            throw new OperationRejectedException($"The key has {key.Length} bytes; {MaxKeyBytes} is the most.");
+        if (!Utf8.IsValid(key))
+            throw new OperationRejectedException("The key is not UTF-8.");
+        var control = key.IndexOfAny(ControlCharacters);
+        if (control >= 0)
+            throw new OperationRejectedException($"The key has the control character U+{key[control]:X4}.");
+        return key;
+    }
+
+    private static long? ReadCondition(ref OperationReader reader)
+    {
+        if (!reader.TryReadByte(out var present) || present > 1 || !reader.TryReadInt64(out var version) || version < 0)
+            throw Malformed();
+        if (present == 0 && version != 0)
+            throw Malformed();
+        return present == 1 ? version : null;
+    }
+
+    private static void RequireEnd(ref OperationReader reader)
+    {
+        if (!reader.IsAtEnd)
+            throw Malformed();
+    }
+
+    private static OperationRejectedException Malformed() => new("The operation is malformed.");
+
+    private static bool TryParse(ReadOnlySpan<byte> value, out long number) =>
+        long.TryParse(value, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out number);
+}

@@ -1,0 +1,195 @@
+using System.Collections.Immutable;
+using System.Formats.Asn1;
+using System.Globalization;
+using System.Numerics;
+using System.Security.Cryptography;
+using System.Text;
+using OrleansPbft.Core;
+using OrleansPbft.Security;
+
+namespace OrleansPbft.Services;
+
+/// <summary>The size and root of a ledger, as a signed note (c2sp.org/tlog-checkpoint, c2sp.org/signed-note).</summary>
+/// <remarks>
+/// Every key has the origin as its name, and the type 2: ECDSA with P-256 and SHA-256. A signature is the key's id,
+/// which is 4 bytes of the SHA-256 of its SubjectPublicKeyInfo, and then r and s in DER.
+/// </remarks>
+internal sealed record LedgerCheckpoint(string Origin, long Size, Digest Root)
+{
+    private const string SignaturePrefix = "— ";
+    private const byte KeyType = 2;
+    private const int KeyIdBytes = 4;
+    private const int ScalarBytes = EnvelopeEncoding.SignatureBytes / 2;
+    private const int MaxSignatures = 100;
+
+    private static readonly SignatureVerifier Verifier = new(new(capacity: 1024), maxKeys: 2 * ClusterSize.MaxReplicas);
+
+    private static readonly byte[] KeyInfoPrefix = Convert.FromHexString(
+        "3059301306072a8648ce3d020106082a8648ce3d03010703420004"
+    );
+
+    private static readonly BigInteger CurveOrder = ToNumber(
+        Convert.FromHexString("ffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632551")
+    );
+
+    /// <summary>The signatures with the names of their keys. None of them is verified.</summary>
+    public ImmutableArray<(string Name, byte[] Bytes)> Signatures { get; init; } = [];
+
+    /// <summary>What is signed.</summary>
+    private string Text => FormattableString.Invariant($"{Origin}\n{Size}\n{NoteEncoding.ToBase64(Root)}\n");
+
+    // Every other input of a voting key's signature has a zero byte, so none can pass for a note.
+    private Digest Hash => Digest.Of(Encoding.UTF8.GetBytes(Text));
+
+    /// <summary>The name of a cluster's log. It is the same in all epochs, and new after a recovery.</summary>
+    public static string OriginOf(ClusterId cluster) => $"orleanspbft/{cluster}";
+
+    /// <summary>Writes a key as the tools for signed notes take it: name+id+base64 of (type ‖ key).</summary>
+    public static string FormatVerifierKey(ClusterId cluster, PublicKey key) =>
+        $"{OriginOf(cluster)}+{Convert.ToHexStringLower(IdOf(key))}+{Convert.ToBase64String([KeyType, .. KeyInfoOf(key)])}";
+
+    /// <summary>Reads the lines of a note, without their ends.</summary>
+    /// <exception cref="InvalidDataException">They are no checkpoint.</exception>
+    public static LedgerCheckpoint Parse(ReadOnlySpan<string> lines)
+    {
+        if (lines.Length == 3)
+            lines = (string[])[.. lines, ""]; // nobody has signed it, so its empty line was its last
+        if (lines is not [{ Length: > 0 } origin, var size, var root, "", .. { Length: <= MaxSignatures } signatures])
+            throw new InvalidDataException(
+                $"Its checkpoint must have an origin, a size, a root, an empty line, and up to {MaxSignatures} signatures."
+            );
+        return new(origin, NoteEncoding.ReadNumber(size, "size"), NoteEncoding.ReadHash(root, "root"))
+        {
+            Signatures = [.. signatures.ToArray().Select(ParseSignature)],
+        };
+    }
+
+    /// <summary>Returns r ‖ s.</summary>
+    public byte[] Sign(KeyPair key)
+    {
+        var signature = new byte[EnvelopeEncoding.SignatureBytes];
+        key.Sign(Hash, signature);
+        return signature;
+    }
+
+    /// <summary>Adds a signature r ‖ s. Returns null if it is not valid, because tools would then refuse all.</summary>
+    public LedgerCheckpoint? TryAdd(PublicKey key, ReadOnlySpan<byte> signature)
+    {
+        if (Verifier.Verify(Hash, key, signature) != RejectReason.None)
+            return null;
+        // Both s and its negative are valid. Some libraries accept only the lower one.
+        var (der, s) = (new AsnWriter(AsnEncodingRules.DER), ToNumber(signature[ScalarBytes..]));
+        using (der.PushSequence())
+        {
+            der.WriteInteger(ToNumber(signature[..ScalarBytes]));
+            der.WriteInteger(BigInteger.Min(s, CurveOrder - s));
+        }
+
+        return this with
+        {
+            Signatures = Signatures.Add((Origin, [.. IdOf(key), .. der.Encode()])),
+        };
+    }
+
+    /// <summary>Finds the replicas of an epoch that have signed it. The signatures of other keys are ignored.</summary>
+    /// <exception cref="InvalidDataException">A signature names a replica's key, but is not valid.</exception>
+    public ReplicaSet FindSigners(Membership members)
+    {
+        var (signers, ids, hash) = (ReplicaSet.Empty, members.Replicas.Select(IdOf).ToArray(), Hash);
+        foreach (var (_, bytes) in Signatures.Where(one => one.Name == Origin))
+        {
+            // A faulty member could make a key with another's id.
+            int[] named = [.. Enumerable.Range(0, ids.Length).Where(i => bytes.AsSpan().StartsWith(ids[i]))];
+            int[] valid = [.. named.Where(i => IsValid(hash, members.Replicas[i], bytes.AsMemory(KeyIdBytes)))];
+            if (named.Length > 0 && valid.Length == 0)
+                throw new InvalidDataException(
+                    $"The signature of replica {named[0]} is not valid for its checkpoint. One of the two was changed."
+                );
+            signers = valid.Aggregate(signers, static (all, i) => all.With(new(i)));
+        }
+
+        return signers;
+    }
+
+    /// <summary>The note.</summary>
+    public override string ToString() =>
+        $"{Text}\n{string.Concat(Signatures.Select(static one => $"{SignaturePrefix}{one.Name} {Convert.ToBase64String(one.Bytes)}\n"))}";
+
+    private static (string Name, byte[] Bytes) ParseSignature(string line) =>
+        line.StartsWith(SignaturePrefix, StringComparison.Ordinal)
+        && line[SignaturePrefix.Length..].Split(' ') is [{ Length: > 0 } name, var signature]
+            ? (name, NoteEncoding.ReadBase64(signature, "signature"))
+            : throw new InvalidDataException("A line of its signatures is malformed.");
+
+    private static bool IsValid(Digest hash, PublicKey key, ReadOnlyMemory<byte> der)
+    {
+        try
+        {
+            var outer = new AsnReader(der, AsnEncodingRules.DER);
+            var sequence = outer.ReadSequence();
+            var (r, s) = (sequence.ReadInteger(), sequence.ReadInteger());
+            return !sequence.HasData
+                && !outer.HasData
+                && BigInteger.Min(r, s) > 0
+                && BigInteger.Max(r, s) < CurveOrder
+                && Verifier.Verify(hash, key, [.. ToScalar(r), .. ToScalar(s)]) == RejectReason.None;
+        }
+        catch (AsnContentException)
+        {
+            return false; // .NET has no other way to say that it is no DER
+        }
+    }
+
+    private static BigInteger ToNumber(ReadOnlySpan<byte> bytes) => new(bytes, isUnsigned: true, isBigEndian: true);
+
+    private static byte[] ToScalar(BigInteger number)
+    {
+        var bytes = number.ToByteArray(isUnsigned: true, isBigEndian: true);
+        return [.. new byte[ScalarBytes - bytes.Length], .. bytes];
+    }
+
+    private static byte[] KeyInfoOf(PublicKey key)
+    {
+        byte[] info = [.. KeyInfoPrefix, .. new byte[PublicKey.Bytes]];
+        key.CopyTo(info.AsSpan(KeyInfoPrefix.Length));
+        return info;
+    }
+
+    private static byte[] IdOf(PublicKey key) => SHA256.HashData(KeyInfoOf(key))[..KeyIdBytes];
+}
+
+/// <summary>The fields of checkpoints and receipts. Each value has only one spelling.</summary>
+/// <remarks>All readers throw an <see cref="InvalidDataException"/> that names the field.</remarks>
+internal static class NoteEncoding
+{
+    /// <summary>Splits a text into lines. Shells, mail and Git may have changed the line endings.</summary>
+    public static string[] SplitLines(string text) =>
+        text.Replace("\r\n", "\n", StringComparison.Ordinal).TrimEnd('\n').Split('\n');
+
+    public static long ReadNumber(string text, string field) =>
+        long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
+        && number.ToString(CultureInfo.InvariantCulture) == text
+            ? number
+            : throw new InvalidDataException($"Its {field} is not a number.");
+
+    public static byte[] ReadBase64(string text, string field)
+    {
+        var bytes = new byte[text.Length / 4 * 3];
+        return
+            Convert.TryFromBase64String(text, bytes, out var length) && Convert.ToBase64String(bytes, 0, length) == text
+            ? bytes[..length]
+            : throw new InvalidDataException($"Its {field} is not base64.");
+    }
+
+    public static Digest ReadHash(string text, string field) =>
+        ReadBase64(text, field) is { Length: Digest.Bytes } bytes
+            ? new(bytes)
+            : throw new InvalidDataException($"Its {field} is no SHA-256 hash.");
+
+    public static string ToBase64(Digest hash)
+    {
+        Span<byte> bytes = stackalloc byte[Digest.Bytes];
+        hash.CopyTo(bytes);
+        return Convert.ToBase64String(bytes);
+    }
+}

@@ -1,0 +1,97 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Services;
+
+/// <summary>An operation of the <see cref="LedgerService"/>, as JSON (docs/reference/ledger-format.md).</summary>
+[JsonDerivedType(typeof(ReadLedgerRange), "range")]
+[JsonDerivedType(typeof(ReadTiles), "tiles")]
+[JsonDerivedType(typeof(ReadEntry), "entry")]
+[JsonDerivedType(typeof(ReadHistory), "history")]
+[JsonDerivedType(typeof(EraseBody), "erase")]
+[JsonDerivedType(typeof(SignCheckpoint), "sign")]
+internal abstract record LedgerCommand
+{
+    /// <exception cref="OperationRejectedException">The bytes are no command.</exception>
+    public static LedgerCommand Decode(ReadOnlySpan<byte> operation)
+    {
+        try
+        {
+            return JsonSerializer.Deserialize(operation, LedgerJson.Default.LedgerCommand) ?? throw new JsonException();
+        }
+        catch (Exception wrong) when (wrong is JsonException or NotSupportedException)
+        {
+            // The exception's own message may differ between runtimes.
+            throw new OperationRejectedException("This is no command for the ledger.");
+        }
+    }
+
+    public byte[] Encode() => JsonSerializer.SerializeToUtf8Bytes(this, LedgerJson.Default.LedgerCommand);
+}
+
+/// <summary>Asks for the <see cref="LedgerRange"/>.</summary>
+internal sealed record ReadLedgerRange : LedgerCommand;
+
+/// <summary>Asks for bytes of all tiles of a level, one after another. The result is as many of them as fit.</summary>
+/// <param name="Level">The level; null for the entry bundles.</param>
+internal sealed record ReadTiles(int? Level, long Offset, int Length) : LedgerCommand;
+
+/// <summary>Asks for an <see cref="EntryPart"/>, with as much of the body from an offset on as fits.</summary>
+internal sealed record ReadEntry(long Index, int Offset) : LedgerCommand;
+
+/// <summary>Asks for a <see cref="HistoryPage"/> of the entries that changed a key or grain.</summary>
+internal sealed record ReadHistory(string Service, string Name, long Before, int Limit) : LedgerCommand
+{
+    public const int MaxLimit = 100;
+}
+
+/// <summary>Erases the body of an entry. The result is empty.</summary>
+internal sealed record EraseBody(long Index) : LedgerCommand;
+
+/// <summary>
+/// Asks one replica to sign the checkpoint whose last entry has this index. The result is the signature (r ‖ s), and
+/// then the entry's inclusion proof.
+/// </summary>
+internal sealed record SignCheckpoint(long Index) : LedgerCommand;
+
+/// <summary>Which entries the replicas retain.</summary>
+/// <param name="First">The index of the oldest one.</param>
+/// <param name="Count">How many there have ever been.</param>
+internal sealed record LedgerRange(long First, long Count);
+
+/// <param name="Indexes">The entries that were found, the newest first.</param>
+/// <param name="Next">The index before which to go on; null if nothing older is retained.</param>
+internal sealed record HistoryPage(long[] Indexes, long? Next);
+
+/// <summary>An entry as a reader may see it: leaf ‖ length of the body (i64) ‖ a part of the body.</summary>
+/// <param name="BodyBytes">The length of the whole body; 0 if it is erased, and <see cref="Withheld"/>.</param>
+internal readonly record struct EntryPart(LedgerLeaf Leaf, long BodyBytes, ReadOnlyMemory<byte> Part)
+{
+    /// <summary>The reader may not see the body.</summary>
+    public const long Withheld = -1;
+
+    public const int HeadBytes = LedgerLeaf.Bytes + sizeof(long);
+
+    /// <exception cref="InvalidDataException">The bytes are something else.</exception>
+    public static EntryPart Read(ReadOnlyMemory<byte> bytes)
+    {
+        var reader = new WireReader(bytes);
+        var leaf = LedgerLeaf.Read(ref reader);
+        return reader.TryReadNumber(Withheld, out var length)
+            ? new(leaf, length, bytes[HeadBytes..])
+            : throw new InvalidDataException("The entry is malformed.");
+    }
+}
+
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow,
+    RespectNullableAnnotations = true,
+    RespectRequiredConstructorParameters = true,
+    AllowDuplicateProperties = false
+)]
+[JsonSerializable(typeof(LedgerCommand))]
+[JsonSerializable(typeof(LedgerRange))]
+[JsonSerializable(typeof(HistoryPage))]
+internal sealed partial class LedgerJson : JsonSerializerContext;

@@ -1,0 +1,300 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using System.Collections.Immutable;
+using System.Security.Cryptography;
+using System.Text;
+using System.Text.Json;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Services;
+
+/// <summary>Records every ordered operation, and answers questions about them (ADR 0055).</summary>
+/// <remarks>
+/// Everything is the same at all replicas, except the answers to <see cref="SignCheckpoint"/>.
+/// Those are never ordered, and a client asks each replica for its own.
+/// </remarks>
+/// <param name="names">The names of all services of the cluster, in their order.</param>
+/// <param name="application">The first of these services.</param>
+/// <param name="authority">The clients that may erase bodies.</param>
+internal sealed class LedgerService(
+    ProtocolOptions options,
+    IReadOnlyList<string> names,
+    IStateMachine[] application,
+    ImmutableArray<ClientId> authority
+) : IStateMachine, ILedger, ICountedService
+{
+    /// <summary>The <see cref="Work"/> limit of one request or read. A byte of a block is one unit.</summary>
+    private const int MaxSteps = 1 << 20;
+
+    /// <summary>More than a signature and the MACs for the largest cluster, which follow it.</summary>
+    private const int SaltSourceBytes = 4096;
+
+    /// <summary>How much of operation and result it keeps of a call that any client can make without a right.</summary>
+    private const int MaxUnprivilegedBytes = 1024;
+
+    private const int MaxAbridgedReasonBytes = 256;
+    private const int StepsOfSignature = 16 << 10;
+    private const int StepsOfNode = 256;
+
+    private readonly byte[][] _names = [.. names.Select(Encoding.UTF8.GetBytes)];
+    private LedgerStore _store = LedgerStore.Open(new())!;
+    private byte[] _body = [];
+    private ReadOnlyMemory<byte> _salts; // of the request's remaining operations
+    private long _ownSteps; // of the answers that only this replica gives
+
+    public string Name => ILedger.TreeName;
+
+    public StateTree State => _store.State;
+
+    /// <summary>The cluster and the key for signing checkpoints. Null for a replica that only executes.</summary>
+    public (ClusterId Cluster, KeyPair Key)? Signer { get; set; }
+
+    /// <summary>How many bytes it retains. Only the simulator lowers it, so that its short runs reach it.</summary>
+    public long Retention { get; init; } = options.LedgerBytes;
+
+    public LedgerRange Range => new(_store.First, _store.Count);
+
+    /// <inheritdoc cref="LedgerStore.Size"/>
+    public long Size => _store.Size;
+
+    public int Steps => (int)Math.Min(int.MaxValue, _store.BytesVisited + _ownSteps);
+
+    bool IStateMachine.ChecksQuota => true;
+
+    public void BeginRequest()
+    {
+        _store.BeginRequest();
+        _ownSteps = 0;
+    }
+
+    public bool Restore(StateTree state)
+    {
+        var store = LedgerStore.Open(state);
+        _store = store ?? _store;
+        return store is not null;
+    }
+
+    /// <remarks>
+    /// The end of the envelope has the client's signature, which nobody can guess. Its digest is the key of the salts.
+    /// One call of AES for the whole request is much cheaper than a hash for each operation.
+    /// </remarks>
+    public long Begin(Request request)
+    {
+        var envelope = request.Envelope.Span;
+        var counters = new byte[request.Operations.Length * LedgerBody.SaltBytes];
+        for (var i = 0; i < request.Operations.Length; i++)
+            BinaryPrimitives.WriteInt64LittleEndian(counters.AsSpan(i * LedgerBody.SaltBytes), _store.Count + i);
+        using var aes = Aes.Create();
+        aes.Key = SHA256.HashData(envelope[Math.Max(0, envelope.Length - SaltSourceBytes)..]);
+        _salts = aes.EncryptEcb(counters, PaddingMode.None);
+        return _store.Count;
+    }
+
+    public void Append(in OperationContext context, ReadOnlySpan<byte> operation, OperationResult result)
+    {
+        var place = ServiceAddress.Find(operation, names.Count);
+        var service = place is null ? [] : _names[place.Value];
+        operation = place is null ? operation : operation[1..];
+        // Its own answers would be copies of other bodies, which erasing those would miss.
+        if (place == application.Length && result.Status == OrleansPbft.OperationStatus.Done)
+            result = result with { Data = default };
+
+        var isAbridged =
+            operation.Length + result.Data.Length > MaxUnprivilegedBytes && NeedsNoRight(place, operation, result);
+        if (isAbridged)
+            operation = SHA256.HashData(operation);
+        if (isAbridged && result.Status != OrleansPbft.OperationStatus.Done)
+            result = result with { Data = result.Data[..Math.Min(result.Data.Length, MaxAbridgedReasonBytes)] };
+
+        var length = LedgerBody.MinBytes + service.Length + operation.Length + result.Data.Length;
+        if (_body.Length < length)
+            _body = new byte[length];
+        LedgerBody.Write(_body, _salts.Span, service, operation, result, isAbridged);
+        _salts = _salts[LedgerBody.SaltBytes..];
+        _store.Append(context, _body.AsSpan(0, length));
+        if (result.Status != OrleansPbft.OperationStatus.Done || SourceAt(place) is not { } source)
+            return;
+        foreach (var name in source.LastChanged)
+            _store.AppendChange(place!.Value, name.Span);
+    }
+
+    public void Prune() => _store.Prune(Retention);
+
+    public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
+    {
+        var command = Decode(operation);
+        if (command is not EraseBody erase)
+        {
+            Read(command, context.Client, result);
+            return;
+        }
+
+        Require(
+            authority.Contains(context.Client),
+            authority.IsEmpty
+                ? "This cluster has no role authority, so nobody can erase bodies. They go when the retention ends."
+                : $"Only the role authority ({string.Join(", ", authority)}) may erase bodies, and the client {context.Client} is not it."
+        );
+        Require(
+            Existing(erase.Index) < _store.First
+                || _store.ReadBody(erase.Index) is not [_, ..] body
+                || !IsErasure(LedgerBody.Read(body)),
+            "This entry records an erasure, so it cannot be erased."
+        );
+        _store.Erase(erase.Index);
+    }
+
+    public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
+        Query(operation, client: default, result);
+
+    public void Query(ReadOnlySpan<byte> operation, ClientId client, IBufferWriter<byte> result)
+    {
+        var command = Decode(operation);
+        if (command is SignCheckpoint sign)
+            Sign(Retained(sign.Index), result);
+        else
+            Read(command, client, result);
+    }
+
+    /// <summary>Answers this replica's operator, to whom no access rule applies. Call it between requests.</summary>
+    /// <exception cref="OperationRejectedException">There is no answer.</exception>
+    public byte[] Inspect(ReadOnlySpan<byte> operation)
+    {
+        using var culture = CommonCulture.Enter();
+        var result = new ArrayBufferWriter<byte>();
+        BeginRequest();
+        Read(Decode(operation), reader: null, result);
+        return result.WrittenSpan.ToArray();
+    }
+
+    private static void Require(bool holds, string problem)
+    {
+        if (!holds)
+            throw new OperationRejectedException(problem);
+    }
+
+    /// <summary>Everybody may know who erased what.</summary>
+    private static bool IsErasure(LedgerBody call) =>
+        call is { Service: ILedger.ServiceName, Result.Status: OrleansPbft.OperationStatus.Done, IsAbridged: false }
+        && LedgerCommand.Decode(call.Operation.Span) is EraseBody;
+
+    /// <summary>
+    /// True for a refusal, and for the cluster's own services, which answer everybody. Kept whole, large calls of these
+    /// kinds would let a stranger push all others out of the retention.
+    /// </summary>
+    private bool NeedsNoRight(int? place, ReadOnlySpan<byte> operation, OperationResult result) =>
+        result.Status != OrleansPbft.OperationStatus.Done
+        || place > application.Length
+        || (place == application.Length && LedgerCommand.Decode(operation) is not EraseBody)
+        || SourceAt(place)?.NeedsNoRight(operation) == true;
+
+    private int RoomIn(IBufferWriter<byte> result) =>
+        (result as OperationResultsBuilder)?.Remaining ?? options.MaxResultBytes;
+
+    private IHistorySource? SourceAt(int? place) =>
+        place is >= 0 and var at && at < application.Length ? application[at] as IHistorySource : null;
+
+    private int IndexOfService(string service) => names.Take(application.Length).ToList().IndexOf(service);
+
+    private LedgerCommand Decode(ReadOnlySpan<byte> operation) =>
+        Steps < MaxSteps ? LedgerCommand.Decode(operation) : throw new ResultTooLargeException();
+
+    // The messages have nothing that changes under load, or the replicas would not agree on them.
+    private long Existing(long index) =>
+        index >= 0 && index < _store.Count
+            ? index
+            : throw new OperationRejectedException($"The ledger has no entry {index}.");
+
+    private long Retained(long index) =>
+        Existing(index) >= _store.First
+            ? index
+            : throw new OperationRejectedException(
+                $"The replicas no longer retain the entry {index}. A folder that 'pbft ledger audit' keeps may have it."
+            );
+
+    private void Read(LedgerCommand command, ClientId? reader, IBufferWriter<byte> result)
+    {
+        switch (command)
+        {
+            case ReadLedgerRange:
+                result.Write(JsonSerializer.SerializeToUtf8Bytes(Range, LedgerJson.Default.LedgerRange));
+                break;
+            case ReadTiles tiles:
+                WriteTiles(tiles, result);
+                break;
+            case ReadEntry entry:
+                WriteEntry(Retained(entry.Index), entry.Offset, reader, result);
+                break;
+            case ReadHistory history:
+                result.Write(
+                    JsonSerializer.SerializeToUtf8Bytes(Find(history, reader), LedgerJson.Default.HistoryPage)
+                );
+                break;
+            default:
+                throw new OperationRejectedException(
+                    command is EraseBody ? "Erasing is not read-only." : "Only a single replica answers this."
+                );
+        }
+    }
+
+    private void WriteTiles(ReadTiles tiles, IBufferWriter<byte> result)
+    {
+        Require(tiles is { Level: null or (>= 0 and < MerkleLog.Levels), Length: > 0 }, "There are no such tiles.");
+        var stream = tiles.Level is { } level ? _store.Hashes(level) : _store.Leaves;
+        Require(tiles.Offset >= stream.Start, "The replicas no longer retain these tiles.");
+        Require(tiles.Length <= stream.Length - tiles.Offset, "The ledger does not have these tiles.");
+        var length = Math.Clamp(RoomIn(result), 1, tiles.Length);
+        stream.Read(tiles.Offset, result.GetSpan(length)[..length]);
+        result.Advance(length);
+    }
+
+    private void WriteEntry(long index, int offset, ClientId? reader, IBufferWriter<byte> result)
+    {
+        Require(offset >= 0, "The offset is negative.");
+        var (leaf, body) = (_store.ReadLeaf(index), _store.ReadBody(index));
+        var isShown = body.Length == 0 || reader is not { } client || MayRead(client, leaf, body);
+        var rest = body.AsSpan(isShown ? Math.Min(offset, body.Length) : body.Length);
+        var length = Math.Min(rest.Length, Math.Max(1, RoomIn(result) - EntryPart.HeadBytes));
+        var writer = new WireWriter(result.GetSpan(EntryPart.HeadBytes + length));
+        writer.WriteBytes(leaf);
+        writer.WriteInt64(isShown ? body.Length : EntryPart.Withheld);
+        writer.WriteBytes(rest[..length]);
+        result.Advance(writer.Position);
+    }
+
+    private bool MayRead(ClientId client, byte[] leaf, byte[] body)
+    {
+        var reader = new WireReader(leaf);
+        if (LedgerLeaf.Read(ref reader).Client == client)
+            return true;
+        var call = LedgerBody.Read(body);
+        return IsErasure(call) || SourceAt(IndexOfService(call.Service))?.MayRead(client, call.Operation.Span) == true;
+    }
+
+    private HistoryPage Find(ReadHistory history, ClientId? reader)
+    {
+        Require(history.Limit is >= 1 and <= ReadHistory.MaxLimit, $"A page has 1 to {ReadHistory.MaxLimit} entries.");
+        var place = IndexOfService(history.Service);
+        var source = SourceAt(place)
+            ?? throw new OperationRejectedException(
+                $"Only grains and key-value stores have a history, and this cluster has none with the name {history.Service}."
+            );
+        var name = Encoding.UTF8.GetBytes(source.ResolveForHistory(history.Name, reader));
+        return _store.FindChanges(place, name, history, MaxSteps);
+    }
+
+    /// <remarks>What is executed has committed, so every correct replica has this root for this size.</remarks>
+    private void Sign(long index, IBufferWriter<byte> result)
+    {
+        var (cluster, key) = Signer ?? throw new OperationRejectedException("This replica has no key.");
+        var computed = _store.NodesComputed;
+        var path = _store.GetInclusionProof(index, size: index + 1);
+        var root = MerkleLog.ComputeRoot(MerkleLog.HashLeaf(_store.ReadLeaf(index)), index, index + 1, path)!.Value;
+        _ownSteps += StepsOfSignature + (StepsOfNode * (_store.NodesComputed - computed + path.Length));
+        var writer = new WireWriter(result.GetSpan(EnvelopeEncoding.SignatureBytes + (path.Length * Digest.Bytes)));
+        writer.WriteBytes(new LedgerCheckpoint(LedgerCheckpoint.OriginOf(cluster), index + 1, root).Sign(key));
+        foreach (var hash in path)
+            writer.WriteDigest(hash);
+        result.Advance(writer.Position);
+    }
+}

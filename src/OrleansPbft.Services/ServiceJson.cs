@@ -1,0 +1,60 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+
+namespace OrleansPbft.Services;
+
+/// <summary>The JSON of grains and of the client list. It is strict, so all replicas read the same or refuse.</summary>
+internal static class ServiceJson
+{
+    public const int MaxDepth = 32;
+
+    /// <summary>For operations, results and the records that services store.</summary>
+    public static JsonSerializerOptions Options { get; } = CreateOptions();
+
+    /// <summary>For single numbers and dates in the values of grains, which may also be infinite or NaN.</summary>
+    public static JsonSerializerOptions Scalars { get; } =
+        new(Options) { NumberHandling = JsonNumberHandling.AllowNamedFloatingPointLiterals };
+
+    public static byte[] Encode<T>(T value) => JsonSerializer.SerializeToUtf8Bytes(value, Options);
+
+    /// <summary>Reads what a correct replica has written: a result, or a stored record.</summary>
+    public static T Decode<T>(ReadOnlySpan<byte> json) => JsonSerializer.Deserialize<T>(json, Options)!;
+
+    /// <summary>Reads what a client has sent.</summary>
+    /// <exception cref="OperationRejectedException">It is malformed.</exception>
+    public static T DecodeOperation<T>(ReadOnlySpan<byte> operation)
+        where T : class
+    {
+        try
+        {
+            return JsonSerializer.Deserialize<T>(operation, Options)
+                ?? throw new OperationRejectedException("The operation is null.");
+        }
+        catch (Exception problem) when (problem is JsonException or NotSupportedException)
+        {
+            // The exception's own message may differ between runtimes, but all replicas must return the same.
+            throw new OperationRejectedException(
+                "The operation is not valid JSON for this service. Names are in camel case, none may be missing or unknown, and $type comes first."
+            );
+        }
+    }
+
+    private static JsonSerializerOptions CreateOptions()
+    {
+        var options = new JsonSerializerOptions(JsonSerializerDefaults.Web)
+        {
+            AllowDuplicateProperties = false,
+            Converters = { new JsonStringEnumConverter(), new OffsetRequired() },
+            MaxDepth = MaxDepth,
+            NumberHandling = JsonNumberHandling.Strict,
+            PropertyNameCaseInsensitive = false,
+            RespectNullableAnnotations = true,
+            RespectRequiredConstructorParameters = true,
+            TypeInfoResolver = new DefaultJsonTypeInfoResolver(),
+            UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow,
+        };
+        options.MakeReadOnly();
+        return options;
+    }
+}

@@ -1,0 +1,174 @@
+using System.Buffers.Binary;
+using System.Text.Json;
+using OrleansPbft.Core;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Storage;
+
+/// <summary>What a backup says before its chunks.</summary>
+/// <param name="Cluster">The cluster file, up to the epoch of the state.</param>
+internal sealed record BackupHead(ClusterFileContent Cluster, CertifiedState State);
+
+/// <summary>
+/// The state at one checkpoint with everything that proves it, as a stream (docs/reference/cluster-file.md#backups).
+/// </summary>
+/// <remarks>
+/// A line that names the format, and then frames of length (u32) ‖ bytes: the <see cref="BackupHead"/> as JSON, each
+/// chunk as id ‖ bytes, and an empty one.
+/// </remarks>
+internal sealed class BackupFile : IDisposable
+{
+    private const int MaxFrameBytes = 128 << 20; // twice the largest result
+
+    private readonly Stream _stream;
+
+    private BackupFile(Stream stream, bool isCertified)
+    {
+        _stream = stream;
+        var magic = new byte[Magic.Length];
+        if (
+            stream.ReadAtLeast(magic, magic.Length, throwOnEndOfStream: false) < magic.Length
+            || !Magic.SequenceEqual(magic)
+        )
+            throw new InvalidDataException("It is no backup of this version of OrleansPbft.");
+        var head = ReadHead();
+        Cluster = ClusterFile.Of(head.Cluster, allowsUnsigned: !isCertified);
+        Id = head.State.Read().Id;
+        Signers = [.. head.State.Signatures.Keys];
+        if (isCertified && (Id != Cluster.Start || Signers.Length > 0))
+            head.State.Verify(Cluster.Current);
+        State = new(ReadChunks());
+        if (!State.Header.Encode().AsSpan().SequenceEqual(head.State.Header))
+            throw new InvalidDataException("Its state is not the one that was signed.");
+    }
+
+    /// <summary>The cluster's history. Compare its id with one that you trust.</summary>
+    public ClusterFile Cluster { get; }
+
+    public CheckpointId Id { get; }
+
+    /// <summary>Who signed it; nobody if it is the start of its epoch, which the cluster file proves.</summary>
+    public string[] Signers { get; }
+
+    /// <summary>Reads and verifies the entries.</summary>
+    public StateReader State { get; }
+
+    private static ReadOnlySpan<byte> Magic => "OrleansPbft backup 2\n"u8;
+
+    /// <summary>Opens a file, and verifies everything but its entries.</summary>
+    /// <param name="isCertified">False for a state that a recovery makes, which nobody has signed yet.</param>
+    /// <exception cref="InvalidDataException">It is damaged or forged.</exception>
+    public static BackupFile Open(string path, bool isCertified = true)
+    {
+        var stream = File.OpenRead(path);
+        try
+        {
+            return new(stream, isCertified);
+        }
+        catch
+        {
+            stream.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Makes the bytes of a backup, piece by piece.</summary>
+    /// <param name="cluster">The cluster, up to the epoch of the state.</param>
+    /// <param name="chunks">The result of <see cref="StateSnapshot.ReadAll"/>.</param>
+    public static IEnumerable<ReadOnlyMemory<byte>> Encode(
+        ClusterFile cluster,
+        CertifiedState state,
+        IEnumerable<Chunk> chunks
+    )
+    {
+        var head = JsonSerializer.SerializeToUtf8Bytes(new(cluster.ToContent(), state), EpochJson.Default.BackupHead);
+        yield return Magic.ToArray();
+        yield return LengthOf(head.Length);
+        yield return head;
+        foreach (var chunk in chunks)
+        {
+            yield return StartOf(chunk);
+            yield return chunk.Bytes;
+        }
+
+        yield return LengthOf(0);
+    }
+
+    /// <summary>Writes a state that nobody has signed to a new file.</summary>
+    public static void Save(string path, ClusterFile cluster, StateSnapshot state) => FileSync.Replace(path, file =>
+        {
+            foreach (
+                var piece in Encode(cluster, new(state.Sequence.Value, state.Header.Encode(), []), state.ReadAll())
+            )
+                file.Write(piece.Span);
+        });
+
+    /// <summary>Copies the whole state into a storage.</summary>
+    /// <exception cref="InvalidDataException">It is damaged.</exception>
+    public StateSnapshot CopyTo(IPageStorage storage) => State.CopyTo(storage, Id);
+
+    public void Dispose()
+    {
+        State.Dispose();
+        _stream.Dispose();
+    }
+
+    private static byte[] LengthOf(int bytes)
+    {
+        var length = new byte[sizeof(uint)];
+        BinaryPrimitives.WriteInt32LittleEndian(length, bytes);
+        return length;
+    }
+
+    private static byte[] StartOf(Chunk chunk)
+    {
+        var start = new byte[sizeof(uint) + PageId.EncodedBytes];
+        var writer = new WireWriter(start);
+        writer.WriteLength(PageId.EncodedBytes + chunk.Bytes.Length);
+        chunk.Id.Write(ref writer);
+        return start;
+    }
+
+    private static Chunk ChunkOf(byte[] frame)
+    {
+        var reader = new WireReader(frame);
+        return PageId.TryRead(ref reader, out var id)
+            ? new(id, frame.AsMemory(reader.Position))
+            : throw new InvalidDataException("A chunk of the state is malformed.");
+    }
+
+    private BackupHead ReadHead()
+    {
+        try
+        {
+            return JsonSerializer.Deserialize(ReadFrame(), EpochJson.Default.BackupHead) ?? throw new JsonException();
+        }
+        catch (JsonException wrong)
+        {
+            throw new InvalidDataException("Its head is malformed.", wrong);
+        }
+    }
+
+    private IEnumerable<Chunk> ReadChunks()
+    {
+        while (ReadFrame() is { Length: > 0 } frame)
+            yield return ChunkOf(frame);
+        if (_stream.Position < _stream.Length)
+            throw new InvalidDataException("Bytes follow its end.");
+    }
+
+    private byte[] ReadFrame()
+    {
+        Span<byte> length = stackalloc byte[sizeof(uint)];
+        if (
+            _stream.ReadAtLeast(length, length.Length, throwOnEndOfStream: false) < length.Length
+            || BinaryPrimitives.ReadUInt32LittleEndian(length)
+                > Math.Min(MaxFrameBytes, _stream.Length - _stream.Position)
+        )
+            throw new InvalidDataException("It ends too early.");
+        var frame = new byte[BinaryPrimitives.ReadInt32LittleEndian(length)];
+        _stream.ReadExactly(frame);
+        return frame;
+    }
+}

@@ -1,0 +1,109 @@
+using OrleansPbft.Security;
+
+namespace OrleansPbft.Storage;
+
+/// <summary>A directory of the file system.</summary>
+/// <param name="path">Its path. The directory is made with the first file.</param>
+internal sealed class DirectoryStorage(string path) : IJournalStorage
+{
+    private const int NoSpaceLeft = 28; // ENOSPC
+    private const int QuotaExceeded = 122; // EDQUOT on Linux
+    private const int QuotaExceededMac = 69; // EDQUOT on macOS
+    private const int DiskFullWindows = unchecked((int)0x80070070);
+    private const int HandleDiskFullWindows = unchecked((int)0x80070027);
+
+    public string Name { get; } = Path.GetFullPath(path);
+
+    public IReadOnlyList<string> List()
+    {
+        if (!Directory.Exists(Name))
+            return [];
+        var names = Directory.EnumerateFiles(Name).Select(static file => Path.GetFileName(file)).ToList();
+        names.Sort(StringComparer.Ordinal);
+        return names;
+    }
+
+    public IJournalFile Create(string name)
+    {
+        MakeDirectory();
+        return Attempt(() => DirectoryFile.Create(PathOf(name)));
+    }
+
+    public IJournalFile Open(string name) => DirectoryFile.Open(PathOf(name));
+
+    public void Rename(string from, string to) =>
+        Attempt(() =>
+        {
+            File.Move(PathOf(from), PathOf(to), overwrite: true);
+            return true;
+        });
+
+    public void Delete(string name)
+    {
+        if (Directory.Exists(Name))
+            File.Delete(PathOf(name));
+    }
+
+    public void FlushDirectory() => FileSync.FlushDirectory(Name);
+
+    public IJournalStorage Subdirectory(string name) => new DirectoryStorage(PathOf(name));
+
+    public IStorageEngine CreateEngine(bool isReadOnly = false) => new RocksEngine(Name, isReadOnly);
+
+    /// <remarks>A subdirectory stays: it is the copy of a diverged replica's journal.</remarks>
+    public void DeleteAll()
+    {
+        foreach (var name in List())
+            Delete(name);
+        if (Directory.Exists(Name) && !Directory.EnumerateFileSystemEntries(Name).Any())
+            Directory.Delete(Name);
+    }
+
+    public IDisposable? TryLock(string name)
+    {
+        MakeDirectory();
+        return FileLock.TryAcquire(PathOf(name));
+    }
+
+    /// <summary>Returns true when an operation failed because there was no room.</summary>
+    internal static bool IsFull(IOException failure) =>
+        failure.HResult is DiskFullWindows or HandleDiskFullWindows
+        || (!OperatingSystem.IsWindows() && failure.HResult is NoSpaceLeft or QuotaExceeded)
+        || (OperatingSystem.IsMacOS() && failure.HResult == QuotaExceededMac);
+
+    /// <summary>Runs an operation, and reports a full disk as a <see cref="StorageFullException"/>.</summary>
+    internal static T Attempt<T>(Func<T> operation)
+    {
+        try
+        {
+            return operation();
+        }
+        catch (IOException failure) when (IsFull(failure))
+        {
+            throw new StorageFullException(failure.Message, failure);
+        }
+    }
+
+    /// <summary>Makes the directory, durably and only for its owner, unless it exists.</summary>
+    internal void MakeDirectory()
+    {
+        if (Directory.Exists(Name))
+            return;
+        var parents = new Stack<string>();
+        for (var at = Name; !Directory.Exists(at) && Path.GetDirectoryName(at) is { } parent; at = parent)
+            parents.Push(parent);
+        Attempt(() =>
+            OperatingSystem.IsWindows()
+                ? Directory.CreateDirectory(Name)
+                : Directory.CreateDirectory(
+                    Name,
+                    UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute
+                )
+        );
+        // Otherwise a crash may remove the directory, with everything in it.
+        foreach (var parent in parents)
+            FileSync.FlushDirectory(parent);
+    }
+
+    private string PathOf(string name) => Path.Combine(Name, name);
+}

@@ -1,0 +1,24 @@
+namespace OrleansPbft.Storage;
+
+/// <summary>Deletes files that nothing needs.</summary>
+internal static class UnneededFiles
+{
+    /// <summary>
+    /// Deletes files. One that cannot be deleted only takes room, so the journal counts it and continues. The next
+    /// clean-up tries again.
+    /// </summary>
+    public static void DeleteUnneeded(this IJournalStorage storage, IEnumerable<string> names, ReplicaId replica)
+    {
+        foreach (var name in names)
+        {
+            try
+            {
+                storage.Delete(name);
+            }
+            catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
+            {
+                new JournalMetrics(replica).OnNotDeleted();
+            }
+        }
+    }
+}

@@ -1,0 +1,40 @@
+using System.Globalization;
+
+namespace OrleansPbft.Storage;
+
+/// <summary>The names of a journal's files. Their ordinal order is the order of their numbers.</summary>
+internal static class FileNames
+{
+    /// <summary>The owner of the journal holds a lock on this file.</summary>
+    public const string Lock = "lock";
+
+    /// <summary>This file says in words who the owner is.</summary>
+    public const string Owner = "owner";
+
+    /// <summary>This file names the application code that executed the journal's requests.</summary>
+    public const string Program = "program";
+
+    private const string SegmentSuffix = ".segment";
+    private const string UnfinishedSuffix = ".new";
+    private const int SegmentDigits = 10;
+
+    public static string OfSegment(long number) => number.ToString("D10", CultureInfo.InvariantCulture) + SegmentSuffix;
+
+    /// <summary>The name of a file while it is incomplete. Nothing in such a file is needed.</summary>
+    public static string Unfinished(string name) => name + UnfinishedSuffix;
+
+    public static bool IsUnfinished(string name) => name.EndsWith(UnfinishedSuffix, StringComparison.Ordinal);
+
+    public static bool IsSegment(string name, out long number)
+    {
+        number = 0;
+        return name.Length == SegmentDigits + SegmentSuffix.Length
+            && name.EndsWith(SegmentSuffix, StringComparison.Ordinal)
+            && long.TryParse(
+                name.AsSpan(0, SegmentDigits),
+                NumberStyles.None,
+                CultureInfo.InvariantCulture,
+                out number
+            );
+    }
+}

@@ -1,0 +1,98 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft;
+
+/// <summary>
+/// A journal cannot do what was asked of it. The replica may send nothing that relies on what the journal did not
+/// confirm.
+/// </summary>
+public abstract class JournalException : Exception
+{
+    private protected JournalException(string message, Exception? innerException = null)
+        : base(message, innerException) { }
+}
+
+/// <summary>The directory of a journal cannot be made or used.</summary>
+internal sealed class JournalAccessException(string directory, Exception cause)
+    : JournalException(
+        $"The journal's directory {directory} cannot be used: {cause.Message.TrimEnd('.')}. Let the silo's user write there, or set JournalDirectory to another directory.",
+        cause
+    );
+
+/// <summary>Something that was durable is missing or damaged. The replica must not start from this journal.</summary>
+/// <param name="problem">What is wrong there, as the end of a sentence.</param>
+internal sealed class JournalDamagedException(string file, long offset, string problem)
+    : JournalException(
+        $"The journal is damaged in {file} at byte {offset}: {problem}. Nothing was changed. {ErrorHints.FetchFromOthers}"
+    )
+{
+    /// <summary>The file, with its path.</summary>
+    public string File { get; } = file;
+
+    /// <summary>The offset in the file, in bytes.</summary>
+    public long Offset { get; } = offset;
+
+    public string Problem { get; } = problem;
+}
+
+/// <summary>
+/// Something could not be made durable, and nobody can know what was. The replica must not send anything more in this
+/// process.
+/// </summary>
+/// <remarks>
+/// A failed flush is never tried again. The operating system may have dropped what it could not write, and would report
+/// success the second time.
+/// </remarks>
+internal sealed class JournalFailedException(string directory, Exception innerException)
+    : JournalException(
+        $"The journal in {directory} failed: {innerException.Message} The replica has stopped voting. Check the disk, then restart the process: it continues "
+            + "from what is durable.",
+        innerException
+    );
+
+/// <summary>
+/// The journal was opened again, so this earlier opening can append nothing more. Its holder must not send anything
+/// more.
+/// </summary>
+internal sealed class JournalFencedException(long fencingToken, long newest)
+    : JournalException(
+        $"The journal was opened again: fencing token {fencingToken} was superseded by {newest}. Whoever still holds the earlier one must not send anything more."
+    )
+{
+    public long FencingToken { get; } = fencingToken;
+}
+
+/// <summary>Another process has the journal. A journal has only one owner.</summary>
+internal sealed class JournalInUseException(string directory, string holder)
+    : JournalException(
+        $"The journal in {directory} is in use by {holder}. With two owners, its replica could contradict itself. Stop that process first, "
+            + "or give this one another directory."
+    );
+
+/// <summary>A replica that may have voted has lost its journal, so it could contradict its own votes.</summary>
+internal sealed class JournalLostException(string message) : JournalException(message);
+
+/// <summary>The directory holds the journal of another replica, another cluster or another program.</summary>
+internal sealed class JournalMismatchException(string message) : JournalException(message);
+
+/// <summary>
+/// There is no room for what is to be made durable. It is kept in memory, and the next flush that succeeds makes all of
+/// it durable.
+/// </summary>
+internal sealed class JournalOutOfSpaceException : JournalException
+{
+    /// <summary>The disk of a running replica is full.</summary>
+    public JournalOutOfSpaceException(string directory, Exception cause)
+        : this(directory, cause, "Its replica is silent until there is some, and then continues by itself.") { }
+
+    private JournalOutOfSpaceException(string directory, Exception cause, string advice)
+        : base($"The journal in {directory} has no room: {cause.Message} {advice}", cause) { }
+
+    /// <summary>The disk is too full to open the journal, which copies one segment.</summary>
+    public static JournalOutOfSpaceException AtStart(string directory, int segmentBytes, Exception cause) =>
+        new(
+            directory,
+            cause,
+            $"A start needs {Math.Max(1, segmentBytes >> 20)} MiB. Enlarge the disk or delete other files, but none of the journal's, and start again."
+        );
+}

@@ -1,0 +1,66 @@
+using System.Diagnostics;
+using System.Diagnostics.Metrics;
+
+namespace OrleansPbft.Storage;
+
+/// <summary>The metrics of a replica's journal. Nothing is measured if nobody listens.</summary>
+internal readonly struct JournalMetrics(ReplicaId replica)
+{
+    private static readonly Meter Meter = new("OrleansPbft");
+    private static readonly Histogram<double> Durations = Meter.CreateHistogram(
+        "pbft.journal.flush.duration",
+        "s",
+        "How long a write and the flush of the medium behind it took; one serves all who wait.",
+        tags: null,
+        advice: new InstrumentAdvice<double>
+        {
+            HistogramBucketBoundaries =
+            [
+                0.00005,
+                0.0001,
+                0.00025,
+                0.0005,
+                0.001,
+                0.0025,
+                0.005,
+                0.01,
+                0.025,
+                0.05,
+                0.1,
+                0.25,
+                0.5,
+                1,
+                5,
+            ],
+        }
+    );
+
+    private static readonly Counter<long> Written = Meter.CreateCounter<long>(
+        "pbft.journal.written",
+        "By",
+        "Bytes of records that were made durable."
+    );
+
+    private static readonly Counter<long> NotDeleted = Meter.CreateCounter<long>(
+        "pbft.journal.delete.failures",
+        "{file}",
+        "Files that are not needed any more and could not be deleted: they take room."
+    );
+
+    private readonly KeyValuePair<string, object?> _replica = new("pbft.replica", replica.Index);
+
+    /// <summary>Returns the time at which a flush begins, or 0 if nobody listens.</summary>
+    public static long Begin() => Durations.Enabled || Written.Enabled ? Stopwatch.GetTimestamp() : 0;
+
+    /// <summary>Counts a flush, and the bytes that it made durable.</summary>
+    public void OnFlushed(long began, long bytes)
+    {
+        if (began == 0)
+            return;
+        Durations.Record(Stopwatch.GetElapsedTime(began).TotalSeconds, _replica);
+        Written.Add(bytes, _replica);
+    }
+
+    /// <summary>Counts an unneeded file that could not be deleted.</summary>
+    public void OnNotDeleted() => NotDeleted.Add(1, _replica);
+}

@@ -1,0 +1,47 @@
+using System.Security.Cryptography;
+
+namespace OrleansPbft.Storage;
+
+/// <summary>
+/// How a journal uses its storage. None of this is part of the format, so it may change between two starts.
+/// </summary>
+internal sealed record JournalOptions
+{
+    public const int MinSegmentBytes = 8 << 10;
+
+    /// <summary>
+    /// The size of a segment, in bytes. A segment has it from the start, so appending changes only its contents.
+    /// </summary>
+    /// <value>16 MiB by default; 8 KiB to 1 GiB. A record that is larger gets a segment of its own.</value>
+    public int SegmentBytes { get; init; } = 16 << 20;
+
+    /// <summary>
+    /// A stable checkpoint is saved once so many bytes were appended since the last one, or eight times as many bytes
+    /// of pages were written. That bounds what a start executes again, whatever the size of the state.
+    /// </summary>
+    /// <value>4 MiB by default; 0 or more.</value>
+    public long MinSnapshotLogBytes { get; init; } = 4 << 20;
+
+    /// <summary>
+    /// For simulations. If true, the caller's thread makes the flushes, and snapshots are saved right after them.
+    /// Otherwise both have threads of their own.
+    /// </summary>
+    /// <value>False by default.</value>
+    public bool Inline { get; init; }
+
+    /// <summary>
+    /// Draws the random number that is in every record of a file. Peers and clients must not know it, or they could
+    /// forge a record inside a message.
+    /// </summary>
+    /// <value>A cryptographic generator by default; simulations give a seeded one.</value>
+    public Func<ulong> DrawNonce { get; init; } =
+        static () => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
+
+    /// <summary>Describes who opens the journal. This is shown to whoever finds it in use.</summary>
+    /// <value>The process, its machine and the time by default.</value>
+    public string Owner { get; init; } =
+        string.Create(
+            System.Globalization.CultureInfo.InvariantCulture,
+            $"process {Environment.ProcessId} on {Environment.MachineName} since {DateTimeOffset.UtcNow:u}"
+        );
+}

@@ -1,0 +1,89 @@
+using System.Collections;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Storage;
+
+/// <summary>
+/// What a replica appended before it restarted, for <see cref="Replica.Recover"/>. Each enumeration reads the files
+/// again.
+/// </summary>
+/// <remarks>
+/// The newest state comes first. Then the records follow in order, except those that it covers. A record that a segment
+/// repeats from an earlier one counts only in the first segment. In all others it was read before. A record that refers
+/// to the batch of an earlier one is returned with that batch.
+/// </remarks>
+internal sealed class RecoveredRecords(
+    IJournalStorage storage,
+    JournalLayout layout,
+    StateSnapshot? snapshot,
+    ClusterId cluster
+) : IEnumerable<JournalRecord>
+{
+    private readonly RecordCodec _codec = new(cluster);
+
+    public IEnumerator<JournalRecord> GetEnumerator()
+    {
+        Dictionary<(SequenceNumber, Digest), Batch> batches = [];
+        if (snapshot is not null)
+            yield return new(JournalRecordKind.StableState, View.Initial, snapshot.Sequence, snapshot.Digest, snapshot);
+        for (var i = 0; i < layout.Segments.Count; i++)
+        {
+            var file = SegmentFile.Read(storage, layout.Segments[i].Segment);
+            foreach (var (offset, head, body) in file.Records(layout.EndOf(i)))
+            {
+                var kind = i == 0 ? (byte)(head.Kind & ~RecordKinds.Repeated) : head.Kind;
+                // Its state came first, or was never kept.
+                if (RecordKinds.IsOfJournal(kind) || kind == (byte)JournalRecordKind.StateFetched)
+                    continue;
+                if (
+                    !RecordKinds.IsOfReplica(kind)
+                    || ReadRecord((JournalRecordKind)kind, body, batches) is not { } record
+                )
+                {
+                    throw new JournalDamagedException(
+                        JournalLayout.PathOf(storage, file.Name),
+                        offset,
+                        $"record {head.Number} is no valid {RecordKinds.NameOf(kind)}"
+                    );
+                }
+
+                if (record.Subject is PrePrepare proposal)
+                    batches[(record.Sequence, record.Digest)] = proposal.Batch;
+                if (!IsCovered(record))
+                    yield return record;
+            }
+        }
+    }
+
+    IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
+
+    private JournalRecord? ReadRecord(
+        JournalRecordKind kind,
+        ReadOnlyMemory<byte> body,
+        Dictionary<(SequenceNumber, Digest), Batch> batches
+    )
+    {
+        if (!RecordCodec.TryReadHead(kind, body, out var record))
+            return null;
+        if (IsCovered(record))
+            return record;
+        if (RecordCodec.TryReadReference(kind, body, out record, out var proposer))
+        {
+            return batches.TryGetValue((record.Sequence, record.Digest), out var batch)
+                ? record with
+                {
+                    Subject = new PrePrepare(record.View, record.Sequence, batch, proposer),
+                }
+                : null;
+        }
+
+        // Messages are slices of the bytes that they were read from. Without a copy, each would keep a whole segment in
+        // memory.
+        return _codec.TryRead(kind, body.Length > RecordCodec.HeadBytes ? body.ToArray() : body, out record)
+            ? record
+            : null;
+    }
+
+    private bool IsCovered(in JournalRecord record) =>
+        record.Sequence <= snapshot?.Sequence && RecordKinds.IsOfSequence((byte)record.Kind);
+}

@@ -1,0 +1,81 @@
+namespace OrleansPbft.Storage;
+
+/// <summary>A segment, read into memory. Its records can only be read one after another, from the first on.</summary>
+internal sealed class SegmentFile(string name, SegmentHead head, byte[] bytes)
+{
+    private readonly byte[] _bytes = bytes;
+
+    public string Name { get; } = name;
+
+    public SegmentHead Head { get; } = head;
+
+    /// <summary>True if it says that the next segment exists.</summary>
+    public bool IsSealed => _bytes.AsSpan().EndsWith(Head.MakeSeal());
+
+    /// <summary>Reads the segment with a number.</summary>
+    /// <exception cref="JournalDamagedException">It has no valid head, or not its full length.</exception>
+    public static SegmentFile Read(IJournalStorage storage, long number)
+    {
+        var name = FileNames.OfSegment(number);
+        var path = JournalLayout.PathOf(storage, name);
+        using var file = storage.Open(name);
+        var bytes = new byte[file.Length];
+        var read = file.Read(0, bytes);
+        if (SegmentHead.Read(bytes.AsSpan(0, read), out var problem) is not { } head)
+            throw new JournalDamagedException(path, 0, problem);
+        if (head.Segment != number)
+            throw new JournalDamagedException(path, 0, $"the file is segment {head.Segment}, not {number}");
+        if (head.Length != read)
+            throw new JournalDamagedException(path, read, $"the file has {read} bytes instead of {head.Length}");
+        return new(name, head, bytes);
+    }
+
+    /// <summary>
+    /// The records up to number <paramref name="end"/> or the first invalid one, each with its offset.
+    /// </summary>
+    public IEnumerable<(long Offset, RecordHead Head, ReadOnlyMemory<byte> Body)> Records(long end = long.MaxValue)
+    {
+        long offset = SegmentHead.Bytes;
+        for (var number = Head.First; number < end && TryRead(offset, number, out var head, out var body); number++)
+        {
+            yield return (offset, head, body);
+            offset += head.FrameBytes;
+        }
+    }
+
+    /// <summary>Copies the segment, with zeroes in place of everything from record <paramref name="end"/> on.</summary>
+    /// <param name="offset">Where the zeroes begin.</param>
+    public byte[] CopyUpTo(long end, out long offset)
+    {
+        offset = SegmentHead.Bytes + Records(end).Sum(static record => record.Head.FrameBytes);
+        var copy = new byte[_bytes.Length];
+        _bytes.AsSpan(0, (int)offset).CopyTo(copy);
+        return copy;
+    }
+
+    /// <summary>
+    /// Returns how far the journal was durable, as far as any record at or after <paramref name="offset"/> says. 0 if
+    /// there is no such record.
+    /// </summary>
+    /// <remarks>
+    /// Every place where a record can begin is checked, because a damaged record does not say where the next one
+    /// begins.
+    /// </remarks>
+    public long DurableBehind(long offset)
+    {
+        var durable = 0L;
+        for (; offset + RecordHead.Bytes <= _bytes.Length; offset += 8)
+        {
+            if (RecordHead.TryRead(_bytes.AsSpan((int)offset), Head.Nonce, out var head))
+                durable = Math.Max(durable, head.Durable);
+        }
+
+        return durable;
+    }
+
+    /// <summary>Returns true when only zeroes follow.</summary>
+    public bool IsBlankFrom(long offset) => !_bytes.AsSpan((int)offset).ContainsAnyExcept((byte)0);
+
+    private bool TryRead(long offset, long number, out RecordHead head, out ReadOnlyMemory<byte> body) =>
+        RecordHead.TryReadFrame(_bytes, offset, Head.Nonce, out head, out body) && head.Number == number;
+}

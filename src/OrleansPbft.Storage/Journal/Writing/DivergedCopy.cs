@@ -1,0 +1,63 @@
+namespace OrleansPbft.Storage;
+
+/// <summary>Keeps a copy of a journal whose state is about to be replaced, because a quorum has another one.</summary>
+/// <remarks>
+/// The quorum may be wrong, if more than f replicas lost their data. This journal can then be the only one that still
+/// has it. The first copy and the latest one are kept, so a service that diverges at every checkpoint does not fill the
+/// disk.
+/// </remarks>
+internal static class DivergedCopy
+{
+    /// <summary>The subdirectory of the first copy.</summary>
+    public const string First = "diverged-first";
+
+    /// <summary>The subdirectory of the latest of all further copies.</summary>
+    public const string Last = "diverged-last";
+
+    /// <summary>Written last, so a copy is complete if it has this file.</summary>
+    public const string Note = "README";
+
+    private const int BufferBytes = 1 << 20;
+
+    /// <summary>
+    /// Copies the journal, and makes the copy durable. Nothing may write to segments or delete files meanwhile.
+    /// </summary>
+    /// <exception cref="StorageFullException">There is no room. The next call begins again.</exception>
+    public static void Write(IJournalStorage journal, BufferedPageStorage pages, long oldestSegment)
+    {
+        var copy = journal.Subdirectory(journal.Subdirectory(First).ReadText(Note) is null ? First : Last);
+        if (copy.List().Count > 0)
+        {
+            copy.Delete(Note);
+            copy.FlushDirectory();
+            foreach (var name in copy.List())
+                copy.Delete(name);
+        }
+
+        foreach (var name in journal.List())
+        {
+            var isNeeded =
+                name == FileNames.Program || (FileNames.IsSegment(name, out var number) && number >= oldestSegment);
+            if (isNeeded)
+                Copy(journal, copy, name);
+        }
+
+        pages.CopyTo(copy);
+        copy.FlushDirectory();
+        copy.WriteText(
+            Note,
+            "This is the journal as it was when the replica found that a quorum had another state. The replica then took their state.\n"
+                + "Nothing reads this copy. Delete it once you know that the cluster lacks no data (docs/guides/storage.md).\n"
+        );
+    }
+
+    private static void Copy(IJournalStorage from, IJournalStorage to, string name)
+    {
+        using var source = from.Open(name);
+        using var target = to.Create(name);
+        var buffer = new byte[Math.Min(BufferBytes, source.Length)];
+        for (var offset = 0L; source.Read(offset, buffer) is > 0 and var read; offset += read)
+            target.Write(offset, buffer.AsSpan(0, read));
+        target.Flush();
+    }
+}

@@ -1,0 +1,65 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Storage;
+
+/// <summary>
+/// Tracks how far the journal can be replayed after its newest snapshot: up to the first sequence number that lacks its
+/// batch or its commit.
+/// </summary>
+/// <remarks>
+/// A replica that fetched its state skipped some. It then needs a snapshot at once, because the records lead only to
+/// where the gap begins.
+/// </remarks>
+internal sealed class ReplayCoverage
+{
+    private readonly HashSet<(long Sequence, Digest Digest)> _batches = []; // all beyond the snapshot
+    private readonly Dictionary<long, Digest> _committed = [];
+
+    /// <summary>The sequence number of the newest snapshot.</summary>
+    public long Snapshot { get; private set; }
+
+    /// <summary>The last sequence number that can be executed again, starting from the newest snapshot.</summary>
+    public long ReplayableTo { get; private set; }
+
+    /// <summary>How many batches and commits it remembers.</summary>
+    public int Remembered => _batches.Count + _committed.Count;
+
+    /// <summary>True if an appended record has this batch. It stays until a snapshot covers it.</summary>
+    public bool HasBatch(long sequence, in Digest digest) => _batches.Contains((sequence, digest));
+
+    /// <summary>Notes a record that was appended.</summary>
+    public void Note(JournalRecordKind kind, long sequence, in Digest digest, bool hasBatch)
+    {
+        if (sequence <= Snapshot || kind is not (JournalRecordKind.PrePrepared or JournalRecordKind.Committed))
+            return;
+        if (hasBatch)
+            _batches.Add((sequence, digest));
+        if (kind == JournalRecordKind.Committed && sequence > ReplayableTo)
+            _committed[sequence] = digest;
+        Advance();
+    }
+
+    /// <summary>Notes that a snapshot became durable.</summary>
+    public void OnSnapshot(long sequence)
+    {
+        Snapshot = sequence;
+        if (sequence > ReplayableTo)
+            ReplayableTo = sequence;
+        Advance();
+        _batches.RemoveWhere(one => one.Sequence <= sequence);
+        foreach (var covered in _committed.Keys.Where(one => one <= ReplayableTo).ToList())
+            _committed.Remove(covered);
+    }
+
+    private void Advance()
+    {
+        while (
+            _committed.TryGetValue(ReplayableTo + 1, out var digest)
+            && (digest == BatchEncoding.Null.Digest || HasBatch(ReplayableTo + 1, digest))
+        )
+        {
+            ReplayableTo++;
+            _committed.Remove(ReplayableTo);
+        }
+    }
+}

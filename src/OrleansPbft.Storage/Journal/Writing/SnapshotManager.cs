@@ -1,0 +1,268 @@
+using System.Diagnostics.CodeAnalysis;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Storage;
+
+/// <summary>
+/// Decides when a state is saved, and saves one at a time beside the records. Thread-safe.
+/// </summary>
+/// <remarks>
+/// To save a state is to make the pages durable, and then to append a record that names it. A fetched state is saved at
+/// once, because no records lead to it. The state of a stable checkpoint is saved if the records do not lead to it from
+/// the last snapshot, or after <see cref="JournalOptions.MinSnapshotLogBytes"/>.
+/// </remarks>
+[SuppressMessage(
+    "Design",
+    "CA1001:Types that own disposable fields should be disposable",
+    Justification = "Stopping ends the writer, and the source has neither a timer nor a wait handle."
+)]
+internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions options, JournalSummary summary)
+{
+    private const int PageBytesPerLogByte = 8;
+
+    // After a full disk.
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
+
+    private readonly Lock _gate = new(); // guards what is marked "gate"
+    private readonly ReplayCoverage _coverage = summary.Coverage; // gate
+    private readonly CancellationTokenSource _stopping = new();
+    private ReplicaJournal? _journal;
+
+    // Gate: how many bytes of segments were used when its checkpoint became stable.
+    private long _newestAt = summary.SnapshotAt;
+    private long _newestPagesAt = pages.BytesAdded; // gate: the same for pages
+    private PendingSnapshot? _current; // gate: the one being written, until a durable record names it
+    private bool _isWritten; // gate: the pages of the current one are durable, but its record is not
+    private PendingSnapshot? _next; // gate: to be written after the current one
+    private SnapshotReference? _durable; // gate: durable, but the segments that it covers are not deleted yet
+    private Task _task = Task.CompletedTask; // gate
+
+    /// <summary>How many snapshots became durable.</summary>
+    public long Written { get; private set; }
+
+    /// <summary>Sets the journal, which is told of durable snapshots.</summary>
+    public void Attach(ReplicaJournal journal) => _journal = journal;
+
+    /// <summary>Notes an appended record. If it has a state that is due, starts to write that.</summary>
+    public void OnAppended(in JournalRecord record, long usedBytes)
+    {
+        lock (_gate)
+        {
+            _coverage.Note(record.Kind, record.Sequence.Value, record.Digest, record.Subject is PrePrepare);
+            if (record.Subject is not StateSnapshot snapshot)
+                return;
+            var isFetched = record.Kind == JournalRecordKind.StateFetched;
+            var due = new PendingSnapshot(snapshot, isFetched, usedBytes, pages.BytesAdded);
+            if (snapshot.Sequence.Value > _coverage.Snapshot)
+            {
+                if (!due.IsFetched && !IsDue(due))
+                    return;
+                _next = due;
+                BeginNext();
+                return;
+            }
+
+            if (!due.IsFetched)
+                return;
+        }
+
+        _journal!.OnStateSaved(record.Sequence); // that state, or a later one, is kept already
+    }
+
+    /// <inheritdoc cref="ReplayCoverage.HasBatch"/>
+    public bool HasBatch(in JournalRecord record)
+    {
+        lock (_gate)
+            return _coverage.HasBatch(record.Sequence.Value, record.Digest);
+    }
+
+    /// <summary>True if the state at <paramref name="sequence"/>, or a later one, is durable.</summary>
+    public bool Has(SequenceNumber sequence)
+    {
+        lock (_gate)
+            return _coverage.Snapshot >= sequence.Value;
+    }
+
+    /// <summary>
+    /// Writes a state, due or not. Nothing may be appended meanwhile. Only for journals with threads.
+    /// </summary>
+    /// <returns>Completes when the state is durable, or could not be written.</returns>
+    public async Task SaveAsync(StateSnapshot snapshot, long usedBytes)
+    {
+        await IdleAsync().ConfigureAwait(false);
+        lock (_gate)
+        {
+            if (_coverage.Snapshot >= snapshot.Sequence.Value)
+                return;
+            _next = new(snapshot, IsFetched: false, usedBytes, pages.BytesAdded);
+            BeginNext();
+        }
+
+        await IdleAsync().ConfigureAwait(false);
+    }
+
+    /// <summary>For journals without threads: saves the state that is due, after a flush.</summary>
+    /// <returns>True if a replica waits for it, so that the record that names it must be flushed at once.</returns>
+    public bool WriteInline() => Unwritten is { } due && !Write() && (due.IsFetched || _next is not null);
+
+    /// <summary>Notes that the record that names a snapshot is durable.</summary>
+    public void OnRecordDurable(in SnapshotReference snapshot)
+    {
+        lock (_gate)
+        {
+            Invariant.Require(_current is not null && _isWritten, "a Snapshot record follows its durable pages");
+            Invariant.RequireEqual(snapshot.Sequence, _current.Snapshot.Sequence, "one state is saved at a time");
+            Invariant.RequireAbove(snapshot.Sequence.Value, _coverage.Snapshot, "saved states only advance");
+            _durable = snapshot;
+            (_newestAt, _newestPagesAt) = (_current.UsedBytes, _current.PageBytes);
+            _coverage.OnSnapshot(snapshot.Sequence.Value);
+            _current = null;
+            Written++;
+            if (_next?.Snapshot.Sequence <= snapshot.Sequence)
+                _next = null;
+            BeginNext();
+        }
+
+        _journal!.OnStateSaved(snapshot.Sequence);
+    }
+
+    /// <summary>
+    /// Returns the last snapshot that <see cref="OnRecordDurable"/> reported, but only once; otherwise null.
+    /// </summary>
+    public SnapshotReference? TakeDurable()
+    {
+        lock (_gate)
+        {
+            var durable = _durable;
+            _durable = null;
+            return durable;
+        }
+    }
+
+    /// <summary>Stops writing. Completes when nothing is being written.</summary>
+    public async Task StopAsync()
+    {
+        await _stopping.CancelAsync().ConfigureAwait(false);
+        Task task;
+        lock (_gate)
+            task = _task; // no other begins from now on
+        await task.ConfigureAwait(false);
+    }
+
+    /// <summary>The state that is being written, or is about to be.</summary>
+    private PendingSnapshot? Unwritten
+    {
+        get
+        {
+            lock (_gate)
+                return _isWritten ? null : _current;
+        }
+    }
+
+    /// <summary>Completes when no state is being written. One that ends may begin the next.</summary>
+    private async Task IdleAsync()
+    {
+        while (true)
+        {
+            Task task;
+            lock (_gate)
+                task = _task;
+            if (task.IsCompleted)
+                return;
+            await task.ConfigureAwait(false);
+        }
+    }
+
+    private bool IsDue(PendingSnapshot due) =>
+        _current is null
+        && (
+            due.Snapshot.Sequence.Value > _coverage.ReplayableTo
+            || due.UsedBytes - _newestAt >= options.MinSnapshotLogBytes
+            || (due.PageBytes - _newestPagesAt) / PageBytesPerLogByte >= options.MinSnapshotLogBytes
+        );
+
+    private void BeginNext()
+    {
+        if (_current is not null || _next is null || _stopping.IsCancellationRequested)
+            return;
+        (_current, _next, _isWritten) = (_next, null, false);
+        if (!options.Inline)
+            _task = Task.Run(WriteAllAsync);
+    }
+
+    private async Task WriteAllAsync()
+    {
+        while (!_stopping.IsCancellationRequested && Write())
+            await Task.Delay(RetryDelay, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+        // The record that names the snapshot needs a flush. A replica that waits for this very state may flush nothing
+        // else, so try until there is room.
+        while (!_stopping.IsCancellationRequested)
+        {
+            // The journal itself reports a failure.
+            await _journal!
+                .FlushAsync(CancellationToken.None)
+                .AsTask()
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (_journal.State != JournalState.OutOfSpace)
+                return;
+            await Task.Delay(RetryDelay, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    /// <summary>Saves the state under way.</summary>
+    /// <returns>True if there was no room, and it must be tried again.</returns>
+    private bool Write()
+    {
+        try
+        {
+            var state = Unwritten!.Snapshot.CopyTo(pages);
+            pages.Flush();
+            AppendRecord(new(state.Sequence, state.Digest, state.Header));
+            return false;
+        }
+        catch (StorageFullException)
+        {
+            return ShouldRetry();
+        }
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or DamagedPageException)
+        {
+            _journal!.Fail(failure);
+            return false;
+        }
+    }
+
+    private void AppendRecord(SnapshotReference reference)
+    {
+        lock (_gate)
+            _isWritten = true;
+        _journal!.AppendReference(reference);
+    }
+
+    /// <summary>
+    /// Handles that there was no room. A replica waits for a fetched state, so that is tried until it is kept. For
+    /// others, a later checkpoint will do.
+    /// </summary>
+    /// <remarks>What must be durable are the records. These still find room, or report that there is none.</remarks>
+    private bool ShouldRetry()
+    {
+        lock (_gate)
+        {
+            if (_current!.IsFetched)
+            {
+                (_current, _next) = (_next ?? _current, null);
+                return true;
+            }
+
+            _current = null;
+            BeginNext();
+            return false;
+        }
+    }
+
+    /// <summary>A state that is to be written.</summary>
+    /// <param name="IsFetched">True if it was fetched, so that the replica waits for it.</param>
+    /// <param name="UsedBytes">How many bytes of segments were used when it was appended.</param>
+    /// <param name="PageBytes">How many bytes of pages were written by then.</param>
+    private sealed record PendingSnapshot(StateSnapshot Snapshot, bool IsFetched, long UsedBytes, long PageBytes);
+}

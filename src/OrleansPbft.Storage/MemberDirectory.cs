@@ -1,0 +1,347 @@
+using OrleansPbft.Core;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Storage;
+
+/// <summary>What a member's voting key allows it to do in the current epoch.</summary>
+internal enum MemberStanding
+{
+    /// <summary>It has the epoch's voting key and its journal, so its replica may run.</summary>
+    Voting,
+
+    /// <summary>It is no member yet.</summary>
+    Joining,
+
+    /// <summary>Its journal was declared lost. It waits for an epoch with its new voting key.</summary>
+    Renewing,
+
+    /// <summary>Its journal was declared lost, and another directory has its voting key.</summary>
+    Superseded,
+
+    /// <summary>It is no member any more.</summary>
+    Removed,
+}
+
+/// <summary>
+/// A member's directory: its voting key, the cluster file up to its epoch, the journal of that epoch, and the state
+/// (ADR 0049).
+/// </summary>
+/// <remarks>
+/// <para>The promise: a voting key signs in an epoch only beside the one journal of that epoch. The key is here, so it
+/// is lost with the journal. The cluster file is the pointer to that journal. It moves forward only, and only after the
+/// journal exists. So a journal that the pointer has not reached has no votes, and one that is missing may have
+/// some.</para>
+/// <para>A missing journal may only be elsewhere. So this refuses to open, and an operator decides.</para>
+/// <para>One caller at a time. After an exception, dispose of it and open it again.</para>
+/// </remarks>
+internal sealed class MemberDirectory : IDisposable
+{
+    private const string RetiredFile = "retired";
+
+    private static readonly string NextKeyFile = ConfigFolder.NextOf(ConfigFolder.VotingKey);
+
+    private readonly IJournalStorage _storage;
+    private readonly JournalOptions _options;
+    private readonly Func<KeyPair> _createKey;
+    private readonly IDisposable _lock;
+    private readonly BootstrapMarker _bootstrapMarker; // exists while the voting key has never signed anything
+
+    private MemberDirectory(
+        IJournalStorage storage,
+        string name,
+        ClusterFile cluster,
+        JournalOptions options,
+        Func<KeyPair> createKey,
+        IDisposable held
+    )
+    {
+        (_storage, Name, Cluster, _options, _createKey, _lock) = (storage, name, cluster, options, createKey, held);
+        _bootstrapMarker = new(storage);
+        Pages = new(storage.CreateEngine());
+    }
+
+    /// <summary>The pages of the member's states. All epochs share them, so a handover copies nothing.</summary>
+    public BufferedPageStorage Pages { get; }
+
+    public string Name { get; }
+
+    /// <summary>The cluster, up to the epoch that this member is in.</summary>
+    public ClusterFile Cluster { get; private set; }
+
+    public MemberStanding Standing { get; private set; }
+
+    /// <summary>The directory of the current epoch's journal.</summary>
+    public IJournalStorage Journal => JournalOf(_storage, Cluster.Current.Epoch);
+
+    public static IJournalStorage JournalOf(IJournalStorage storage, long epoch) =>
+        storage.Subdirectory($"epoch-{epoch}");
+
+    /// <summary>Reads the cluster file of a member's directory; null if it has none.</summary>
+    /// <exception cref="JournalDamagedException">The file is damaged.</exception>
+    public static ClusterFile? ReadCluster(IJournalStorage storage) =>
+        ReadCluster(storage, static text => ClusterFile.Parse(text));
+
+    private static ClusterFile? ReadCluster(IJournalStorage storage, Func<string, ClusterFile> parse)
+    {
+        try
+        {
+            return storage.ReadText(ConfigFolder.Cluster) is { } text ? parse(text) : null;
+        }
+        catch (InvalidDataException damaged)
+        {
+            throw new JournalDamagedException(
+                $"{storage.Name}/{ConfigFolder.Cluster}",
+                0,
+                damaged.Message.TrimEnd('.')
+            );
+        }
+    }
+
+    /// <summary>Locks a member's directory, which may be read-only, until the result is disposed of.</summary>
+    /// <exception cref="JournalInUseException">A silo uses it.</exception>
+    public static IDisposable? LockForReading(DirectoryStorage storage) =>
+        !storage.List().Contains(FileNames.Lock)
+            ? null
+            : FileLock.TryAcquire(Path.Combine(storage.Name, FileNames.Lock), FileAccess.Read)
+                ?? throw new JournalInUseException(storage.Name, JournalDirectory.ReadOwner(storage));
+
+    /// <summary>Makes the directory of a new member.</summary>
+    public static void Create(IJournalStorage storage, KeyPair votingKey)
+    {
+        new BootstrapMarker(storage).Create();
+        storage.WriteText(ConfigFolder.VotingKey, votingKey.ToPem());
+    }
+
+    /// <summary>Checks that a directory can take the place of a lost one: it has neither a journal nor a key.</summary>
+    /// <remarks>An unused key must not be replaced, because the cluster may have installed it, or may still do so. It
+    /// must not be used again either, because a copy of it may have voted.</remarks>
+    /// <exception cref="JournalMismatchException">It has a key, or what is left of a journal.</exception>
+    public static void RequireEmpty(IJournalStorage storage)
+    {
+        var files = storage.List().Except([FileNames.Lock, FileNames.Owner]).ToArray();
+        if (files.Contains(RetiredFile) || (files.Length > 0 && !new BootstrapMarker(storage).Exists))
+            throw new JournalMismatchException(
+                $"{storage.Name} has a journal, or a part of one. Nothing was changed. Only if that is damaged or out of date, stop its silo, rename the directory, "
+                    + "and keep it until the replica works again. Then run this again."
+            );
+        if (storage.ReadText(ConfigFolder.VotingKey) is null)
+            return;
+        throw new JournalMismatchException(
+            $"{storage.Name} has a voting key that has not voted here, probably from an earlier attempt. Nothing was changed. "
+                + $"If 'pbft members' lists the key that 'pbft keys show {Path.Combine(storage.Name, ConfigFolder.VotingKey)}' shows, and no copy of it has ever run, start the silo with this directory. "
+                + "Otherwise stop its silo, rename the directory, and keep it until the replica works again. Then run this again."
+        );
+    }
+
+    /// <summary>Takes ownership of the directory, and finishes what a crash has interrupted.</summary>
+    /// <param name="known">The cluster. If the directory has a file already, it stays in the epoch of that.</param>
+    /// <param name="loadStart">
+    /// Copies the state at which a recovered cluster starts into the pages; null if it is not there.
+    /// </param>
+    /// <param name="createKey">Makes a voting key; a random one by default.</param>
+    /// <exception cref="JournalLostException">The voting key or its journal is missing.</exception>
+    /// <exception cref="JournalException">It is in use, damaged, or of another cluster.</exception>
+    public static MemberDirectory Open(
+        IJournalStorage storage,
+        string name,
+        ClusterFile known,
+        JournalOptions options,
+        Func<IPageStorage, StateSnapshot?>? loadStart = null,
+        Func<KeyPair>? createKey = null
+    )
+    {
+        // Before the lock, which would make the directory, and so be in the way of the real one.
+        var files = storage.List();
+        var isRetired = files.Contains(RetiredFile);
+        if (!isRetired && !files.Contains(ConfigFolder.VotingKey))
+            throw Lost(storage, name, ConfigFolder.VotingKey);
+        var held = storage.TryLock(FileNames.Lock)
+            ?? throw new JournalInUseException(storage.Name, JournalDirectory.ReadOwner(storage));
+        MemberDirectory? directory = null;
+        try
+        {
+            var own = ReadCluster(storage, ClusterFile.ParseVerified);
+            if (own is not null && own.Id != known.Id)
+            {
+                throw new JournalMismatchException(
+                    $"The journal in {storage.Name} is of cluster {own.Id}, and this is cluster {known.Id}. A new cluster needs new folders. Nothing was changed."
+                );
+            }
+
+            directory = new MemberDirectory(storage, name, own ?? known, options, createKey ?? KeyPair.Create, held);
+            directory.RequireOwnKey();
+            if (isRetired)
+                directory.EraseKeys(); // a crash may have left them, and an older cluster file would let them vote again
+            else
+                directory.RequireJournal(hasPointer: own is not null);
+            storage.WriteText(FileNames.Owner, options.Owner + "\n");
+            if (own is null)
+                directory.Enter(known, directory.HasVotingKeyOf(known) ? loadStart?.Invoke(directory.Pages) : null);
+            else
+                directory.ReconcileKeys();
+            return directory;
+        }
+        catch
+        {
+            (directory ?? held).Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Loads the epoch's voting key, or the one that waits for an epoch. The caller disposes of it.</summary>
+    public KeyPair LoadVotingKey() =>
+        Load(ConfigFolder.VotingKey) ?? throw new InvalidOperationException($"{Name} is {Standing}.");
+
+    /// <summary>Loads the next voting key, and creates it if there is none. The caller disposes of it.</summary>
+    public KeyPair PrepareNextKey()
+    {
+        if (Load(NextKeyFile) is { } prepared)
+            return prepared;
+        var key = _createKey();
+        _storage.WriteText(NextKeyFile, key.ToPem());
+        return key;
+    }
+
+    /// <summary>
+    /// Moves to a later epoch. This is the only way into one. The replica of the current epoch must have stopped, and
+    /// its journal must be closed.
+    /// </summary>
+    /// <param name="state">
+    /// The state with which the current epoch has ended; null if the replica did not get there.
+    /// </param>
+    /// <exception cref="JournalException">There is no room, or the disk has failed.</exception>
+    public void Advance(ClusterFile cluster, StateSnapshot? state)
+    {
+        Invariant.RequireEqual(cluster.Id, Cluster.Id, "a member stays in its cluster");
+        Invariant.RequireAbove(cluster.Current.Epoch, Cluster.Current.Epoch, "a member enters each epoch once");
+        Enter(cluster, state);
+    }
+
+    /// <summary>Deletes the journals of earlier epochs, once that of the current one has a state.</summary>
+    /// <returns>True if none is left to delete later.</returns>
+    public bool DeleteOldJournals(bool hasState)
+    {
+        if (Standing != MemberStanding.Voting || !hasState)
+            return Standing != MemberStanding.Voting || Cluster.Current.Epoch == 0;
+        for (var epoch = 0L; epoch < Cluster.Current.Epoch; epoch++)
+            JournalOf(_storage, epoch).DeleteAll();
+        return true;
+    }
+
+    public void Dispose()
+    {
+        Pages.Dispose();
+        _lock.Dispose();
+    }
+
+    private static JournalLostException Lost(IJournalStorage storage, string name, string missing) =>
+        new($"The journal of {name} is not in {storage.Name}: {missing} is missing. Nothing was changed.");
+
+    private void Enter(ClusterFile cluster, StateSnapshot? state)
+    {
+        if (HasVotingKeyOf(cluster))
+        {
+            // What is there is left from a crash before the pointer moved, so it has no votes.
+            var journal = JournalOf(_storage, cluster.Current.Epoch);
+            journal.DeleteAll();
+            var isStart = state is not null && new CheckpointId(state.Sequence, state.Digest) == cluster.Start;
+            JournalDirectory.Create(
+                journal,
+                cluster.Current.Membership.Id,
+                cluster.Current.ReplicaOf(Name)!.Value,
+                isStart ? state : null,
+                _options,
+                Pages
+            );
+        }
+
+        _storage.WriteText(ConfigFolder.Cluster, cluster.ToJson());
+        Cluster = cluster;
+        ReconcileKeys();
+    }
+
+    /// <summary>Refuses another member's directory, whose key would otherwise pass for our next one.</summary>
+    private void RequireOwnKey()
+    {
+        var key = KeyIn(ConfigFolder.VotingKey);
+        if (Cluster.Current.Members.FirstOrDefault(one => one.VotingKey == key && one.Name != Name) is { } owner)
+            throw new JournalMismatchException(
+                $"The journal in {_storage.Name} is of {owner.Name}, and this is {Name}. Nothing was changed."
+            );
+    }
+
+    /// <summary>Refuses a voting key that may have signed something which no journal records.</summary>
+    private void RequireJournal(bool hasPointer)
+    {
+        if (_bootstrapMarker.Exists)
+            return;
+        if (!hasPointer)
+            throw Lost(_storage, Name, ConfigFolder.Cluster);
+        if (HasVotingKeyOf(Cluster) && !Journal.List().Any(static name => FileNames.IsSegment(name, out _)))
+            throw Lost(_storage, Name, $"epoch-{Cluster.Current.Epoch}");
+    }
+
+    /// <summary>Makes the keys fit the epoch, and erases those that are retired. It can be repeated.</summary>
+    private void ReconcileKeys()
+    {
+        var member = Cluster.Current.Find(Name);
+        if (member is not null && KeyIn(NextKeyFile) == member.VotingKey)
+        {
+            _storage.Rename(NextKeyFile, ConfigFolder.VotingKey);
+            _storage.FlushDirectory();
+        }
+
+        var key = KeyIn(ConfigFolder.VotingKey);
+        if (member is not null && key == member.VotingKey)
+        {
+            _bootstrapMarker.Delete();
+            _storage.Delete(ConfigFolder.RecoveredState); // the journal has that state now
+            Standing = MemberStanding.Voting;
+        }
+        else if (key is { } waiting && !Cluster.ValuesOf(Setting.VotingKeyOf(Name)).Contains($"{waiting}"))
+        {
+            Standing = member is null ? MemberStanding.Joining : MemberStanding.Renewing;
+        }
+        else
+        {
+            // Without this file the next start would take it for a lost disk.
+            _storage.WriteText(
+                RetiredFile,
+                "The voting key of this directory was retired, and is erased. No replica runs from here again.\n"
+            );
+            EraseKeys();
+            Standing = member is null ? MemberStanding.Removed : MemberStanding.Superseded;
+        }
+    }
+
+    private void EraseKeys()
+    {
+        _storage.Delete(ConfigFolder.VotingKey);
+        _storage.Delete(NextKeyFile);
+        _storage.FlushDirectory();
+    }
+
+    /// <summary>True if this directory has the voting key of the cluster's current epoch.</summary>
+    private bool HasVotingKeyOf(ClusterFile cluster) =>
+        cluster.Current.Find(Name)?.VotingKey is { } key
+        && (KeyIn(ConfigFolder.VotingKey) == key || KeyIn(NextKeyFile) == key);
+
+    private PublicKey? KeyIn(string file)
+    {
+        using var key = Load(file);
+        return key?.PublicKey;
+    }
+
+    private KeyPair? Load(string file)
+    {
+        try
+        {
+            return _storage.ReadText(file) is { } pem ? KeyPair.FromPem(pem) : null;
+        }
+        catch (System.Security.Cryptography.CryptographicException)
+        {
+            throw new JournalDamagedException($"{_storage.Name}/{file}", 0, "it has no key");
+        }
+    }
+}

@@ -1,0 +1,143 @@
+using System.Reflection;
+using System.Runtime.InteropServices;
+
+[assembly: DefaultDllImportSearchPaths(DllImportSearchPath.AssemblyDirectory | DllImportSearchPath.SafeDirectories)]
+
+namespace OrleansPbft.Storage;
+
+/// <summary>The part of RocksDB's C API (rocksdb/c.h) that <see cref="RocksDatabase"/> uses. ADR 0053 says why not the package's binding.</summary>
+internal static unsafe partial class RocksNative
+{
+    private const string Library = "rocksdb";
+
+    static RocksNative() => NativeLibrary.SetDllImportResolver(typeof(RocksNative).Assembly, Resolve);
+
+#pragma warning disable IDE1006 // the names are those of the header
+    [LibraryImport(Library)]
+    public static partial nint rocksdb_options_create();
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_options_destroy(nint options);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_options_add_compact_on_deletion_collector_factory(
+        nint options,
+        nuint window,
+        nuint deletions
+    );
+
+    [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]
+    public static partial void rocksdb_get_options_from_string(nint from, string text, nint to, ref nint error);
+
+    [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]
+    public static partial nint rocksdb_open(nint options, string path, ref nint error);
+
+    [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]
+    public static partial nint rocksdb_open_for_read_only(nint options, string path, byte refusesLog, ref nint error);
+
+    [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]
+    public static partial void rocksdb_repair_db(nint options, string path, ref nint error);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_close(nint db);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_free(nint memory);
+
+    [LibraryImport(Library)]
+    public static partial nint rocksdb_readoptions_create();
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_readoptions_set_fill_cache(nint options, byte value);
+
+    [LibraryImport(Library)]
+    public static partial nint rocksdb_get_pinned(
+        nint db,
+        nint options,
+        ReadOnlySpan<byte> key,
+        nuint keyLength,
+        ref nint error
+    );
+
+    [LibraryImport(Library)]
+    public static partial byte* rocksdb_pinnableslice_value(nint slice, out nuint length);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_pinnableslice_destroy(nint slice);
+
+    [LibraryImport(Library)]
+    public static partial nint rocksdb_writeoptions_create();
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_writeoptions_disable_WAL(nint options, int disable);
+
+    [LibraryImport(Library)]
+    public static partial nint rocksdb_writebatch_create();
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_writebatch_put(
+        nint batch,
+        ReadOnlySpan<byte> key,
+        nuint keyLength,
+        ReadOnlySpan<byte> value,
+        nuint valueLength
+    );
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_writebatch_delete(nint batch, ReadOnlySpan<byte> key, nuint keyLength);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_writebatch_destroy(nint batch);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_write(nint db, nint options, nint batch, ref nint error);
+
+    [LibraryImport(Library)]
+    public static partial nint rocksdb_flushoptions_create();
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_flush(nint db, nint options, ref nint error);
+
+    [LibraryImport(Library)]
+    public static partial nint rocksdb_create_iterator(nint db, nint options);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_iter_seek(nint iterator, ReadOnlySpan<byte> key, nuint keyLength);
+
+    [LibraryImport(Library)]
+    public static partial byte rocksdb_iter_valid(nint iterator);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_iter_next(nint iterator);
+
+    [LibraryImport(Library)]
+    public static partial byte* rocksdb_iter_key(nint iterator, out nuint length);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_iter_get_error(nint iterator, ref nint error);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_iter_destroy(nint iterator);
+
+    [LibraryImport(Library)]
+    public static partial nint rocksdb_checkpoint_object_create(nint db, ref nint error);
+
+    [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]
+    public static partial void rocksdb_checkpoint_create(
+        nint checkpoint,
+        string path,
+        ulong logBytesForFlush,
+        ref nint error
+    );
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_checkpoint_object_destroy(nint checkpoint);
+
+#pragma warning restore IDE1006
+
+    /// <summary>The package has its build for musl, as on Alpine, under another name.</summary>
+    private static nint Resolve(string name, Assembly assembly, DllImportSearchPath? path) =>
+        name == Library && RuntimeInformation.RuntimeIdentifier.Contains("musl", StringComparison.Ordinal)
+            ? NativeLibrary.Load($"{Library}-musl", assembly, path)
+            : 0;
+}

@@ -1,0 +1,392 @@
+using OrleansPbft.Core;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Storage;
+
+/// <summary>What a recovery reads. Nothing of it is changed.</summary>
+/// <param name="Backup">The path of a backup; null for none.</param>
+/// <param name="Journals">The journal directories of stopped members.</param>
+/// <param name="Skipped">The sequence numbers whose batches are left out.</param>
+/// <param name="Until">The last sequence number to execute; null for all that are found.</param>
+internal sealed record RecoverySources(string? Backup, string[] Journals, long[] Skipped, long? Until);
+
+/// <summary>
+/// Finds the newest state that a backup and surviving journals lead to, when the cluster cannot go on (ADR 0050).
+/// </summary>
+/// <remarks>
+/// The promise: if at most f journals lie, the result is a certified state, followed by calls that their clients have
+/// sent. The report names all that is left out, and all that rests on the word of f journals or fewer.
+/// </remarks>
+internal sealed class StateRecovery
+{
+    private readonly RecoverySources _sources;
+    private readonly RecoveryPages _pages;
+    private readonly Dictionary<long, EpochLog> _logs = [];
+    private readonly List<string> _report = [];
+    private readonly Dictionary<(long Epoch, ReplicaId Replica), string> _journals = [];
+    private bool _mayHaveLostCalls;
+
+    /// <summary>Reads all sources.</summary>
+    /// <exception cref="InvalidDataException">A source is damaged, empty, or of another cluster.</exception>
+    public StateRecovery(RecoverySources sources, RecoveryPages pages)
+    {
+        (_sources, _pages) = (sources, pages);
+        var clusters = sources.Journals.Select(path => Read(path, () => ReadJournal(path))).ToList();
+        if (sources.Backup is { } backup)
+            clusters.Add(Read(backup, () => ReadBackup(backup)));
+        Cluster = clusters.Aggregate(static (newest, one) => newest.Newest(one));
+
+        // An epoch's last state is also the first of the next.
+        foreach (var configuration in Cluster.Configurations)
+        {
+            LogOf(configuration).AddCertified(StartOf(configuration.Epoch));
+            if (configuration.Epoch < Cluster.Current.Epoch)
+                LogOf(configuration).AddCertified(StartOf(configuration.Epoch + 1));
+        }
+    }
+
+    /// <summary>The history of the cluster, as far as any source knows it.</summary>
+    public ClusterFile Cluster { get; }
+
+    /// <summary>What was used and what may be lost, in sentences. <see cref="Run"/> writes it.</summary>
+    public IReadOnlyList<string> Report => _report;
+
+    /// <summary>Finds the configuration that applies after a state; null if the cluster file lacks it.</summary>
+    public static ClusterConfiguration? ConfigurationAfter(StateHeader state, ClusterFile cluster) =>
+        state.Trees[^1].Header is { Length: Digest.Bytes } named
+            ? cluster.Configurations.LastOrDefault(one => one.Digest == new Digest(named.AsSpan()))
+            : cluster.Founding;
+
+    /// <summary>Executes what follows the newest certified state.</summary>
+    /// <param name="createServices">
+    /// Makes all services of an epoch. It is called only if there is something to execute.
+    /// </param>
+    /// <exception cref="InvalidDataException">The sources contradict each other, or have no state.</exception>
+    public StateSnapshot Run(Func<ClusterConfiguration, IStateMachine[]> createServices)
+    {
+        var (epoch, source, state) = FindBase();
+        var start = state is null ? "the empty state" : $"the saved state at {state.Sequence} of {source}";
+        _report.Add($"It starts from {start}, in epoch {epoch}.");
+        try
+        {
+            var result = ExecuteEpochs(epoch, state, createServices);
+            result.Verify();
+            return result;
+        }
+        catch (DamagedPageException damaged)
+        {
+            throw new InvalidDataException(
+                $"A page of {start} is missing or damaged in all of these sources. Give more journals, or start from another state.",
+                damaged
+            );
+        }
+    }
+
+    private static ClusterFile Read(string path, Func<ClusterFile> read)
+    {
+        try
+        {
+            return read();
+        }
+        catch (Exception unusable) when (unusable is JournalException or InvalidDataException)
+        {
+            // Without the advice that a silo's operator gets.
+            var problem = unusable switch
+            {
+                JournalInUseException => "Its silo still runs. Stop all silos first.",
+                JournalDamagedException at =>
+                    $"It is damaged in {at.File} at byte {at.Offset}: {at.Problem}. Get it again, or leave it out.",
+                _ => unusable.Message,
+            };
+            throw new InvalidDataException($"{path} cannot be used. {problem}", unusable);
+        }
+    }
+
+    private static bool IsJournalDirectory(string path) =>
+        File.Exists(Path.Combine(path, ConfigFolder.Cluster))
+        && (
+            Directory.Exists(Path.Combine(path, RocksEngine.DirectoryName))
+            || Directory.EnumerateDirectories(path, "epoch-*").Any()
+        );
+
+    private static string NamesOf(IEnumerable<string> sources) => string.Join(" and ", sources.Distinct());
+
+    private ClusterFile ReadBackup(string path)
+    {
+        using var backup = BackupFile.Open(path);
+        var log = LogOf(backup.Cluster.Current);
+        log.States.Add((path, backup.CopyTo(_pages)));
+        log.AddCertified(backup.Id);
+        return backup.Cluster;
+    }
+
+    private ClusterFile ReadJournal(string path)
+    {
+        var storage = new DirectoryStorage(path);
+        if (!IsJournalDirectory(storage.Name))
+        {
+            string[] near = [Path.Combine(path, ConfigFolder.Journals), Path.GetFullPath("..", storage.Name)];
+            throw new InvalidDataException(
+                "It is no member's journal directory. "
+                    + $"Give {Array.Find(near, IsJournalDirectory) ?? $"the one that has {ConfigFolder.Cluster} and the folders epoch-N"}."
+            );
+        }
+
+        using var held = MemberDirectory.LockForReading(storage);
+        var cluster = MemberDirectory.ReadCluster(storage)!;
+        _pages.Add(storage);
+        foreach (var configuration in cluster.Configurations)
+        {
+            var epoch = configuration.Epoch;
+            if (JournalDirectory.ReadOnly(MemberDirectory.JournalOf(storage, epoch), _pages) is not { } journal)
+                continue;
+            var (id, replica, records) = journal;
+            if (id != configuration.Membership.Id || !configuration.Membership.Cluster.Contains(replica))
+                throw new InvalidDataException($"Its journal of epoch {epoch} is of another cluster. Leave it out.");
+            LogOf(configuration).Add(path, replica, records);
+            if (!_journals.TryAdd((epoch, replica), path))
+                _report.Add(
+                    $"{_journals[(epoch, replica)]} and {path} both claim to be the journal of {configuration.Members[replica.Index].Name} in epoch {epoch}. They count as one."
+                );
+        }
+
+        return cluster;
+    }
+
+    private EpochLog LogOf(ClusterConfiguration configuration) =>
+        _logs.TryGetValue(configuration.Epoch, out var log) ? log : _logs[configuration.Epoch] = new(configuration);
+
+    private CheckpointId StartOf(long epoch) => Cluster.UpTo(epoch).Start;
+
+    /// <summary>True if nothing up to a sequence number is to be left out.</summary>
+    private bool IsWhollyKept(SequenceNumber sequence) => !(sequence.Value > _sources.Until) && !HasSkipped(sequence);
+
+    private bool HasSkipped(SequenceNumber upTo) => _sources.Skipped.Any(one => one <= upTo.Value);
+
+    private (long Epoch, string? Source, StateSnapshot? State) FindBase()
+    {
+        List<(long Epoch, string Source, StateSnapshot State)> proven = [];
+        foreach (var (epoch, log) in _logs)
+        {
+            foreach (var (source, state) in log.States)
+            {
+                if (log.Proves(state))
+                    proven.Add((epoch, source, state));
+                else
+                    _report.Add($"Not used: the state at {state.Sequence} of {source}, which no certificate proves.");
+            }
+        }
+
+        var usable = proven.FindAll(one => IsWhollyKept(one.State.Sequence));
+        var conflict = usable
+            .GroupBy(static one => one.State.Sequence)
+            .FirstOrDefault(static same => same.DistinctBy(static one => one.State.Digest).Count() > 1);
+        if (conflict is not null)
+            throw new InvalidDataException(
+                $"The sources have different certified states at {conflict.Key}. Give only those that you trust."
+            );
+        if (usable.Count > 0)
+            return usable.MaxBy(static one => (one.State.Sequence, one.Epoch));
+        if (Cluster.Founding.Recovered == default && FindBatch(_logs[0], SequenceNumber.Zero.Next) is not null)
+            return (0, null, null);
+        throw new InvalidDataException(
+            proven.Count > 0
+                ? $"The oldest state of these sources is at {proven.Min(static one => one.State.Sequence)}, so it has what you want to leave out. Give an older backup."
+                : "These journals have neither a state nor a batch to start from. A state counts only with its certificate. Give more journals, or a backup."
+        );
+    }
+
+    private StateSnapshot ExecuteEpochs(
+        long epoch,
+        StateSnapshot? state,
+        Func<ClusterConfiguration, IStateMachine[]> createServices
+    )
+    {
+        var hasEnded = true;
+        for (; hasEnded && epoch <= Cluster.Current.Epoch; epoch++)
+        {
+            var (log, first) = (_logs[epoch], (state?.Sequence ?? default).Next);
+            state = ExecuteCertified(log, state, createServices);
+            (state, var prepared) = ExecuteUncertified(log, state, createServices);
+            if (state.Sequence >= first)
+                _report.Add(
+                    $"It executes {first} to {state.Sequence}."
+                        + (
+                            prepared == 0
+                                ? ""
+                                : $" {prepared} of these batches were only prepared: their callers may have got no answer."
+                        )
+                );
+
+            var next = ConfigurationAfter(state.Header, Cluster);
+            hasEnded = next?.Epoch != epoch;
+            if (
+                hasEnded
+                && epoch < Cluster.Current.Epoch
+                && (next?.Epoch != epoch + 1 || state.Sequence != StartOf(epoch + 1).Sequence)
+            )
+                throw new InvalidDataException(
+                    $"The journals end epoch {epoch} in another way than the cluster certified. Give only those that you trust, or a backup of a later epoch."
+                );
+        }
+
+        ReportRisk(state!.Sequence, hasEnded);
+        return state;
+    }
+
+    /// <summary>Executes up to the last certificate in reach, whose digest proves all batches before it.</summary>
+    /// <returns>The state there, or <paramref name="start"/> if they reach none.</returns>
+    private StateSnapshot? ExecuteCertified(
+        EpochLog log,
+        StateSnapshot? start,
+        Func<ClusterConfiguration, IStateMachine[]> createServices
+    )
+    {
+        var (certified, goal) = (start, log.Certified.Max(static one => one.Sequence));
+        ReplicatedState? state = null;
+        for (
+            var n = (start?.Sequence ?? default).Next;
+            n <= goal && IsWhollyKept(n) && state?.HasEnded != true && FindBatch(log, n) is { } chosen;
+            n = n.Next
+        )
+        {
+            state ??= Restore(log.Configuration, start, createServices);
+            if (Execute(log, state, chosen.Batch))
+                certified = state.TakeSnapshot();
+        }
+
+        return certified;
+    }
+
+    /// <summary>Executes the batches that no certificate covers, without the requests that nothing proves.</summary>
+    /// <returns>The state after them, and how many of them no journal has committed.</returns>
+    private (StateSnapshot State, int Prepared) ExecuteUncertified(
+        EpochLog log,
+        StateSnapshot? start,
+        Func<ClusterConfiguration, IStateMachine[]> createServices
+    )
+    {
+        var first = (start?.Sequence ?? default).Next;
+        if (
+            start is not null
+            && (
+                ConfigurationAfter(start.Header, Cluster)?.Epoch != log.Configuration.Epoch
+                || FindBatch(log, first) is null
+            )
+        )
+            return (start, 0);
+        var state = Restore(log.Configuration, start, createServices);
+        List<(SequenceNumber Sequence, ChosenBatch Chosen)> executed = [];
+        for (var n = first; !state.HasEnded && FindBatch(log, n) is { } chosen; n = n.Next)
+        {
+            Execute(log, state, Screen(log, n, chosen));
+            executed.Add((n, chosen));
+        }
+
+        if (executed.FindAll(static one => !one.Chosen.IsConfirmed) is [var (from, _), ..] unconfirmed)
+            _report.Add(
+                $"Unconfirmed: {unconfirmed.Count} of the batches from {from} on, on the word of {NamesOf(unconfirmed.SelectMany(static one => one.Chosen.Sources))} alone. "
+                    + $"Their calls are signed, but a liar could have chosen their order and their times, up to {state.LastTimestamp.ToDateTimeOffset():u}. "
+                    + $"Give more journals, or leave them out: --until {from.Value - 1}"
+            );
+        return (state.TakeSnapshot(), executed.Count(static one => !one.Chosen.IsCommitted));
+    }
+
+    /// <summary>Returns what is executed of a batch that no certificate covers, and reports the rest.</summary>
+    private Batch Screen(EpochLog log, SequenceNumber sequence, ChosenBatch chosen)
+    {
+        const string Consequence = "Later calls may have other results than their callers got.";
+        var batch = chosen.Batch;
+        if (chosen.Dissenters is [_, ..])
+            _report.Add(
+                $"Not executed: another batch at {sequence}, which {NamesOf(chosen.Dissenters)} has. That of {NamesOf(chosen.Sources)} has more support, or a later view."
+            );
+        if (_sources.Skipped.Contains(sequence.Value))
+        {
+            _report.Add(
+                $"Lost: the requests of {sequence}, which is skipped ({batch.Requests.Length} in all). {Consequence}"
+            );
+            return BatchEncoding.Null;
+        }
+
+        var unproven = log.FindUnproven(chosen);
+        if (unproven.IsEmpty)
+            return batch;
+        _mayHaveLostCalls = true;
+        _report.Add(
+            $"Not executed: requests at {sequence} in the name of {NamesOf(unproven.Select(static one => $"{one.Id.Client}"))} ({unproven.Length} in all). "
+                + $"Their signatures are wrong, and only {NamesOf(chosen.Sources)} has them. They may be forged or acknowledged: more journals can tell. {Consequence}"
+        );
+        // The digest stays, because it seeds the random numbers of the calls.
+        return new(
+            batch.Timestamp,
+            [.. batch.Requests.Where(one => !unproven.Contains(one))],
+            batch.Encoding,
+            batch.Digest
+        );
+    }
+
+    private ReplicatedState Restore(
+        ClusterConfiguration configuration,
+        StateSnapshot? snapshot,
+        Func<ClusterConfiguration, IStateMachine[]> createServices
+    )
+    {
+        var state = new ReplicatedState(
+            configuration.Options,
+            configuration.Membership.Id,
+            new PageStore(_pages),
+            createServices(configuration)
+        );
+        return snapshot is null || state.Restore(snapshot)
+            ? state
+            : throw new InvalidDataException(
+                $"This program cannot read the state at {snapshot.Sequence}. Use the build that the cluster ran."
+            );
+    }
+
+    /// <summary>Executes the next batch.</summary>
+    /// <returns>True if that has led to a certified state.</returns>
+    private bool Execute(EpochLog log, ReplicatedState state, Batch batch)
+    {
+        if (!state.Execute(state.LastExecuted.Next, batch, View.Initial, default, new()))
+            throw new DamagedPageException();
+        var reached = state.LastExecuted;
+        if (HasSkipped(reached) || !log.Certified.Any(one => one.Sequence == reached))
+            return false;
+        return log.Certified.Contains(new(reached, state.ComputeDigest()))
+            ? true
+            : throw new InvalidDataException(
+                $"Executing the journals gives another state at {reached} than the cluster certified. Either a journal lies, or this is not the build that the cluster ran. "
+                    + "Give more journals, or a backup from there on."
+            );
+    }
+
+    private ChosenBatch? FindBatch(EpochLog log, SequenceNumber sequence) =>
+        sequence.Value > _sources.Until ? null : log.Find(sequence);
+
+    private void ReportRisk(SequenceNumber last, bool hasLastEpochEnded)
+    {
+        var known = _logs.Values.Max(static log => log.Highest);
+        if (known > last)
+            _report.Add($"Lost: everything after {last}. The cluster got at least as far as {known}.");
+
+        // Each acknowledged batch was prepared by a quorum, so it is in any n - q + 1 journals.
+        var size = Cluster.Current.Membership.Cluster;
+        var (journals, needed) = (
+            _journals.Keys.Count(one => one.Epoch == Cluster.Current.Epoch),
+            size.Replicas - size.Quorum + 1
+        );
+        if (hasLastEpochEnded)
+            _report.Add($"May be lost: all calls after {last}. An epoch ends there, and no source has the next one.");
+        else if (journals < needed)
+            _report.Add(
+                $"May be lost: calls that were acknowledged after {last}. Only {needed} journals together are sure to have all, and there are {journals}."
+            );
+        else if (known <= last && !_mayHaveLostCalls && _sources is { Skipped: [], Until: null })
+            _report.Add(
+                $"No acknowledged call is lost, if these {journals} journals are up to date and no member has lied."
+            );
+    }
+}

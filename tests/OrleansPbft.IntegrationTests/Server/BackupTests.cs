@@ -1,0 +1,120 @@
+using System.Text.Json;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using OrleansPbft.ClientConsole;
+using OrleansPbft.ClientConsole.Tests.Support;
+using OrleansPbft.Core;
+using OrleansPbft.Receipts.Tests;
+using OrleansPbft.Server.Tests.Support;
+using OrleansPbft.Server.Tests.Transport;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.Server.Tests;
+
+/// <summary>A backup succeeds only if it is whole, and as new as the cluster.</summary>
+public sealed class BackupTests : IAsyncDisposable
+{
+    private readonly MemberFolders _folders = new(LinkedCluster.FreeAddresses(4));
+    private readonly List<IHost> _silos = [];
+
+    private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
+
+    private string File => Path.Combine(_folders[0], "backup.pbft");
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task A_silo_that_does_not_reach_the_cluster_gives_its_state_only_if_that_is_allowed()
+    {
+        for (var member = 0; member < 3; member++)
+            await StartAsync(member, $"--Pbft:ClientTimeout={SafetyNet.Limit}");
+        await RunAsync("put", "deed", "alice").Says();
+        var fresh = await RunAsync("backup", "--out", File, "--json").Json();
+        Assert.Equal((0, 1), (fresh.GetProperty("missingBatches").GetInt32(), fresh.GetProperty("entries").GetInt32()));
+        System.IO.File.Delete(File);
+        await StopAllAsync();
+
+        await StartAsync(0, "--Pbft:ClientTimeout=00:00:00.2");
+
+        await RunAsync("backup", "--out", File).Fails("The cluster does not answer");
+        Assert.False(Path.Exists(File));
+        var stale = await RunAsync("backup", "--out", File, "--allow-stale", "--json").Json();
+        Assert.Equal(JsonValueKind.Null, stale.GetProperty("missingBatches").ValueKind);
+        Assert.Equal(fresh.GetProperty("digest").GetString(), stale.GetProperty("digest").GetString());
+    }
+
+    [Theory]
+    [InlineData(1, "00:01:00", true, new byte[] { 1, 2, 3 })]
+    [InlineData(int.MaxValue, "00:00:00.1", false, new byte[] { 1 })]
+    public async Task A_backup_goes_on_at_a_damaged_page_if_that_is_repaired_in_time(
+        int failures,
+        string requestTimeout,
+        bool isWhole,
+        byte[] expected
+    )
+    {
+        var silo = await StartAsync(0, $"--Pbft:RequestTimeout={requestTimeout}");
+        using var written = new MemoryStream();
+
+        var result = await silo.Services.GetRequiredService<BackupSource>().TryWriteAsync(Read(), written, Cancelled);
+
+        Assert.Equal(isWhole, result);
+        Assert.Equal(expected, written.ToArray());
+
+        IEnumerable<ReadOnlyMemory<byte>> Read()
+        {
+            yield return new byte[] { 1 };
+            yield return failures-- > 0 ? throw new DamagedPageException() : new byte[] { 2 };
+            yield return new byte[] { 3 };
+        }
+    }
+
+    [Fact]
+    public async Task A_time_out_of_HTTP_is_not_reported_as_a_stop()
+    {
+        using var silent = new System.Net.Sockets.TcpListener(System.Net.IPAddress.Loopback, 0);
+        silent.Start();
+        using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false })
+        {
+            Timeout = TimeSpan.FromMilliseconds(1),
+        };
+
+        var late = await Assert.ThrowsAsync<TaskCanceledException>(() =>
+            http.GetAsync(new Uri($"http://{silent.LocalEndpoint}"), Cancelled)
+        );
+
+        Assert.Contains("did not answer in time", Failures.Describe(late)!.Text, StringComparison.Ordinal);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await StopAllAsync();
+        _folders.Dispose();
+    }
+
+    private async Task<IHost> StartAsync(int member, string setting)
+    {
+        var builder = Host.CreateEmptyApplicationBuilder(new() { ContentRootPath = _folders[member] });
+        builder.Configuration.AddCommandLine([setting]);
+        builder.UseOrleans(silo => silo.UseOneProcess().AddPbftFederationMember(_folders[member]).AddPbftEndpoints("http://127.0.0.1:0"));
+        _silos.Add(builder.Build());
+        await _silos[^1].StartAsync(Cancelled);
+        return _silos[^1];
+    }
+
+    private async Task StopAllAsync()
+    {
+        await Task.WhenAll(_silos.Select(static silo => silo.StopAsync(CancellationToken.None)));
+        _silos.ForEach(static silo => silo.Dispose());
+        _silos.Clear();
+    }
+
+    private Task<ConsoleRun> RunAsync(params string[] arguments)
+    {
+        var api = _silos[0].Services.GetServices<IHostedService>().OfType<EndpointServer>().Single().Urls.First();
+        return ConsoleRun.OfAsync([
+            .. arguments,
+            .. arguments[0] == "backup" ? ["--endpoint", api] : new[] { "--config", _folders[0] },
+        ]);
+    }
+}

@@ -1,0 +1,327 @@
+using OrleansPbft.Admin;
+using OrleansPbft.Core;
+using OrleansPbft.Node;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.Server.Tests;
+
+/// <summary>The rules of readiness, with trackers that exchange their messages in virtual time.</summary>
+public sealed class HealthTrackerTests
+{
+    private readonly ManualTime _time = new();
+    private Node[] _nodes = [];
+    private Func<int, int, bool> _passes = static (_, _) => true;
+    private Func<HealthMessage, HealthMessage> _alters = static health => health;
+
+    private bool[] Ready => [.. _nodes.Select(static node => node.Health.IsReady)];
+
+    [Theory]
+    [InlineData(1, 0)]
+    [InlineData(4, 1)]
+    [InlineData(5, 1)]
+    [InlineData(7, 2)]
+    public void An_idle_cluster_is_ready_at_once_and_stays_so(int replicas, int tolerance)
+    {
+        Start(replicas);
+
+        for (var second = 0; second < 30; second++)
+        {
+            Assert.All(_nodes, node =>
+                Assert.Equal(
+                    (true, tolerance, tolerance > 0),
+                    (node.Health.IsReady, node.Health.FaultTolerance, node.Health.IsSafeToStop)
+                )
+            );
+            Run(seconds: 1);
+        }
+    }
+
+    [Fact]
+    public void A_replica_that_is_cut_off_is_not_ready_and_no_other_is_safe_to_stop()
+    {
+        Start(4);
+        _passes = static (from, to) => from != 3 && to != 3;
+        Run(seconds: 6);
+
+        Assert.Equal([true, true, true, false], Ready);
+        Assert.Equal((0, false), (_nodes[0].Health.FaultTolerance, _nodes[0].Health.IsSafeToStop));
+        Assert.Equal(
+            "Replica 3 has no quorum: 1 of 4 replicas are available, and 3 are needed; Silent: 0, 1, 2.",
+            _nodes[3].Health.Detail
+        );
+    }
+
+    [Fact]
+    public void A_replica_that_hears_all_but_is_not_heard_is_not_ready()
+    {
+        Start(4);
+        _passes = static (from, _) => from != 3;
+        Run(seconds: 7);
+
+        Assert.Equal([true, true, true, false], Ready);
+        Assert.All(_nodes[3].Health.Peers, static peer => Assert.Equal(PeerHealthDocument.OneWay, peer.State));
+    }
+
+    [Fact]
+    public void The_only_replica_that_two_others_both_reach_is_not_safe_to_stop()
+    {
+        Start(4);
+        _passes = static (from, to) => (from, to) is not ((2, 3) or (3, 2));
+        Run(seconds: 7);
+
+        Assert.Equal(
+            (true, 0, false),
+            (_nodes[0].Health.IsReady, _nodes[0].Health.FaultTolerance, _nodes[0].Health.IsSafeToStop)
+        );
+    }
+
+    [Fact]
+    public void A_replica_whose_clock_lies_between_two_that_are_too_far_apart_is_not_safe_to_stop()
+    {
+        Start(4);
+        foreach (var (node, seconds) in _nodes.Zip([0, 10, 10, -25]))
+            node.Time.Offset = TimeSpan.FromSeconds(seconds);
+        Run(seconds: 2);
+
+        Assert.Equal((0, false), (_nodes[0].Health.FaultTolerance, _nodes[0].Health.IsSafeToStop));
+    }
+
+    /// <summary>To stop replica 1 would do no harm either. But it cannot know that replica 0 works.</summary>
+    [Fact]
+    public void Only_the_sender_of_a_broken_link_is_safe_to_stop()
+    {
+        Start(4);
+        _passes = static (from, to) => (from, to) is not (0, 1);
+        Run(seconds: 7);
+
+        Assert.Equal([true, false, false, false], _nodes.Select(static node => node.Health.IsSafeToStop));
+        Assert.All(_nodes, static node => Assert.Equal(0, node.Health.FaultTolerance));
+    }
+
+    [Fact]
+    public void A_peer_whose_process_has_ended_does_not_count_any_more()
+    {
+        Start(4);
+
+        _nodes[0].Tracker.OnGone(new(3));
+
+        Assert.False(_nodes[0].Health.IsSafeToStop);
+    }
+
+    [Theory]
+    [InlineData(128, true)]
+    [InlineData(129, false)]
+    public void A_replica_must_be_within_a_checkpoint_interval_of_the_others(long ahead, bool isReady)
+    {
+        Start(4);
+        foreach (var node in _nodes[..3])
+            node.Progress = node.Progress with { LastExecuted = new(ahead) };
+        Run(seconds: 6);
+
+        Assert.Equal([true, true, true, isReady], Ready);
+    }
+
+    [Fact]
+    public void A_short_view_change_does_not_show_but_an_endless_one_does()
+    {
+        Start(4);
+        foreach (var node in _nodes)
+            node.Progress = node.Progress with { View = new(1), Condition = ReplicaCondition.ViewChanging };
+
+        Run(seconds: 3);
+        Assert.All(Ready, Assert.True);
+        Run(seconds: 3);
+        Assert.All(Ready, Assert.False);
+    }
+
+    [Fact]
+    public void A_replica_in_another_view_is_not_ready()
+    {
+        Start(4);
+        _nodes[3].Progress = _nodes[3].Progress with { View = new(1) };
+        Run(seconds: 6);
+
+        Assert.Equal([true, true, true, false], Ready);
+    }
+
+    [Theory]
+    [InlineData("Behind")]
+    [InlineData("Diverged")]
+    public void A_replica_without_the_right_state_is_not_ready_and_does_not_count(string condition)
+    {
+        Start(4);
+        _nodes[3].Progress = _nodes[3].Progress with { Condition = Enum.Parse<ReplicaCondition>(condition) };
+        Run(seconds: 1);
+
+        Assert.Equal([true, true, true, false], Ready);
+        Assert.Equal((0, condition), (_nodes[0].Health.FaultTolerance, _nodes[0].Health.Peers[2].State));
+        Assert.True(_nodes[3].Health.IsSafeToStop);
+    }
+
+    [Fact]
+    public void A_wrong_clock_shows_long_before_it_costs_a_vote_and_two_stop_the_cluster()
+    {
+        Start(4);
+
+        _nodes[3].Time.Offset = TimeSpan.FromSeconds(10);
+        Run(seconds: 2);
+        Assert.All(Ready, Assert.True);
+        Assert.Equal([0, 0, 0, 10], _nodes.Select(static node => node.Health.ClockOffsetSeconds));
+
+        _nodes[3].Time.Offset = TimeSpan.FromSeconds(31);
+        Run(seconds: 1);
+        Assert.Equal([true, true, true, false], Ready);
+
+        _nodes[2].Time.Offset = TimeSpan.FromSeconds(31);
+        Run(seconds: 1);
+        Assert.All(Ready, Assert.False);
+    }
+
+    [Fact]
+    public void Messages_that_have_waited_for_a_restart_show_no_wrong_clock()
+    {
+        Start(4);
+        List<HealthMessage> waiting = [];
+        for (var second = 0; second < 11; second++)
+        {
+            _time.Advance(HealthTracker.Interval);
+            waiting.AddRange(_nodes[..3].Select(static node => node.Tracker.OnProgress(node.Progress)!));
+        }
+
+        var restarted = new Node(3, 4, _time);
+        foreach (var health in waiting)
+        {
+            restarted.Tracker.OnHeard(health, default, default);
+            Assert.Equal(0, restarted.Health.ClockOffsetSeconds);
+        }
+    }
+
+    [Theory]
+    [InlineData(false, true)]
+    [InlineData(true, false)]
+    public void A_replica_is_ahead_of_a_quorum_that_stands_still_but_not_of_one_that_follows(bool follow, bool isAhead)
+    {
+        Start(4);
+        _nodes[0].Progress = _nodes[0].Progress with { LastExecuted = new(20) };
+        Run(seconds: 5);
+        Assert.All(Ready, Assert.True);
+
+        for (var second = 1; second <= 10; second++)
+        {
+            _nodes[1].Progress = _nodes[1].Progress with { LastExecuted = new(follow ? second : 0) };
+            Run(seconds: 1);
+        }
+
+        Assert.Equal([isAhead, false, false, false], _nodes.Select(static node => node.Health.IsAheadOfQuorum));
+        Assert.Equal([!isAhead, true, true, true], Ready);
+    }
+
+    [Theory]
+    [InlineData(4, 1, 0)]
+    [InlineData(4, 3, 0)]
+    [InlineData(7, 1, 1)]
+    public void Accused_peers_use_up_the_reserve_but_leave_a_replica_ready(int replicas, int accused, int tolerance)
+    {
+        Start(replicas);
+
+        for (var peer = 1; peer <= accused; peer++)
+            _nodes[0].Tracker.OnAccused(new(peer));
+
+        var health = _nodes[0].Health;
+        Assert.Equal((true, tolerance, tolerance > 0), (health.IsReady, health.FaultTolerance, health.IsSafeToStop));
+        Assert.Equal(accused, health.Peers.Count(static peer => peer.IsAccused));
+    }
+
+    [Fact]
+    public void A_quorum_that_executes_nothing_although_requests_wait_is_not_ready()
+    {
+        Start(4);
+        foreach (var node in _nodes[..3])
+            node.Progress = node.Progress with { HasPendingRequests = true };
+        Run(seconds: 13);
+        Assert.All(Ready, Assert.False);
+
+        foreach (var node in _nodes)
+            node.Progress = node.Progress with { LastExecuted = new(1) };
+        Run(seconds: 1);
+        Assert.All(Ready, Assert.True);
+    }
+
+    /// <summary>A faulty primary also ignores a request that only one correct replica has.</summary>
+    [Theory]
+    [InlineData(4)]
+    [InlineData(7)]
+    public void Whatever_f_liars_say_the_others_are_ready_and_know_their_clocks_to_be_right(int replicas)
+    {
+        Start(replicas);
+        var (random, correct) = (new Random(1), replicas - ((replicas - 1) / 3));
+        _nodes[0].Progress = _nodes[0].Progress with { HasPendingRequests = true };
+        _alters = health =>
+            health.Sender.Index < correct
+                ? health
+                : new(new(Any()), new(Any()), health.Sender)
+                {
+                    At = new(Any()),
+                    Hears = new((ulong)~Any()),
+                    Condition = (ReplicaCondition)random.Next(4),
+                    IsStalled = true,
+                };
+
+        for (var second = 0; second < 500; second++)
+        {
+            Run(seconds: 1);
+            Assert.All(_nodes[..correct], static node =>
+                Assert.Equal((true, 0), (node.Health.IsReady, node.Health.ClockOffsetSeconds))
+            );
+        }
+
+        long Any() => random.Next(2) == 0 ? 0 : WireLimits.MaxNumber - random.Next(3);
+    }
+
+    private void Start(int replicas)
+    {
+        _nodes = [.. Enumerable.Range(0, replicas).Select(id => new Node(id, replicas, _time))];
+        Exchange();
+    }
+
+    private void Run(int seconds)
+    {
+        for (var i = 0; i < seconds; i++)
+        {
+            _time.Advance(HealthTracker.Interval);
+            Exchange();
+        }
+    }
+
+    private void Exchange()
+    {
+        while (
+            _nodes.Select(static node => node.Tracker.OnProgress(node.Progress)).OfType<HealthMessage>().ToArray()
+                is [_, ..] sent
+        )
+        {
+            foreach (var health in sent)
+            {
+                foreach (var (_, to) in _nodes.Index().Where(to => _passes(health.Sender.Index, to.Index)))
+                    to.Tracker.OnHeard(_alters(health), to.Progress.View, to.Progress.LastExecuted);
+            }
+        }
+    }
+
+    private sealed class Node
+    {
+        public Node(int id, int replicas, ManualTime time)
+        {
+            Time = new(time);
+            Tracker = new(new(id), new() { Cluster = new(replicas) }, new HostClock(Time));
+        }
+
+        public SkewedTime Time { get; }
+
+        public HealthTracker Tracker { get; }
+
+        public ReplicaProgress Progress { get; set; }
+
+        public ReplicaHealthDocument Health => Tracker.Describe(obstacle: null);
+    }
+}

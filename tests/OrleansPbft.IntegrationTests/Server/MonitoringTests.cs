@@ -1,0 +1,175 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Reflection;
+using System.Runtime.CompilerServices;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
+using OpenTelemetry.Exporter;
+using OrleansPbft.Admin.Tests;
+using OrleansPbft.Server.Tests.Support;
+using OrleansPbft.Server.Tests.Transport;
+using OrleansPbft.Storage;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.Server.Tests;
+
+/// <summary>The monitoring address inside an application. It shows the meters of the whole process, so no other silo may run.</summary>
+[Collection(nameof(TelemetryExportTests))]
+public sealed class MonitoringTests : IAsyncDisposable
+{
+    private const string AnyPort = "http://127.0.0.1:0";
+    private const string Token = "the-operators-token";
+
+    private readonly HttpClient _http = new() { Timeout = SafetyNet.Limit };
+    private readonly MemberFolders _folders = new(LinkedCluster.FreeAddresses(4));
+    private IHost? _host;
+
+    private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task It_serves_health_and_metrics_to_anybody_and_nothing_else()
+    {
+        await StartAsync(AnyPort, static silo => silo.AddPbftLocalCluster().AddPbftEndpoints(AnyPort));
+        var ours = _host!.Services.GetServices<IHostedService>().OfType<EndpointServer>().Single();
+        var store = new KeyValueClient(_host.Services.GetRequiredService<IGrainFactory>().GetPbftClient("caller"));
+        await store.PutAsync("secret", "secret"u8.ToArray(), cancellationToken: Cancelled);
+        _http.DefaultRequestHeaders.Host = "silo-0.pbft.svc.cluster.local";
+        // As Prometheus 3 asks. The names must keep their underscores even so.
+        _http.DefaultRequestHeaders.Add("Accept", "application/openmetrics-text;version=1.0.0;escaping=allow-utf-8");
+
+        var metrics = await _http.GetStringAsync("/metrics", Cancelled);
+
+        Assert.Matches("""\npbft_batch_size_count\{.*pbft_cluster="[0-9a-f]+".*\} [1-9]""", metrics);
+        Assert.Contains("\ndotnet_gc_collections_total", metrics, StringComparison.Ordinal);
+        Assert.DoesNotContain("secret", metrics, StringComparison.Ordinal);
+        Assert.Equal(HttpStatusCode.OK, await StatusAsync("/health/live"));
+        await UntilReadyAsync().InTime();
+
+        // No header makes one address into the other.
+        _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
+        _http.DefaultRequestHeaders.Host = new Uri(ours.Urls.Single()).Authority;
+        foreach (var path in (string[])["/", "/v1/kv/secret", "/v1/status", "/v1/cluster", "/pbft/v1/client"])
+            Assert.Equal(HttpStatusCode.NotFound, await StatusAsync(path));
+        _http.DefaultRequestHeaders.Host = _http.BaseAddress!.Authority;
+        Assert.Equal(HttpStatusCode.NotFound, await StatusAsync($"{ours.Urls.Single()}/metrics"));
+    }
+
+    [Fact]
+    public async Task A_silo_without_a_replica_names_its_member_and_is_inactive()
+    {
+        using (var key = KeyPair.Create()) // which no epoch has installed
+            MemberDirectory.Create(new DirectoryStorage(Path.Combine(_folders[2], "journal")), key);
+        await StartAsync(AnyPort, silo => silo.AddPbftFederationMember(_folders[2]).AddPbftEndpoints(AnyPort));
+
+        var metrics = (await _http.GetStringAsync("/metrics", Cancelled)).Split('\n');
+
+        var state = Assert.Single(metrics, static line =>
+            line.StartsWith("pbft_replica_state", StringComparison.Ordinal)
+        );
+        Assert.Contains("pbft_member=\"replica-2\"", state, StringComparison.Ordinal);
+        Assert.Contains("pbft_state=\"Inactive\"", state, StringComparison.Ordinal);
+        Assert.Equal(HttpStatusCode.OK, await StatusAsync("/health/live"));
+        Assert.Equal(HttpStatusCode.ServiceUnavailable, await StatusAsync("/health/ready"));
+    }
+
+    [Fact]
+    public async Task A_silo_that_stops_is_not_ready()
+    {
+        await StartAsync(AnyPort, static silo => silo.AddPbftLocalCluster());
+
+        _host!.Services.GetRequiredService<IHostApplicationLifetime>().StopApplication();
+
+        using var answer = await _http.GetAsync("/health/ready", Cancelled);
+        Assert.Equal(HttpStatusCode.ServiceUnavailable, answer.StatusCode);
+        Assert.Contains(
+            "The silo is stopping.",
+            await answer.Content.ReadAsStringAsync(Cancelled),
+            StringComparison.Ordinal
+        );
+    }
+
+    [Theory]
+    [InlineData("9464", "must be an address such as http://0.0.0.0:9464")]
+    [InlineData("http://0.0.0.0:9464/metrics", "must be an address such as http://0.0.0.0:9464")]
+    [InlineData("http://silo:9464", "must have an IP address or localhost")]
+    public async Task A_wrong_address_is_refused(string urls, string problem)
+    {
+        var refused = await Assert.ThrowsAsync<OptionsValidationException>(() =>
+            StartAsync(urls, static silo => silo.AddPbftLocalCluster())
+        );
+
+        Assert.StartsWith(
+            $"Monitoring:Urls ('{urls}') {problem}",
+            Assert.Single(refused.Failures),
+            StringComparison.Ordinal
+        );
+    }
+
+    [Fact]
+    public async Task A_port_in_use_is_reported_with_the_name_of_the_setting()
+    {
+        using var other = new TcpListener(IPAddress.Loopback, 0);
+        other.Start();
+
+        var refused = await Assert.ThrowsAsync<CannotJoinException>(() =>
+            StartAsync($"http://{other.LocalEndpoint}", static silo => silo.AddPbftLocalCluster())
+        );
+
+        Assert.Contains("give Pbft:Monitoring:Urls another port", refused.Message, StringComparison.Ordinal);
+    }
+
+    /// <summary>The exporter has other versions than the SDK, and uses its internals. Compiling fails if one is gone.</summary>
+    [Fact]
+    public void All_code_of_the_exporter_fits_the_version_of_the_sdk()
+    {
+        var methods = typeof(PrometheusAspNetCoreOptions)
+            .Assembly.DefinedTypes.SelectMany(static type =>
+                type.DeclaredMethods.Concat<MethodBase>(type.DeclaredConstructors)
+            )
+            .Where(static method => !method.ContainsGenericParameters && method.GetMethodBody() is not null)
+            .ToArray();
+
+        Assert.NotEmpty(methods);
+        Assert.All(methods, static method => RuntimeHelpers.PrepareMethod(method.MethodHandle));
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        if (_http.BaseAddress is not null)
+            await _host!.StopAsync();
+        _http.Dispose();
+        _host?.Dispose();
+        _folders.Dispose();
+    }
+
+    private async Task StartAsync(string urls, Action<ISiloBuilder> configure)
+    {
+        var builder = Host.CreateApplicationBuilder(new HostApplicationBuilderSettings { DisableDefaults = true });
+        builder.Configuration.AddInMemoryCollection([
+            new("Pbft:Monitoring:Urls", urls),
+            new("Pbft:Http:Token", Token),
+            new("Pbft:ClientTimeout", $"{SafetyNet.Limit}"),
+            new("OTEL_SDK_DISABLED", "true"), // this is for the application's own telemetry
+        ]);
+        builder.UseOrleans(silo => configure(silo.UseOneProcess()));
+        _host = builder.Build();
+        await _host.StartAsync(Cancelled);
+        _http.BaseAddress = new(
+            _host.Services.GetServices<IHostedService>().OfType<MonitoringServer>().Single().Urls.Single()
+        );
+    }
+
+    private async Task UntilReadyAsync()
+    {
+        while (await StatusAsync("/health/ready") != HttpStatusCode.OK)
+            await Task.Delay(50, Cancelled);
+    }
+
+    private async Task<HttpStatusCode> StatusAsync(string path)
+    {
+        using var answer = await _http.GetAsync(path, Cancelled);
+        return answer.StatusCode;
+    }
+}

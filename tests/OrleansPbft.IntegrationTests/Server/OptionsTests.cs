@@ -1,0 +1,323 @@
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
+using OrleansPbft.Server.Tests.Support;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.Server.Tests;
+
+public sealed class OptionsTests
+{
+    [Fact]
+    public void The_default_options_are_valid_and_match_the_protocols_defaults()
+    {
+        var options = Bind([]);
+
+        var cluster = new ClusterSize(4);
+
+        Assert.Equal(
+            new ProtocolOptions { Cluster = cluster },
+            options.ToProtocolOptions() with
+            {
+                Cluster = cluster,
+            }
+        );
+        Assert.Equal(4, options.Replicas);
+        Assert.Equal("KeyValueStore", options.Service);
+        Assert.False(options.Telemetry.Console);
+        Assert.False(options.FaultInjection.Enabled);
+    }
+
+    [Theory]
+    [InlineData("Development", null, true)]
+    [InlineData("Development", "false", false)]
+    [InlineData("Production", null, false)]
+    [InlineData("Staging", null, false)]
+    [InlineData("Production", "true", true)]
+    public void Fault_injection_is_enabled_only_in_development_unless_configured_otherwise(
+        string environment,
+        string? setting,
+        bool enabled
+    )
+    {
+        var settings = new Dictionary<string, string?>();
+        if (setting is not null)
+            settings["Pbft:FaultInjection:Enabled"] = setting;
+
+        Assert.Equal(enabled, Bind(settings, environment).FaultInjection.Enabled);
+    }
+
+    [Fact]
+    public void Every_setting_reaches_the_protocol()
+    {
+        var options = Bind(
+            new()
+            {
+                ["Pbft:Replicas"] = "7",
+                ["Pbft:SessionKeyLifetime"] = "00:10:00",
+                ["Pbft:checkpointinterval"] = "8",
+                ["Pbft:LogWindow"] = "32",
+                ["Pbft:MaxBatchSize"] = "100",
+                ["Pbft:MaxBatchBytes"] = "300000",
+                ["Pbft:MaxBatchDelay"] = "00:00:00.005",
+                ["Pbft:Pipeline"] = "2",
+                ["Pbft:MaxSessions"] = "10",
+                ["Pbft:SessionWindow"] = "16",
+                ["Pbft:MaxSessionReplyBytes"] = "200000",
+                ["Pbft:MaxOperationsPerRequest"] = "50",
+                ["Pbft:MaxRequestBytes"] = "100000",
+                ["Pbft:MaxResultBytes"] = "90000",
+                ["Pbft:MaxPendingRequests"] = "99",
+                ["Pbft:MaxPendingBytes"] = "1000000",
+                ["Pbft:BusyRetryAfter"] = "00:00:01",
+                ["Pbft:RequestTimeout"] = "00:00:03",
+                ["Pbft:StatusInterval"] = "00:00:04",
+                ["Pbft:HeartbeatInterval"] = "00:00:06",
+                ["Pbft:ViewChangeTimeout"] = "00:00:07",
+                ["Pbft:MaxViewChangeTimeout"] = "00:00:08",
+                ["Pbft:PrimaryTerm"] = "00:00:02",
+                ["Pbft:MaxTimestampSkew"] = "00:00:05",
+                ["Pbft:Telemetry:Console"] = "true",
+                ["Pbft:Telemetry:SampleRatio"] = "0.5",
+                ["Pbft:Client:Endpoint"] = "http://127.0.0.1:5080",
+            }
+        );
+        var expected = new ProtocolOptions
+        {
+            Cluster = options.ToProtocolOptions().Cluster,
+            CheckpointInterval = 8,
+            LogWindow = 32,
+            MaxBatchSize = 100,
+            MaxBatchBytes = 300_000,
+            MaxBatchDelay = TimeSpan.FromMilliseconds(5),
+            Pipeline = 2,
+            MaxSessions = 10,
+            SessionWindow = 16,
+            MaxSessionReplyBytes = 200_000,
+            MaxOperationsPerRequest = 50,
+            MaxRequestBytes = 100_000,
+            MaxResultBytes = 90_000,
+            MaxPendingRequests = 99,
+            MaxPendingBytes = 1_000_000,
+            BusyRetryAfter = TimeSpan.FromSeconds(1),
+            RequestTimeout = TimeSpan.FromSeconds(3),
+            StatusInterval = TimeSpan.FromSeconds(4),
+            HeartbeatInterval = TimeSpan.FromSeconds(6),
+            ViewChangeTimeout = TimeSpan.FromSeconds(7),
+            MaxViewChangeTimeout = TimeSpan.FromSeconds(8),
+            PrimaryTerm = TimeSpan.FromSeconds(2),
+            MaxTimestampSkew = TimeSpan.FromSeconds(5),
+        };
+
+        Assert.Equal(7, options.ToProtocolOptions().Cluster.Replicas);
+        Assert.Equal(expected, options.ToProtocolOptions() with { Cluster = expected.Cluster });
+        Assert.Equal(TimeSpan.FromMinutes(10), options.SessionKeyLifetime);
+        Assert.True(options.Telemetry.Console);
+        Assert.Equal(0.5, options.Telemetry.SampleRatio);
+    }
+
+    [Theory]
+    [InlineData(16, 100, 100, 1000)]
+    [InlineData(32, 100, 1000, 4000)]
+    [InlineData(24, 900, 900, 2250)]
+    [InlineData(64, 250, 4000, 16_000)]
+    public void A_large_local_cluster_retransmits_more_rarely(int replicas, int configured, int status, int heartbeat)
+    {
+        var options = new PbftOptions { Replicas = replicas };
+        options.Protocol = options.Protocol with { StatusInterval = TimeSpan.FromMilliseconds(configured) };
+
+        var used = options.ToProtocolOptions();
+
+        Assert.Equal(TimeSpan.FromMilliseconds(status), used.StatusInterval);
+        Assert.Equal(TimeSpan.FromMilliseconds(heartbeat), used.HeartbeatInterval);
+    }
+
+    [Fact]
+    public void All_problems_are_listed_at_once()
+    {
+        var refusal = Assert.Throws<OptionsValidationException>(() =>
+            Bind(
+                new()
+                {
+                    ["Pbft:Replicas"] = "3",
+                    ["Pbft:Service"] = "KeyValue",
+                    ["Pbft:CheckpointIntervall"] = "128",
+                    ["Pbft:LogWindow"] = "200",
+                    ["Pbft:MaxBatchSize"] = "many",
+                    ["Pbft:MaxBatchDelay"] = "2 ms",
+                    ["Pbft:Pipeline"] = "0",
+                    ["Pbft:ClientTimeout"] = "00:00:00",
+                    ["Pbft:Telemetry:Console"] = "maybe",
+                    ["Pbft:Telemetry:Sample"] = "1",
+                    ["Pbft:FaultInjection:Enable"] = "true",
+                    ["Pbft:FaultInjection:Enabled"] = "perhaps",
+                    ["Pbft:Telemetry:SampleRatio"] = "1.5",
+                    ["Pbft:Protocol:MaxBatchSize"] = "1",
+                    ["Pbft:Cluster"] = "7",
+                }
+            )
+        );
+
+        string[] expected =
+        [
+            "Replicas (3) must be",
+            "Service ('KeyValue') must be one of KeyValueStore, or several with commas.",
+            "Pbft:CheckpointIntervall is not a setting. Did you mean CheckpointInterval?",
+            "LogWindow (200) must be at least twice",
+            "Pbft:MaxBatchSize ('many') must be a whole number.",
+            "Pbft:MaxBatchDelay ('2 ms') must be a time as hours:minutes:seconds.",
+            "Pipeline (0) must be",
+            "ClientTimeout (00:00:00) must be",
+            "Pbft:Telemetry:Console ('maybe') must be true or false.",
+            "Pbft:FaultInjection:Enable is not a setting. Did you mean Enabled?",
+            "Pbft:FaultInjection:Enabled ('perhaps') must be true or false.",
+            "Pbft:Telemetry:Sample is not a setting. Did you mean SampleRatio?",
+            "Telemetry:SampleRatio (1.5) must be 0 to 1.",
+            "Pbft:Protocol is not a setting.",
+            "Pbft:Cluster is not a setting.",
+        ];
+        Assert.Equal(expected.Length, refusal.Failures.Count());
+        Assert.All(expected, problem =>
+            Assert.Contains(refusal.Failures, failure => failure.StartsWith(problem, StringComparison.Ordinal))
+        );
+    }
+
+    [Theory]
+    [InlineData("01:00:00", "false", "needs FaultInjection:Enabled")]
+    [InlineData("2.00:00:00", "true", "at most one day")]
+    [InlineData("-2.00:00:00", "true", "at most one day")]
+    [InlineData("-01:00:00", "true", null)]
+    public void A_clock_offset_needs_fault_injection_and_is_at_most_one_day(
+        string offset,
+        string enabled,
+        string? problem
+    )
+    {
+        var settings = new Dictionary<string, string?>
+        {
+            ["Pbft:FaultInjection:ClockOffset"] = offset,
+            ["Pbft:FaultInjection:Enabled"] = enabled,
+        };
+
+        if (problem is null)
+            Assert.Equal(-TimeSpan.FromHours(1), Bind(settings).FaultInjection.ClockOffset);
+        else
+            Assert.Contains(
+                problem,
+                Assert.Throws<OptionsValidationException>(() => Bind(settings)).Failures.Single(),
+                StringComparison.Ordinal
+            );
+    }
+
+    [Fact]
+    public async Task A_silo_with_a_bad_configuration_does_not_start()
+    {
+        var refusal = await Assert.ThrowsAsync<OptionsValidationException>(() =>
+            TestSilo.StartAsync(replicas: 2, configure: static options =>
+                options.Protocol = options.Protocol with { SessionWindow = 0 }
+            )
+        );
+
+        Assert.Equal(2, refusal.Failures.Count());
+    }
+
+    [Fact]
+    public async Task An_option_can_be_set_on_the_command_line()
+    {
+        await using var silo = await TestSilo.StartAsync(replicas: 1, args: ["--Pbft:CheckpointInterval=5"]);
+
+        Assert.Equal(5, silo.Cluster.Options.CheckpointInterval);
+    }
+
+    [Theory]
+    [InlineData("Authentication", "Pbft:Authentication")]
+    [InlineData("Durability", "Pbft:Durability")]
+    [InlineData("ClientPort:MaxRejects", "Pbft:ClientPort")]
+    [InlineData("Links:MaxSilence", "Pbft:Links:MaxSilence")]
+    [InlineData("Http:Sessions", "Pbft:Http:Sessions")]
+    [InlineData("Pipelnie", "Pbft:Pipelnie")]
+    public async Task A_silo_with_an_unknown_setting_does_not_start_and_says_what_to_do(string key, string named)
+    {
+        using StringWriter output = new(),
+            errors = new();
+
+        var exitCode = await SiloHost.RunAsync([$"--Pbft:{key}=1"], configure: null, output, errors);
+
+        Assert.Equal(Client.SiloExitCode.BadConfiguration, exitCode);
+        Assert.Contains($"* {named} is not a setting. Remove it, or", $"{errors}", StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void The_reference_lists_exactly_the_settings_of_the_code_and_there_are_at_most_55()
+    {
+        string[] inCode =
+        [
+            .. KeysOf("", new PbftOptions()),
+            .. KeysOf("Http:", new HttpOptions()),
+            .. KeysOf("Links:", new LinksOptions()),
+            .. KeysOf("Silos:", new SilosOptions()),
+            ClientConsole.ConsoleSettings.EndpointKey,
+            ClientConsole.ConsoleSettings.FolderKey,
+            ClientConsole.ConsoleSettings.TokenKey,
+            "Urls",
+            HostSettings.ShutdownTimeoutKey,
+        ];
+
+        var (common, advanced) = (ListedIn("Common settings"), ListedIn("Advanced settings"));
+
+        Assert.Equal(inCode.Order(), common.Concat(advanced).Order());
+        Assert.Equal(12, common.Length);
+        Assert.InRange(inCode.Length, 12, 55);
+
+        static IEnumerable<string> KeysOf(string section, object options) =>
+            StrictConfiguration.KeysOf(options).Select(key => $"Pbft:{section}{key}");
+    }
+
+    [Fact]
+    public void The_reference_lists_exactly_the_options_of_a_client() =>
+        Assert.Equal(StrictConfiguration.KeysOf(new OrleansPbft.PbftClientOptions()), ListedIn("Client options"));
+
+    [Fact]
+    public void A_silo_runs_one_kind_of_cluster_and_tls_needs_an_orleans_cluster()
+    {
+        Assert.StartsWith(
+            "AddPbftLocalCluster was called after AddPbftLocalCluster",
+            Refusal(static silo => silo.AddPbftLocalCluster().AddPbftLocalCluster()),
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            "Call AddPbftReplica(folder) before it",
+            Refusal(static silo => silo.AddPbftLocalCluster().UseReplicaTls()),
+            StringComparison.Ordinal
+        );
+
+        static string Refusal(Action<ISiloBuilder> configure) =>
+            Assert
+                .Throws<InvalidOperationException>(() => Host.CreateEmptyApplicationBuilder(new()).UseOrleans(configure))
+                .Message;
+    }
+
+    /// <summary>The names in the first column of the tables under a heading of the reference.</summary>
+    private static string[] ListedIn(string heading) =>
+        [
+            .. File.ReadLines(Path.Combine(Repository.Root, "docs", "reference", "options.md"))
+                .SkipWhile(line => line != $"## {heading}")
+                .Skip(1)
+                .TakeWhile(static line => !line.StartsWith("## ", StringComparison.Ordinal))
+                .Where(static line => line.StartsWith("| `", StringComparison.Ordinal))
+                .Select(static line => line.Split('|')[1].Trim(' ', '`')),
+        ];
+
+    private static PbftOptions Bind(Dictionary<string, string?> settings, string environment = "Production")
+    {
+        var builder = Host.CreateEmptyApplicationBuilder(new() { EnvironmentName = environment });
+        builder.Configuration.AddInMemoryCollection(settings);
+        builder.UseOrleans(static silo =>
+        {
+            silo.AddPbftLocalCluster();
+        });
+        using var host = builder.Build();
+        return host.Services.GetRequiredService<IOptions<PbftOptions>>().Value;
+    }
+}

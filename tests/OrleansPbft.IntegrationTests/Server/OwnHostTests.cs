@@ -1,0 +1,283 @@
+using System.Net;
+using System.Net.Http.Json;
+using System.Text.Json;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Routing;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.Configuration.Memory;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using OrleansPbft.Admin;
+using OrleansPbft.ClientConsole.Tests.Support;
+using OrleansPbft.Security;
+using OrleansPbft.Server.Tests.Support;
+using OrleansPbft.Server.Tests.Transport;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.Server.Tests;
+
+/// <summary>
+/// An ASP.NET Core application with endpoints of its own gets ours beside them, in each of the three shapes.
+/// </summary>
+public sealed class OwnHostTests : IAsyncDisposable
+{
+    private const string Token = "the-operators-token";
+
+    private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("orleanspbft-own-host-");
+    private readonly List<WebApplication> _apps = [];
+    private readonly HttpClient _http = new() { Timeout = SafetyNet.Limit };
+
+    private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task Our_endpoints_are_guarded_and_those_of_the_application_are_not()
+    {
+        var app = await StartAsync(static silo =>
+            silo.UseOneProcess().AddPbftLocalCluster().AddPbftEndpoints("http://127.0.0.1:0")
+        );
+        var payment = new { value = "5" };
+
+        // Ours would refuse this JSON.
+        using var own = await _http.PostAsJsonAsync(
+            $"{app.Urls.Single()}/echo",
+            new
+            {
+                account = "bob",
+                cents = "7",
+                unknown = 1,
+            },
+            Cancelled
+        );
+        using var stranger = await _http.PutAsJsonAsync($"{Ours(app)}/v1/kv/alice", payment, Cancelled);
+        _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
+        using var paid = await _http.PutAsJsonAsync($"{Ours(app)}/v1/kv/alice", payment, Cancelled);
+        await using var client = await PbftClient.ConnectAsync(Ours(app), cancellationToken: Cancelled);
+
+        Assert.Equal(new("bob", 7), await own.Content.ReadFromJsonAsync<Entry>(Cancelled));
+        Assert.False(own.Headers.Contains("Content-Security-Policy"));
+        Assert.Equal((HttpStatusCode.Unauthorized, HttpStatusCode.OK), (stranger.StatusCode, paid.StatusCode));
+        Assert.Equal("5", $"{await new KeyValueClient(client).GetAsync("alice", cancellationToken: Cancelled)}");
+        Assert.Contains(
+            "<title>OrleansPbft",
+            await _http.GetStringAsync(Ours(app), Cancelled),
+            StringComparison.Ordinal
+        );
+    }
+
+    [Fact]
+    public async Task A_silo_with_another_service_takes_operations_but_has_no_key_value_api()
+    {
+        var app = await StartAsync(static silo =>
+            silo.UseOneProcess().AddPbft().AddService<Dice>().AddPbftEndpoints("http://127.0.0.1:0")
+        );
+        _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
+        await using var client = await PbftClient.ConnectAsync(Ours(app), cancellationToken: Cancelled);
+
+        using var store = await _http.GetAsync($"{Ours(app)}/v1/kv/a", Cancelled);
+        var malformed = await client.SubmitAsync([new byte[] { 0xCF }], Cancelled);
+
+        var problem = await store.Content.ReadFromJsonAsync<JsonElement>(Cancelled);
+        Assert.Equal((404, "other-service"), ((int)store.StatusCode, problem.GetProperty("code").GetString()));
+        Assert.Equal(OrleansPbft.OperationStatus.Rejected, malformed.Results[0].Status);
+        Assert.Equal([nameof(Dice)], client.Cluster.Services);
+    }
+
+    /// <summary>Asks every endpoint with each of its methods, so a new one is tested as soon as it exists.</summary>
+    [Theory]
+    [InlineData(false, Token, "token-required")]
+    [InlineData(false, "", "no-token")]
+    [InlineData(true, Token, "token-required")]
+    public async Task Others_than_the_operator_get_only_what_clients_probes_and_browsers_need(
+        bool isFederation,
+        string token,
+        string refusal
+    )
+    {
+        using var folders = new MemberFolders(LinkedCluster.FreeAddresses(4));
+        var app = await StartAsync(
+            silo =>
+                _ = isFederation
+                    ? silo.UseOneProcess().AddPbftFederationMember(folders[0]).AddPbftEndpoints("http://127.0.0.1:0")
+                    : silo.UseOneProcess().AddPbftLocalCluster().AddPbftEndpoints("http://127.0.0.1:0"),
+            token
+        );
+        if (token.Length == 0)
+            _http.DefaultRequestHeaders.Add("X-Forwarded-For", "192.0.2.1"); // from another machine
+        var open = new SortedSet<string>(StringComparer.Ordinal);
+        var refused = new List<string>();
+
+        foreach (var endpoint in ServerOf(app).Endpoints.OfType<RouteEndpoint>())
+        {
+            var route = endpoint.RoutePattern.RawText!;
+            var path = string.Join('/', route.Split('/').Select(static part => part.StartsWith('{') ? "0" : part));
+            foreach (var method in endpoint.Metadata.GetMetadata<IHttpMethodMetadata>()?.HttpMethods ?? ["GET"])
+            {
+                using var request = new HttpRequestMessage(new(method), Ours(app) + path);
+                using var answer = await _http.SendAsync(request, Cancelled);
+                if (
+                    (await answer.Content.ReadAsStringAsync(Cancelled)).Contains(
+                        $"\"code\":\"{refusal}\"",
+                        StringComparison.Ordinal
+                    )
+                )
+                    refused.Add($"{method} {route}");
+                else
+                    open.Add(Path.GetExtension(route) is ".js" or ".css" or ".svg" ? "/" : route);
+            }
+        }
+
+        await app.StopAsync(Cancelled); // before its folder is deleted
+        Assert.Equal(["/", "/health/live", "/health/ready", "/pbft/v1/client", "/v1/cluster", "/v1/epochs"], open);
+        Assert.Contains("GET /v1/kv/{key}", refused);
+        Assert.Equal(isFederation, refused.Contains("GET /v1/links"));
+    }
+
+    /// <summary>Fails if an endpoint needs a service that <see cref="EndpointServer"/> does not share.</summary>
+    [Fact]
+    public async Task No_path_of_the_api_lacks_a_service()
+    {
+        var app = await StartAsync(static silo =>
+            silo.UseOneProcess()
+                .AddPbftLocalCluster(static options => options.FaultInjection.Enabled = true)
+                .AddPbftEndpoints("http://127.0.0.1:0")
+        );
+        _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
+        var paths = (await _http.GetFromJsonAsync<JsonElement>($"{Ours(app)}/openapi/v1.json", Cancelled))
+            .GetProperty("paths")
+            .EnumerateObject()
+            .Select(static path => path.Name);
+
+        Assert.Contains("/v1/status", paths);
+        foreach (var path in paths.Append("/health/ready"))
+        {
+            using var answer = await _http.GetAsync(
+                Ours(app) + path.Replace("{id}", "0", StringComparison.Ordinal) + "?key=a",
+                Cancelled
+            );
+            Assert.True(
+                answer.StatusCode is HttpStatusCode.OK or HttpStatusCode.NotFound or HttpStatusCode.MethodNotAllowed,
+                $"{path}: {answer.StatusCode}"
+            );
+        }
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task In_an_orleans_cluster_the_silo_of_a_client_names_the_operation_that_is_not_deterministic()
+    {
+        var apps = await StartFourAsync(
+            (silo, folder, port) =>
+                silo.UseMembershipFile(Path.Combine(_folder.FullName, "silos.json"), "dice", port, gatewayPort: 0)
+                    .AddPbftReplica(folder)
+                    .AddPbftEndpoints()
+        );
+        await using var client = await PbftClient.ConnectAsync(
+            Ours(apps[2]),
+            new() { RequestTimeout = SafetyNet.Limit },
+            Cancelled
+        );
+
+        await Assert.ThrowsAsync<PbftFaultyClusterException>(() => client.SubmitAsync(Dice.OneThenRoll, Cancelled));
+
+        await AssertNamedAsync(apps[2], "answered operation 2 of a request at n ");
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task In_a_federation_the_silo_that_asked_names_the_operation_that_is_not_deterministic()
+    {
+        var apps = await StartFourAsync(static (silo, folder, _) => silo.UseOneProcess().AddPbftFederationMember(folder));
+        _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
+
+        using var same = await _http.PutAsJsonAsync($"{Ours(apps[2])}/v1/kv/a", new { value = "one" }, Cancelled);
+        using var rolled = await _http.PutAsJsonAsync($"{Ours(apps[2])}/v1/kv/a", new { value = "roll" }, Cancelled);
+
+        Assert.Equal((HttpStatusCode.OK, HttpStatusCode.ServiceUnavailable), (same.StatusCode, rolled.StatusCode));
+        await AssertNamedAsync(apps[2], "answered operation 1 of a request at n ");
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        _http.Dispose();
+        await Task.WhenAll(_apps.Select(static app => app.StopAsync()));
+        foreach (var app in _apps)
+            await app.DisposeAsync();
+        _folder.Delete(recursive: true);
+    }
+
+    private static EndpointServer ServerOf(WebApplication app) =>
+        app.Services.GetServices<IHostedService>().OfType<EndpointServer>().Single();
+
+    private static string Ours(WebApplication app) => ServerOf(app).Urls.First();
+
+    private async Task AssertNamedAsync(WebApplication app, string text)
+    {
+        _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
+        var events = await _http.GetFromJsonAsync(
+            Ours(app) + EventListDocument.Path,
+            TraceJson.Default.EventListDocument,
+            Cancelled
+        );
+        Assert.Contains(events!.Items, what =>
+            what.Kind == "AnsweredDifferently" && what.Text.Contains(text, StringComparison.Ordinal)
+        );
+    }
+
+    private async Task<WebApplication> StartAsync(Action<ISiloBuilder> configure, string token = Token)
+    {
+        // Without the console's appsettings.json.
+        var builder = WebApplication.CreateBuilder(new WebApplicationOptions { ContentRootPath = _folder.FullName });
+        builder.Configuration.AddInMemoryCollection([
+            new("Pbft:Http:Token", token),
+            new("Pbft:ClientTimeout", $"{SafetyNet.Limit}"),
+        ]);
+        builder.Configuration.Sources.Insert(
+            0,
+            new MemoryConfigurationSource { InitialData = [new("Urls", "http://127.0.0.1:0")] }
+        );
+        builder.Logging.ClearProviders();
+        builder.UseOrleans(configure);
+        var app = builder.Build();
+        _apps.Add(app);
+        app.MapPost("/echo", static (Entry entry) => entry);
+        await app.StartAsync(Cancelled);
+        return app;
+    }
+
+    /// <summary>
+    /// Writes the folders of four replicas of <see cref="Dice"/>, and starts an application with each folder and its
+    /// port.
+    /// </summary>
+    private async Task<WebApplication[]> StartFourAsync(Func<ISiloBuilder, string, int, ISiloBuilder> configure)
+    {
+        var addresses = LinkedCluster.FreeAddresses(8);
+        var root = Path.Combine(_folder.FullName, "cluster");
+        var made = await ConsoleRun.OfAsync([
+            .. "keys init --access open".Split(' '),
+            .. addresses[..4].SelectMany(static one => new[] { "--address", $"{one}" }),
+            "--out",
+            root,
+        ]);
+        Assert.Equal("", made.Errors);
+        return await Task.WhenAll(
+            addresses[..4]
+                .Select(
+                    (address, i) =>
+                    {
+                        var folder = Path.Combine(root, $"replica-{i}");
+                        // For our endpoints, not for the application's.
+                        File.WriteAllText(
+                            Path.Combine(folder, ConfigFolder.Settings),
+                            $$"""{ "Urls": "http://{{addresses[4 + i]}}" }"""
+                        );
+                        return StartAsync(silo =>
+                            configure(silo, folder, address.Port).AddService<Dice>(nameof(KeyValueStore))
+                        );
+                    }
+                )
+        );
+    }
+
+    private sealed record Entry(string Account, long Cents);
+}

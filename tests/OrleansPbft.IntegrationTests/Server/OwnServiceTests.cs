@@ -1,0 +1,152 @@
+using System.Net.Http.Json;
+using System.Text.Json;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using OrleansPbft.Admin;
+using OrleansPbft.Server.Tests.Support;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.Server.Tests;
+
+/// <summary>A silo runs an application's own state machines beside the key-value store.</summary>
+public sealed class OwnServiceTests : IAsyncLifetime
+{
+    private readonly Announced _output = new();
+    private Task<int> _run = null!; // set by InitializeAsync, as are the others
+    private IHostApplicationLifetime _lifetime = null!;
+    private string _address = null!;
+
+    public async ValueTask InitializeAsync()
+    {
+        _run = SiloHost.RunAsync(
+            ["--Urls=http://127.0.0.1:0", "--Logging:LogLevel:Default=Warning", "--Pbft:MaxRequestBytes=32768"],
+            Configure,
+            _output,
+            _output
+        );
+        var announcement = await _output.Text.InTime();
+        _address = announcement.Split("dashboard")[1].Split("/\n")[0].Trim();
+    }
+
+    [Fact]
+    public async Task Programs_call_it_beside_other_services()
+    {
+        await using var client = await PbftClient.ConnectAsync(
+            _address,
+            cancellationToken: TestContext.Current.CancellationToken
+        );
+        var register = client.For(nameof(RegisterService));
+
+        await register.SubmitAsync(["a"u8.ToArray()], TestContext.Current.CancellationToken);
+        var answer = await register.SubmitAsync(["b"u8.ToArray()], TestContext.Current.CancellationToken);
+        var read = await register.QueryAsync(["c"u8.ToArray()], TestContext.Current.CancellationToken);
+        var written = await new KeyValueClient(client).PutAsync(
+            "alice",
+            "a key"u8.ToArray(),
+            cancellationToken: TestContext.Current.CancellationToken
+        );
+
+        Assert.Equal(2, BitConverter.ToInt64(answer.Results[0].Data.Span));
+        Assert.Equal(2, BitConverter.ToInt64(read.Results[0].Data.Span));
+        Assert.Equal("Written", $"{written}");
+        Assert.Throws<ArgumentException>(() => client.For("Unknown"));
+    }
+
+    [Fact]
+    public async Task On_another_port_than_5080_the_suggested_command_names_the_endpoint() =>
+        Assert.EndsWith(
+            $"put greeting hello --endpoint {_address}",
+            (await _output.Text).TrimEnd(),
+            StringComparison.Ordinal
+        );
+
+    [Fact]
+    public async Task It_has_the_dashboard_and_the_http_api()
+    {
+        using var http = new HttpClient { BaseAddress = new(_address) };
+
+        var page = await http.GetStringAsync("/", TestContext.Current.CancellationToken);
+        var cluster = await http.GetFromJsonAsync<JsonElement>("/v1/cluster", TestContext.Current.CancellationToken);
+
+        Assert.Contains("<title>OrleansPbft", page, StringComparison.Ordinal);
+        Assert.Equal("RegisterService,KeyValueStore,Dice", cluster.GetProperty("service").GetString());
+    }
+
+    [Fact]
+    public async Task An_operation_that_does_not_fit_into_a_request_gets_413()
+    {
+        using var http = new HttpClient { BaseAddress = new(_address) };
+
+        using var response = await http.PutAsJsonAsync(
+            "/v1/kv/large",
+            new { value = new string('v', 32768) },
+            TestContext.Current.CancellationToken
+        );
+
+        var problem = await response.Content.ReadFromJsonAsync<JsonElement>(TestContext.Current.CancellationToken);
+        Assert.Equal((413, "too-large"), ((int)response.StatusCode, problem.GetProperty("code").GetString()));
+        Assert.Contains("this cluster allows 32768", problem.GetProperty("detail").GetString());
+    }
+
+    [Fact]
+    public async Task A_service_that_is_not_deterministic_is_named_to_its_callers_and_in_the_events()
+    {
+        await using var client = await PbftClient.ConnectAsync(
+            _address,
+            cancellationToken: TestContext.Current.CancellationToken
+        );
+
+        var failure = await Assert.ThrowsAsync<PbftFaultyClusterException>(() =>
+            client.For(nameof(Dice)).SubmitAsync(Dice.OneThenRoll, TestContext.Current.CancellationToken)
+        );
+        var events = await EventListDocument.FetchAsync(
+            new(_address),
+            EventListDocument.LimitDefault,
+            TestContext.Current.CancellationToken
+        );
+
+        Assert.StartsWith(
+            "The replicas give different answers to operation 2 of this request",
+            failure.Message,
+            StringComparison.Ordinal
+        );
+        // On a slow machine, messages were sent again before.
+        var told = events.Items.First(static what => what.Kind == "AnsweredDifferently");
+        Assert.Contains("answered operation 2 of a request at n 1", told.Text, StringComparison.Ordinal);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        _lifetime.StopApplication();
+        Assert.Equal(OrleansPbft.Client.SiloExitCode.Done, await _run);
+        await _output.DisposeAsync();
+    }
+
+    private void Configure(ISiloBuilder silo)
+    {
+        silo.AddService<RegisterService>().AddService<KeyValueStore>().AddService<Dice>();
+        silo.AddStartupTask(
+            (services, _) =>
+            {
+                _lifetime = services.GetRequiredService<IHostApplicationLifetime>();
+                return Task.CompletedTask;
+            }
+        );
+    }
+
+    /// <summary>Completes when the silo says that it serves, or why it does not.</summary>
+    private sealed class Announced : StringWriter
+    {
+        private readonly TaskCompletionSource<string> _text = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public Task<string> Text => _text.Task;
+
+        public override Task WriteAsync(string? value)
+        {
+            _text.TrySetResult(value!);
+            return Task.CompletedTask;
+        }
+
+        public override Task WriteLineAsync(string? value) => WriteAsync(value);
+    }
+}

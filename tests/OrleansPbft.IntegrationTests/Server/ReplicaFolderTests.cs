@@ -1,0 +1,79 @@
+using Microsoft.Extensions.Configuration;
+using OrleansPbft.ClientConsole.Tests.Support;
+using OrleansPbft.Security;
+
+namespace OrleansPbft.Server.Tests;
+
+/// <summary>A member's folder as a mounted secret. <c>eng/check-deploy</c> runs silos on really read-only ones.</summary>
+public sealed class ReplicaFolderTests : IAsyncLifetime
+{
+    private const string Token = "0123456789abcdef";
+    private const string TokenKey = "Pbft:Http:Token";
+
+    private readonly DirectoryInfo _cluster = Directory.CreateTempSubdirectory("orleanspbft-folder-");
+    private readonly List<string> _problems = [];
+
+    private string Folder => Path.Combine(_cluster.FullName, "replica-0");
+
+    public async ValueTask InitializeAsync() => await ConsoleRun.OfAsync("keys", "init", "--out", _cluster.FullName);
+
+    public ValueTask DisposeAsync()
+    {
+        _cluster.Delete(recursive: true);
+        return ValueTask.CompletedTask;
+    }
+
+    [Theory]
+    [InlineData(null, Token)]
+    [InlineData("the-token-of-a-setting", "the-token-of-a-setting")]
+    public void The_token_is_read_from_its_file_unless_a_setting_has_one(string? setting, string expected)
+    {
+        WriteToken(Token + "\n", UnixFileMode.UserRead);
+        using var configuration = new ConfigurationManager();
+        configuration.AddCommandLine(setting is null ? [] : [$"--{TokenKey}={setting}"]);
+
+        ReplicaFolder.Load(Folder, _problems)!.Configure(configuration, _problems);
+
+        Assert.Empty(_problems);
+        Assert.Equal(expected, configuration[TokenKey]);
+    }
+
+    [Theory]
+    [InlineData("\n", UnixFileMode.UserRead, "is empty")]
+    [InlineData(Token, UnixFileMode.UserRead | UnixFileMode.OtherRead, "chmod 600")]
+    public void A_token_file_that_protects_nothing_is_refused(string text, UnixFileMode mode, string problem)
+    {
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "Windows has no file modes.");
+        WriteToken(text, mode);
+
+        Assert.Null(ReplicaFolder.Load(Folder, _problems));
+        Assert.Contains(problem, Assert.Single(_problems), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void The_next_identity_key_is_used_even_if_it_cannot_replace_the_retired_one(bool canReplace)
+    {
+        var path = Path.Combine(Folder, ConfigFolder.IdentityKey);
+        var next = KeyFile.PublicKeyIn(path);
+        File.Move(path, ConfigFolder.NextOf(path));
+        if (!canReplace)
+            Directory.CreateDirectory(path); // a file's mode would not stop root
+
+        var folder = ReplicaFolder.Load(Folder, _problems);
+
+        Assert.Empty(_problems);
+        Assert.Equal(next, folder!.Identity.PublicKey);
+        Assert.Equal(canReplace, folder.RetiredIdentityProblem is null);
+        Assert.Equal(canReplace, !File.Exists(ConfigFolder.NextOf(path)));
+    }
+
+    private void WriteToken(string text, UnixFileMode mode)
+    {
+        var path = Path.Combine(Folder, ConfigFolder.Token);
+        File.WriteAllText(path, text);
+        if (!OperatingSystem.IsWindows())
+            File.SetUnixFileMode(path, mode);
+    }
+}

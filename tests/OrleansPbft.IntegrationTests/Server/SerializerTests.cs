@@ -1,0 +1,136 @@
+using System.Collections.Immutable;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Serialization;
+using OrleansPbft.Admin;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Server.Tests;
+
+/// <summary>Grains return types of the client library, which does not know Orleans.</summary>
+public sealed class SerializerTests : IDisposable
+{
+    private static readonly ImmutableArray<OperationResult> Results =
+    [
+        new(OperationStatus.Done, new byte[] { 1, 2 }),
+        new(OperationStatus.Rejected, default),
+    ];
+
+    private static readonly BundleOutcome Outcome = new(Results, new(3), new(4), ReplicaSet.FirstN(2))
+    {
+        Path = AnswerPath.Quorum,
+    };
+
+    private readonly ServiceProvider _services = new ServiceCollection()
+        .AddSerializer(static serializers => serializers.AddAssembly(typeof(IReplicaGrain).Assembly))
+        .BuildServiceProvider();
+
+    public void Dispose() => _services.Dispose();
+
+    [Fact]
+    public void A_status_or_fault_document_survives_serialization()
+    {
+        var status = new ReplicaStatusDocument
+        {
+            Id = 2,
+            State = "Behind",
+            View = 3,
+            LastExecuted = 5,
+            StableCheckpoint = 4,
+            StateDigest = "ab",
+            Pending = 6,
+            InFlight = 7,
+            Sessions = 8,
+            RefusedBusy = 9,
+            Rejected = new Dictionary<string, long> { ["BadSignature"] = 10 },
+            Ignored = new Dictionary<string, long> { ["Old"] = 11 },
+            Accusations = 12,
+            Evidence = ["it lied"],
+            HaltedBecause = "no room",
+            Fault = "lie",
+            AgreedTime = DateTimeOffset.UnixEpoch.AddDays(14),
+        };
+        var fault = new FaultDocument
+        {
+            Replica = 1,
+            Mode = "lie",
+            Acts = 2,
+        };
+
+        Assert.Equivalent(status, Cross(status), strict: true);
+        Assert.Equal(fault, Cross(fault));
+        Assert.Equal(fault with { Mode = null }, Cross(fault with { Mode = null }));
+    }
+
+    [Fact]
+    public void Inside_a_process_nothing_is_copied()
+    {
+        var copier = _services.GetRequiredService<DeepCopier>();
+        var fault = new FaultDocument
+        {
+            Replica = 1,
+            Mode = "lie",
+            Acts = 2,
+        };
+        var failure = new PbftFaultyClusterException("faulty");
+
+        Assert.Same(fault, copier.Copy(fault));
+        Assert.Same(Outcome, copier.Copy(Outcome));
+        Assert.Same(failure, copier.Copy(failure));
+    }
+
+    [Fact]
+    public void An_outcome_survives_serialization()
+    {
+        var crossed = Cross(Outcome);
+
+        Assert.Equal(Outcome with { Results = crossed.Results }, crossed);
+        Assert.Equal(
+            Outcome.Results.Select(static result => (result.Status, Convert.ToHexString(result.Data.Span))),
+            crossed.Results.Select(static result => (result.Status, Convert.ToHexString(result.Data.Span)))
+        );
+    }
+
+    [Fact]
+    public void Every_exception_survives_serialization_with_its_type_and_properties()
+    {
+        PbftException[] failures =
+        [
+            new PbftBusyException("busy", TimeSpan.FromSeconds(3), mayHaveExecuted: true),
+            new PbftTimeoutException("late", mayHaveExecuted: false),
+            new PbftSessionLostException("lost"),
+            new PbftResultDroppedException(new(7)),
+            new PbftFaultyClusterException("faulty"),
+            new PbftConnectionException("gone", mayHaveExecuted: true),
+            new PbftNotListedException(new ClientId(5), mayHaveExecuted: true),
+            new PbftOperationException(OperationStatus.Rejected, "no"),
+            new PbftOperationException(OperationStatus.ResultTooLarge, "large"),
+            new PbftNoReceiptException(17, "No quorum has signed."),
+            new PbftEventsExpiredException("Account", new(128, 3, 1)),
+            new PbftRefusedException(429, "busy", "later"),
+        ];
+
+        Assert.Empty(
+            typeof(PbftException)
+                .Assembly.GetTypes()
+                .Where(static type => type.IsSubclassOf(typeof(PbftException)))
+                .Except(failures.Select(static one => one.GetType()))
+        );
+        foreach (var failure in failures)
+        {
+            var crossed = Cross<Exception>(failure);
+            Assert.Equal(failure.GetType(), crossed.GetType());
+            Assert.Equal(failure.Message, crossed.Message);
+            var own = failure
+                .GetType()
+                .GetProperties()
+                .Where(static property => property.DeclaringType!.IsAssignableTo(typeof(PbftException)));
+            Assert.All(own, property => Assert.Equal(property.GetValue(failure), property.GetValue(crossed)));
+        }
+    }
+
+    private T Cross<T>(T value)
+    {
+        var serializer = _services.GetRequiredService<Serializer>();
+        return serializer.Deserialize<T>(serializer.SerializeToArray(value))!;
+    }
+}

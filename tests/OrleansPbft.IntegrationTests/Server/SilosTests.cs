@@ -1,0 +1,207 @@
+using System.Text.Json;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Orleans.Runtime.Placement;
+using Orleans.TestingHost;
+using OrleansPbft.Admin;
+using OrleansPbft.Node;
+using OrleansPbft.Server.Tests.Support;
+
+namespace OrleansPbft.Server.Tests;
+
+/// <summary>
+/// Four silos are one Orleans cluster, and each has one replica. All messages between replicas are
+/// serialized.
+/// </summary>
+public sealed class SilosTests : IAsyncLifetime
+{
+    private const int Replicas = 4;
+
+    private readonly MemberFolders _folders = new();
+    private InProcessTestCluster _orleans = null!; // set by InitializeAsync
+    private int? _misplaced; // a replica that is made wherever it is called
+
+    public async ValueTask InitializeAsync()
+    {
+        var builder = new InProcessTestClusterBuilder(Replicas);
+        var started = -1; // the test cluster configures its silos in parallel
+        builder.ConfigureSiloHost((_, host) => host.Logging.SetMinimumLevel(LogLevel.Critical));
+        builder.ConfigureSilo(
+            (_, silo) =>
+            {
+                var folder = _folders[Interlocked.Increment(ref started) % Replicas];
+                silo.AddPbftReplica(folder, static options =>
+                {
+                    options.FaultInjection.Enabled = true;
+                    options.Protocol = options.Protocol with { PrimaryTerm = TimeSpan.FromDays(1) };
+                });
+                silo.Services.AddPlacementDirector<MemberSiloPlacement>(services => new Misplacing(
+                    ActivatorUtilities.CreateInstance<ReplicaPlacement>(services),
+                    this
+                ));
+            }
+        );
+        _orleans = builder.Build();
+        await _orleans.DeployAsync();
+    }
+
+    [Fact]
+    public async Task Each_silo_has_its_own_replica_and_all_serve_clients()
+    {
+        for (var i = 0; i < _orleans.Silos.Count; i++)
+        {
+            var silo = _orleans.Silos[i].ServiceProvider;
+            var hosted = Assert.Single(silo.GetRequiredService<PbftCluster>().Hosted);
+            var store = new KeyValueClient(silo.GetRequiredService<IGrainFactory>().GetPbftClient($"caller {i}"));
+
+            var written = await store.PutAsync(
+                $"key {i}",
+                "value"u8.ToArray(),
+                cancellationToken: TestContext.Current.CancellationToken
+            );
+
+            Assert.True(written.Replicas.Count >= 2);
+            for (var other = 0; other < Replicas; other++)
+            {
+                var status = await silo.GetRequiredService<IGrainFactory>().GetGrain<IReplicaGrain>(other).GetStatus();
+                Assert.Equal((other, "Normal"), (status.Id, status.State));
+            }
+
+            // What else a silo asks of another one's replica.
+            var next = silo.GetRequiredService<IGrainFactory>().GetGrain<IReplicaGrain>((hosted.Index + 1) % Replicas);
+            Assert.Equal("lie", (await next.SetFault("lie")).Mode);
+            Assert.Equal("lie", (await next.GetFault()).Mode);
+            Assert.Null((await next.SetFault(null)).Mode);
+            var id = $"n{written.Sequence.Value}";
+            var there = _orleans
+                .Silos.Single(one =>
+                    one.ServiceProvider.GetRequiredService<PbftCluster>()
+                        .Hosted.Contains(new((hosted.Index + 1) % Replicas))
+                )
+                .ServiceProvider;
+
+            // Nothing of a trace is lost between silos. A complete one still grows by late votes, so two looks at it
+            // agree only once those have come.
+            var history = there.GetRequiredService<ProtocolHistory>();
+            await TestSilo.Eventually(async () =>
+                await next.GetTrace(id) is { Complete: true } trace && ToJson(trace) == ToJson(history.Find(id))
+            );
+            await Assert.ThrowsAsync<ArgumentException>(() => next.SetFault("nonsense"));
+
+            Assert.Throws<ArgumentOutOfRangeException>(() =>
+                silo.GetRequiredService<MachineHosts>().Replica((hosted.Index + 1) % Replicas)
+            );
+        }
+    }
+
+    /// <summary>
+    /// Whatever a silo calls of a replica is carried out on the silo that has it, also where that silo has just ended.
+    /// </summary>
+    [Fact]
+    public async Task A_replica_whose_silo_is_gone_is_not_made_elsewhere()
+    {
+        var gone = _orleans.Silos.Single(static silo =>
+            silo.ServiceProvider.GetRequiredService<PbftCluster>().Hosted.Contains(new(3))
+        );
+        await _orleans.StopSiloAsync(gone, TestContext.Current.CancellationToken);
+        var grains = _orleans.Silos[0].ServiceProvider.GetRequiredService<IGrainFactory>();
+
+        var refused = await Assert.ThrowsAnyAsync<Exception>(() => grains.GetGrain<IReplicaGrain>(3).GetStatus());
+
+        Assert.Contains("The silo of r3 is not running", refused.ToString(), StringComparison.Ordinal);
+        await new KeyValueClient(grains.GetPbftClient("caller")).PutAsync(
+            "key",
+            "value"u8.ToArray(),
+            cancellationToken: TestContext.Current.CancellationToken
+        );
+    }
+
+    /// <summary>
+    /// Placement alone decides where a replica is, because its directory accepts everything. Suppose that it errs while
+    /// the replica runs: a second activation has no machine, so it cannot vote.
+    /// </summary>
+    [Fact]
+    public async Task A_second_activation_of_a_replica_cannot_vote()
+    {
+        var others = _orleans
+            .Silos.Where(static silo => !silo.ServiceProvider.GetRequiredService<PbftCluster>().Hosted.Contains(new(0)))
+            .ToArray();
+        // So that no silo remembers where the replica was.
+        await _orleans.StopSiloAsync(_orleans.Silos.Except(others).Single(), TestContext.Current.CancellationToken);
+        _misplaced = 0;
+        await _orleans.StartAdditionalSiloAsync();
+
+        foreach (var silo in others)
+        {
+            var replica = silo.ServiceProvider.GetRequiredService<IGrainFactory>().GetGrain<IReplicaGrain>(0);
+
+            var refused = await Assert.ThrowsAnyAsync<Exception>(replica.GetStatus);
+
+            Assert.Contains("There is no replica 0 in this process", refused.ToString(), StringComparison.Ordinal);
+        }
+
+        _misplaced = null;
+        foreach (var silo in others)
+            Assert.Equal(
+                0,
+                (
+                    await silo
+                        .ServiceProvider.GetRequiredService<IGrainFactory>()
+                        .GetGrain<IReplicaGrain>(0)
+                        .GetStatus()
+                ).Id
+            );
+    }
+
+    /// <summary>
+    /// A program with an Orleans client is served through any silo. When that one dies, its calls in progress are
+    /// answered through another one, and executed once.
+    /// </summary>
+    [Fact]
+    public async Task An_orleans_client_survives_the_loss_of_a_silo()
+    {
+        using var key = KeyPair.Create();
+        await using var client = await _orleans.Client.CreatePbftClientAsync(key);
+        var store = new KeyValueClient(client);
+        await store.IncrementAsync("visits", cancellationToken: TestContext.Current.CancellationToken);
+
+        var calls = Enumerable
+            .Range(0, 40)
+            .Select(async i =>
+            {
+                await Task.Delay(10 * i, TestContext.Current.CancellationToken);
+                await store.IncrementAsync("visits", cancellationToken: TestContext.Current.CancellationToken);
+            })
+            .ToArray();
+        var used = _orleans.Silos.First(static silo =>
+            silo.ServiceProvider.GetRequiredService<GatewayMailboxes>().Count > 0
+        );
+        await _orleans.KillSiloAsync(used, TestContext.Current.CancellationToken);
+        await Task.WhenAll(calls);
+
+        var visits = await store.GetAsync("visits", ordered: true, TestContext.Current.CancellationToken);
+        Assert.Equal("41"u8, visits.Result.Value.Span);
+    }
+
+    private static string ToJson(TraceDocument? trace) =>
+        JsonSerializer.Serialize(trace, TraceJson.Default.TraceDocument!);
+
+    public async ValueTask DisposeAsync()
+    {
+        await _orleans.DisposeAsync();
+        _folders.Dispose();
+    }
+
+    /// <summary>Errs about one replica, as a director with a defect would.</summary>
+    private sealed class Misplacing(ReplicaPlacement right, SilosTests test) : IPlacementDirector
+    {
+        public Task<SiloAddress> OnAddActivation(
+            PlacementStrategy strategy,
+            PlacementTarget target,
+            IPlacementContext context
+        ) =>
+            test._misplaced is { } replica && target.GrainIdentity.GetIntegerKey() == replica
+                ? Task.FromResult(context.LocalSilo)
+                : right.OnAddActivation(strategy, target, context);
+    }
+}

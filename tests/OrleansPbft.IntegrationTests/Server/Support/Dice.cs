@@ -1,0 +1,29 @@
+using System.Buffers;
+
+namespace OrleansPbft.Server.Tests.Support;
+
+/// <summary>A key-value store that is not deterministic: each replica answers a put of "roll" at random.</summary>
+internal sealed class Dice : IStateMachine
+{
+    private readonly KeyValueStore _store = new();
+
+    /// <summary>Two operations, of which the replicas answer the second differently.</summary>
+    public static ReadOnlyMemory<byte>[] OneThenRoll =>
+        [KeyValueOperation.Put("dice", "one"u8), KeyValueOperation.Put("dice", "roll"u8)];
+
+    public string Name => "Dice/1";
+
+    public StateTree State => _store.State;
+
+    public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
+    {
+        if (operation.EndsWith("roll"u8))
+            result.Write(Guid.NewGuid().ToByteArray());
+        else
+            _store.Apply(operation, context, result);
+    }
+
+    public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) => _store.Query(operation, result);
+
+    public bool Restore(StateTree state) => _store.Restore(state);
+}

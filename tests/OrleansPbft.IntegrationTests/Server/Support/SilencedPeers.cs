@@ -1,0 +1,30 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Server.Tests.Support;
+
+/// <summary>Drops everything that the silent replicas send. The test still sees it.</summary>
+internal sealed class SilencedPeers(CurrentEpoch epochs) : IPeers
+{
+    private readonly GrainPeers _peers = new(epochs);
+
+    /// <summary>The silent replicas. This may change while the cluster runs.</summary>
+    public ReplicaSet Silent { get; set; }
+
+    /// <summary>
+    /// Called on any thread for every envelope from a replica to a replica, even if the sender is silent.
+    /// </summary>
+    public Action<ReplicaId, ReplicaId, Envelope>? OnSent { get; set; }
+
+    public void Send(ReplicaId from, ReplicaId to, in Envelope envelope)
+    {
+        OnSent?.Invoke(from, to, envelope);
+        if (!Silent.Contains(from))
+            _peers.Send(from, to, envelope);
+    }
+
+    public void Reply(ReplicaId from, ClientId to, in Envelope envelope)
+    {
+        if (!Silent.Contains(from))
+            _peers.Reply(from, to, envelope);
+    }
+}

@@ -1,0 +1,267 @@
+using System.Net.Security;
+using System.Net.WebSockets;
+using System.Security.Authentication;
+using OrleansPbft.Core;
+using OrleansPbft.Security;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.Server.Tests.Transport;
+
+/// <summary>Strangers can use up their own connections, but not those of peers.</summary>
+public sealed class ConnectionGuardTests : IDisposable
+{
+    private readonly LinkedCluster _cluster = new();
+    private readonly List<IDisposable> _open = [];
+
+    /// <summary>Strangers have a limited number of places. One more displaces another stranger, never a peer.</summary>
+    [Fact]
+    public async Task Strangers_cannot_displace_a_peer()
+    {
+        var self = _cluster.IdentityOf(0);
+        await using var zero = await LinkedSilo.StartAsync(self, maxStrangers: 3);
+        var strangers = new List<SslStream>();
+        for (var i = 0; i < 4; i++)
+        {
+            strangers.Add(await StrangerAsync(self));
+            Assert.False(await IsPartedWithAsync(strangers[i]));
+        }
+
+        Assert.True(await IsPartedWithAsync(strangers[0]));
+        Assert.False(await IsPartedWithAsync(strangers[1]));
+        using var link = await LinkedSilo.DialAsync(self, _cluster.IdentityOf(1).Certificate);
+
+        await PortUnderTest.SendAsync(link, PortUnderTest.Frame(new byte[] { 5 }));
+        Assert.Equal([5], (await zero.NextAsync()).Envelope);
+    }
+
+    /// <summary>
+    /// Unfinished handshakes keep nobody out. In a flood of them, each displaces another one of the flood, not a slow
+    /// handshake from another address.
+    /// </summary>
+    [Fact]
+    public async Task Handshakes_that_never_end_keep_nobody_out()
+    {
+        var self = _cluster.IdentityOf(0);
+        await using var zero = await LinkedSilo.StartAsync(self);
+        var slow = await ConnectAsync(self);
+        var flood = new List<Stream>();
+        for (var i = 0; i <= ConnectionGuard.MaxHandshakes; i++)
+            flood.Add(await ConnectAsync(self, from: 2));
+
+        Assert.True(await await Task.WhenAny(flood.Select(IsPartedWithAsync)));
+        Assert.False(await IsPartedWithAsync(await AuthenticateAsync(slow, certificateOf: null)));
+        using var link = await LinkedSilo.DialAsync(self, _cluster.IdentityOf(1).Certificate);
+
+        await PortUnderTest.SendAsync(link, PortUnderTest.Frame(new byte[] { 5 }));
+        Assert.Equal([5], (await zero.NextAsync()).Envelope);
+    }
+
+    /// <summary>
+    /// A peer may be faulty, or share its address with strangers. A flood of handshakes from its address keeps nobody
+    /// out either.
+    /// </summary>
+    [Fact]
+    public async Task Handshakes_from_the_address_of_a_peer_keep_nobody_out()
+    {
+        var self = _cluster.IdentityOf(0);
+        await using var zero = await LinkedSilo.StartAsync(self);
+        Assert.False(await IsPartedWithAsync(await StrangerAsync(self, certificateOf: 1)));
+        var flood = new List<Stream>();
+        for (var i = 0; i < ConnectionGuard.MaxHandshakes; i++)
+            flood.Add(await ConnectAsync(self));
+
+        Assert.False(
+            await IsPartedWithAsync(await AuthenticateAsync(await ConnectAsync(self, from: 2), certificateOf: null))
+        );
+        Assert.True(await await Task.WhenAny(flood.Select(IsPartedWithAsync)));
+    }
+
+    /// <summary>
+    /// A peer has a few places of its own, and no more. Connections that were lost unnoticed do not keep it out.
+    /// </summary>
+    [Fact]
+    public async Task A_peer_has_no_more_than_a_few_connections()
+    {
+        var self = _cluster.IdentityOf(0);
+        await using var zero = await LinkedSilo.StartAsync(self);
+        var peers = new List<SslStream>();
+        for (var i = 0; i <= ConnectionGuard.MaxPerPeer; i++)
+        {
+            peers.Add(await StrangerAsync(self, certificateOf: 1));
+            Assert.False(await IsPartedWithAsync(peers[i]));
+        }
+
+        Assert.True(await IsPartedWithAsync(peers[0]));
+        Assert.False(await IsPartedWithAsync(peers[1]));
+    }
+
+    /// <summary>
+    /// A stranger without a peer's key can claim the peer's name and is refused. But the operator does not see that as
+    /// a refusal of the peer.
+    /// </summary>
+    [Fact]
+    public async Task A_refusal_is_reported_for_a_peer_only_if_it_proved_its_key()
+    {
+        var self = _cluster.IdentityOf(0);
+        await using var zero = await LinkedSilo.StartAsync(self);
+
+        await Assert.ThrowsAsync<WebSocketException>(() => LinkedSilo.DialAsync(self, certificate: null, from: 2));
+        Assert.Null(RefusalOf(2));
+        await Assert.ThrowsAsync<WebSocketException>(() =>
+            LinkedSilo.DialAsync(self, _cluster.IdentityOf(2).Certificate, query: "cluster=another&from=2&to=0")
+        );
+        Assert.Contains("belongs to another cluster", RefusalOf(2), StringComparison.Ordinal);
+
+        string? RefusalOf(int peer) => zero.Links.GetStatus().Single(link => link.Peer == peer).Refusal;
+    }
+
+    /// <summary>
+    /// Most replicas of a federation only answer. A client that receives their replies is busy, even if it asks another
+    /// silo.
+    /// </summary>
+    [Fact]
+    public async Task A_stranger_cannot_displace_clients_that_receive_replies()
+    {
+        var self = _cluster.IdentityOf(0);
+        var time = new ManualTime();
+        await using var port = await FederatedPort.StartAsync(
+            _cluster,
+            replica: 0,
+            ClientAccess.Listed([.. new[] { 2, 3 }.Select(key => _cluster.Keys[key].PublicKey.ClientId)]),
+            time: time,
+            maxConnections: 2
+        );
+        using var one = await ClientAsync(self, keyOf: 2);
+        using var two = await ClientAsync(self, keyOf: 3);
+        await port.Counted.Reach("connections", 2);
+        time.Advance(ConnectionPlaces.BusyTime);
+        await HearAsync(one, keyOf: 2);
+        await HearAsync(two, keyOf: 3);
+
+        Assert.True(await IsPartedWithAsync(await StrangerAsync(self)));
+
+        await HearAsync(one, keyOf: 2);
+        await HearAsync(two, keyOf: 3);
+
+        async Task HearAsync(WebSocket client, int keyOf)
+        {
+            port.Node.Send(_cluster.Keys[keyOf].PublicKey.ClientId, from: 0, new byte[1]);
+            Assert.Equal(
+                WebSocketMessageType.Binary,
+                (await client.ReceiveAsync(new byte[100], TestContext.Current.CancellationToken).InTime()).MessageType
+            );
+        }
+    }
+
+    /// <summary>
+    /// If anybody may be a client, having a key proves nothing. A client with many connections keeps nobody out, with a
+    /// key or without.
+    /// </summary>
+    [Fact]
+    public async Task A_client_with_many_connections_keeps_nobody_out()
+    {
+        var self = _cluster.IdentityOf(0);
+        await using var port = await FederatedPort.StartAsync(_cluster, replica: 0, maxConnections: 3);
+        for (var i = 0; i < 3; i++)
+            _open.Add(await ClientAsync(self, keyOf: 3));
+
+        Assert.False(
+            await IsPartedWithAsync(await AuthenticateAsync(await ConnectAsync(self, from: 2), certificateOf: null))
+        );
+    }
+
+    /// <summary>A listed client does not wait because of strangers behind the same address.</summary>
+    [Fact]
+    public async Task A_listed_client_does_not_wait_because_of_strangers_at_its_address()
+    {
+        var self = _cluster.IdentityOf(0);
+        await using var port = await FederatedPort.StartAsync(
+            _cluster,
+            replica: 0,
+            ClientAccess.Listed([_cluster.Keys[3].PublicKey.ClientId]),
+            time: new ManualTime()
+        );
+        for (var i = 0; i < new ClientPortOptions().MaxOffencesPerSecond + 1; i++)
+        {
+            using var stranger = await ClientAsync(self, keyOf: null);
+            await PortUnderTest.SendAsync(stranger, new byte[7]);
+            await PortUnderTest.ReadToCloseAsync(stranger);
+            await port.Counted.Reach("connections.closed/BadFrame", i + 1);
+        }
+
+        var client = ClientAsync(self, keyOf: 3);
+        await Task.WhenAny(client, port.Counted.Reach("connections.delayed", 1));
+        Assert.Equal(0, port.Counted["connections.delayed"]);
+        (await client).Dispose();
+    }
+
+    public void Dispose()
+    {
+        foreach (var connection in _open)
+            connection.Dispose();
+        _cluster.Dispose();
+    }
+
+    private Task<ClientWebSocket> ClientAsync(LinkIdentity silo, int? keyOf) =>
+        LinkedSilo.DialAsync(
+            silo,
+            keyOf is { } key ? _cluster.IdentityOf(key).Certificate : null,
+            query: "",
+            subprotocol: LinkFrame.Subprotocol,
+            path: LinkFrame.ClientPath
+        );
+
+    private async Task<Stream> ConnectAsync(LinkIdentity silo, int from = 1)
+    {
+        var stream = await PortUnderTest.DialAsync(
+            silo.Addresses[silo.Replica.Index].Port,
+            from,
+            TestContext.Current.CancellationToken
+        );
+        _open.Add(stream);
+        return stream;
+    }
+
+    /// <summary>A TLS connection on which nothing has been sent yet.</summary>
+    private async Task<SslStream> StrangerAsync(LinkIdentity silo, int? certificateOf = null) =>
+        await AuthenticateAsync(await ConnectAsync(silo), certificateOf);
+
+    private async Task<SslStream> AuthenticateAsync(Stream connection, int? certificateOf)
+    {
+        var stream = new SslStream(connection, leaveInnerStreamOpen: false);
+        _open.Add(stream);
+        await stream.AuthenticateAsClientAsync(
+            new SslClientAuthenticationOptions
+            {
+                TargetHost = "silo",
+                EnabledSslProtocols = SslProtocols.Tls13,
+                RemoteCertificateValidationCallback = static (_, shown, _, _) => shown is not null,
+                ClientCertificateContext = certificateOf is { } peer
+                    ? SslStreamCertificateContext.Create(_cluster.IdentityOf(peer).Certificate, null, offline: true)
+                    : null,
+            },
+            TestContext.Current.CancellationToken
+        );
+        return stream;
+    }
+
+    /// <summary>
+    /// Whether the silo ends the connection. If not, it answers a request on it, perhaps with a refusal.
+    /// </summary>
+    private static async Task<bool> IsPartedWithAsync(Stream stream)
+    {
+        try
+        {
+            if (stream is SslStream)
+                await stream.WriteAsync(
+                    "GET /nothing HTTP/1.1\r\nHost: silo\r\n\r\n"u8.ToArray(),
+                    TestContext.Current.CancellationToken
+                );
+            return await stream.ReadAsync(new byte[1], TestContext.Current.CancellationToken) == 0;
+        }
+        catch (IOException)
+        {
+            return true;
+        }
+    }
+}

@@ -1,0 +1,199 @@
+using OrleansPbft.Core;
+using OrleansPbft.Security;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.Server.Tests.Transport;
+
+/// <summary>
+/// A client of a federation talks to each replica at its own silo, over TLS that only its key opens. It trusts no
+/// single replica.
+/// </summary>
+public sealed class FederationClientTests : IAsyncDisposable
+{
+    private readonly LinkedCluster _cluster = new();
+    private readonly KeyPair _keys = KeyPair.Create();
+    private readonly List<FederatedPort> _ports = [];
+
+    private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
+
+    /// <summary>
+    /// A request goes only to the primary. The other replicas answer over connections that the client opened for their
+    /// replies.
+    /// </summary>
+    [Fact]
+    public async Task Every_replica_answers_over_its_own_connection()
+    {
+        for (var i = 0; i < 4; i++)
+            await StartAsync(i);
+        await using var connection = Connect();
+        await using var client = connection.CreateClient(_keys);
+
+        var outcome = await client.SubmitAsync("op"u8.ToArray(), Cancelled).InTime();
+        var read = await client.QueryAsync("get"u8.ToArray(), Cancelled).InTime();
+
+        Assert.Equal(2, outcome.Replicas.Count);
+        Assert.True(read.Replicas.Count >= 2);
+        foreach (var port in _ports)
+        {
+            await port.Counted.Reach("connections", 1);
+            Assert.Contains(client.Id, port.Node.Clients);
+        }
+    }
+
+    /// <summary>
+    /// It does not matter if f silos are down or have a wrong key. With fewer than f + 1 good silos, the client says
+    /// which are missing, and why.
+    /// </summary>
+    [Fact]
+    public async Task A_client_does_not_use_a_silo_with_the_wrong_key()
+    {
+        using var other = KeyPair.Create();
+        await StartAsync(0);
+        await StartAsync(1);
+        await StartAsync(2, keys: other);
+        await using var connection = Connect();
+        await using var client = connection.CreateClient(_keys);
+
+        var outcome = await client.SubmitAsync("op"u8.ToArray(), Cancelled).InTime();
+        await _ports[0].DisposeAsync();
+        await using var patient = connection.CreateClient(_keys, new() { RequestTimeout = TimeSpan.FromSeconds(1) });
+        var failure = await Assert.ThrowsAsync<PbftConnectionException>(() =>
+            patient.SubmitAsync("op"u8.ToArray(), Cancelled).InTime()
+        );
+
+        Assert.Equal("{0,1}", outcome.Replicas.ToString());
+        Assert.Contains("1 of 4 replicas can be reached, and 2 are needed", failure.Message, StringComparison.Ordinal);
+        Assert.Contains(
+            $"The certificate of replica 2 at {_cluster.Addresses[2]} has the key {other.PublicKey.Fingerprint}",
+            failure.Message,
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            $"replica 3 at {_cluster.Addresses[3]} cannot be reached",
+            failure.Message,
+            StringComparison.Ordinal
+        );
+        Assert.Equal(0, _ports[2].Counted["connections"]);
+    }
+
+    /// <summary>
+    /// One replica may lie when it says that a client is not listed, and others may have yet to execute that it is. If
+    /// q say so, it is true.
+    /// </summary>
+    [Theory]
+    [InlineData(2, true)]
+    [InlineData(3, false)]
+    public async Task A_client_believes_that_it_is_not_listed_when_a_quorum_says_so(int refusing, bool isServed)
+    {
+        for (var i = 0; i < 4; i++)
+            await StartAsync(i, access: i >= 4 - refusing ? ClientAccess.Listed([]) : null);
+        await using var connection = Connect();
+        await using var client = connection.CreateClient(_keys);
+        foreach (var port in _ports)
+            port.Node.Answers = false;
+
+        var task = client.SubmitAsync("op"u8.ToArray(), Cancelled);
+        foreach (var port in _ports.TakeLast(refusing))
+            await port.Counted.Reach("envelopes.rejected/ClientNotAllowed", 1);
+
+        if (isServed)
+        {
+            foreach (var port in _ports)
+                port.Node.Answers = true;
+            Assert.Equal("done", System.Text.Encoding.UTF8.GetString((await task.InTime()).Result.Data.Span));
+        }
+        else
+        {
+            await Assert.ThrowsAsync<PbftNotListedException>(() => task.InTime());
+        }
+    }
+
+    /// <summary>
+    /// A replica refused a client as not listed, but serves it now. Its old refusal must not be added to a later lie of
+    /// another.
+    /// </summary>
+    [Fact]
+    public async Task A_refusal_no_longer_counts_once_its_replica_has_served_the_client()
+    {
+        for (var i = 0; i < 3; i++)
+            await StartAsync(i, access: i == 2 ? ClientAccess.Listed([]) : null);
+        await using var connection = Connect();
+        await using var client = connection.CreateClient(_keys);
+        await client.QueryAsync("get"u8.ToArray(), Cancelled).InTime();
+        await _ports[2].Counted.Reach("envelopes.rejected/ClientNotAllowed", 1);
+        await _ports[2].DisposeAsync(); // sends what is still queued first
+        await StartAsync(2);
+        while ((await client.QueryAsync("get"u8.ToArray(), Cancelled).InTime()).Path != AnswerPath.Quorum)
+        {
+            // Until replica 2 answers: a quorum read needs three.
+        }
+
+        await StartAsync(3, access: ClientAccess.Listed([]));
+        foreach (var port in _ports)
+            port.Node.Answers = false;
+        var task = client.SubmitAsync("op"u8.ToArray(), Cancelled);
+        await _ports[^1].Counted.Reach("envelopes.rejected/ClientNotAllowed", 1);
+        foreach (var port in _ports)
+            port.Node.Answers = true;
+
+        await task.InTime();
+    }
+
+    [Fact]
+    public async Task A_connection_accepts_only_clients_with_its_own_key()
+    {
+        await using var connection = Connect();
+        using var other = KeyPair.Create();
+
+        Assert.Contains(
+            "a connection for each key",
+            Assert.Throws<ArgumentException>(() => connection.CreateClient(other)).Message,
+            StringComparison.Ordinal
+        );
+    }
+
+    /// <summary>
+    /// A faulty replica has every client's signed messages. If it repeats them over its own connection, it does not get
+    /// the replies. Nor does a replica take them for the client's own: it accepts less of what a peer forwards.
+    /// </summary>
+    [Theory]
+    [InlineData(true, true)]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    public async Task Only_a_client_itself_brings_its_messages(bool hasCertificate, bool isRequest)
+    {
+        await StartAsync(0);
+        var signer = new ClientSigner(_cluster.Membership.Id, _keys, new(_cluster.Replicas.Options));
+
+        using var thief = await LinkedSilo.DialAsync(
+            _cluster.IdentityOf(0),
+            hasCertificate ? _cluster.IdentityOf(3).Certificate : null,
+            query: "",
+            subprotocol: LinkFrame.Subprotocol,
+            path: LinkFrame.ClientPath
+        );
+        await PortUnderTest.SendAsync(
+            thief,
+            PortUnderTest.Frame(
+                isRequest ? signer.SignSmall(7).Envelope : signer.SignRead(7, ["get"u8.ToArray()]).Envelope
+            )
+        );
+        await _ports[0].Counted.Reach("envelopes.rejected/WrongSender", 1);
+
+        Assert.Equal(0, _ports[0].Counted["requests"]);
+        Assert.DoesNotContain(_keys.PublicKey.ClientId, _ports[0].Node.Clients);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        foreach (var port in _ports)
+            await port.DisposeAsync();
+        _keys.Dispose();
+        _cluster.Dispose();
+    }
+
+    private async Task StartAsync(int replica, ClientAccess? access = null, KeyPair? keys = null) =>
+        _ports.Add(await FederatedPort.StartAsync(_cluster, replica, access, keys));
+
+    private ClusterConnection Connect() => new(_cluster.File, _keys);
+}

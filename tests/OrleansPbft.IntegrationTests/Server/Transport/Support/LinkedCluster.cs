@@ -1,0 +1,71 @@
+using System.Collections.Immutable;
+using System.Net;
+using System.Net.Sockets;
+using OrleansPbft.Core;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.Server.Tests.Transport;
+
+/// <summary>Identity keys, certificates and free loopback ports of a federation of four <see cref="TestMembers"/>.</summary>
+internal sealed class LinkedCluster : IDisposable
+{
+    private readonly List<IDisposable> _owned = [];
+
+    public LinkedCluster()
+    {
+        Addresses = FreeAddresses(4);
+        using var small = new SignedReplicas();
+        File = TestMembers.Found(options: small.Options, addresses: Addresses);
+        Replicas = new(File.Current);
+        _owned.Add(Replicas);
+        Keys = [.. File.Current.Members.Select(static one => TestMembers.PairOf(one.IdentityKey))];
+    }
+
+    public ClusterFile File { get; }
+
+    public SignedReplicas Replicas { get; }
+
+    public Membership Membership => Replicas.Cluster.Membership;
+
+    public ImmutableArray<KeyPair> Keys { get; }
+
+    public ImmutableArray<ReplicaAddress> Addresses { get; set; }
+
+    public static ImmutableArray<ReplicaAddress> FreeAddresses(int count)
+    {
+        // All at once, so that they differ. If another process takes one first, the test fails. It never passes
+        // wrongly.
+        var listeners = Enumerable.Range(0, count).Select(static _ => new TcpListener(IPAddress.Loopback, 0)).ToArray();
+        foreach (var listener in listeners)
+            listener.Start();
+        ImmutableArray<ReplicaAddress> addresses =
+        [
+            .. listeners.Select(static listener => new ReplicaAddress(
+                "127.0.0.1",
+                ((IPEndPoint)listener.LocalEndpoint).Port
+            )),
+        ];
+        foreach (var listener in listeners)
+            listener.Dispose();
+        return addresses;
+    }
+
+    /// <summary>The identity of a silo.</summary>
+    /// <param name="replica">Its replica.</param>
+    /// <param name="keys">Its key; the replica's own key if not given.</param>
+    /// <param name="membership">Its cluster and epoch; the first of this one if not given.</param>
+    public LinkIdentity IdentityOf(int replica, KeyPair? keys = null, Membership? membership = null)
+    {
+        var certificate = TlsCertificate.Create(keys ?? Keys[replica]);
+        _owned.Add(certificate);
+        return new(new(replica), membership ?? Membership, Addresses, certificate, new WireLimits(Replicas.Options));
+    }
+
+    public void Dispose()
+    {
+        foreach (var one in _owned)
+            one.Dispose();
+    }
+}

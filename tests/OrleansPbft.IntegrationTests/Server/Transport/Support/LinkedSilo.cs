@@ -1,0 +1,143 @@
+using System.Diagnostics.Metrics;
+using System.Net;
+using System.Net.Security;
+using System.Net.WebSockets;
+using System.Security.Cryptography.X509Certificates;
+using System.Threading.Channels;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using OrleansPbft.Security;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.Server.Tests.Transport;
+
+/// <summary>The links of one replica on a real Kestrel with TLS. It keeps what it receives for the test.</summary>
+internal sealed class LinkedSilo : IPeerInbox, IAsyncDisposable
+{
+    private readonly Channel<(ReplicaId From, byte[] Envelope, string? Trace)> _received = Channel.CreateUnbounded<(
+        ReplicaId,
+        byte[],
+        string?
+    )>();
+    private readonly WebApplication _app;
+    private readonly TaskCompletionSource<ReplicaId> _gone = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile bool _isFull;
+
+    private LinkedSilo(LinkIdentity self, Action<ReplicaLinkOptions>? configure, int maxStrangers)
+    {
+        var builder = WebApplication.CreateSlimBuilder();
+        builder.Logging.ClearProviders();
+        builder.Logging.AddProvider(Log);
+        builder.WebHost.ConfigureKestrel(kestrel =>
+            kestrel.Listen(IPAddress.Loopback, self.Addresses[self.Replica.Index].Port, listen =>
+                listen.UsePbftTls(() => self.Certificate, maxStrangers)
+            )
+        );
+        builder.Services.AddPbftReplicaLinks(configure);
+        _app = builder.Build();
+        _app.MapPbftReplicaLinks();
+        Counted = new(_app.Services.GetRequiredService<IMeterFactory>());
+    }
+
+    public CapturedLog Log { get; } = new();
+
+    public CountedMeasurements Counted { get; }
+
+    public ReplicaLinks Links => _app.Services.GetRequiredService<ReplicaLinks>();
+
+    public bool IsAnyGone => _gone.Task.IsCompleted;
+
+    public Task<ReplicaId> GoneAsync() => _gone.Task.InTime();
+
+    /// <summary>The peers whose waiting envelopes were to be dropped.</summary>
+    public System.Collections.Concurrent.ConcurrentQueue<ReplicaId> Forgotten { get; } = [];
+
+    /// <summary>Whether the replica has no room for more envelopes of its peers.</summary>
+    public bool IsFull
+    {
+        get => _isFull;
+        set => _isFull = value;
+    }
+
+    public static async Task<LinkedSilo> StartAsync(
+        LinkIdentity self,
+        Action<ReplicaLinkOptions>? configure = null,
+        int maxStrangers = 2048
+    )
+    {
+        var silo = new LinkedSilo(
+            self,
+            options =>
+            {
+                options.ReconnectAfter = TimeSpan.FromMilliseconds(20);
+                options.MaxReconnectAfter = TimeSpan.FromMilliseconds(100);
+                configure?.Invoke(options);
+            },
+            maxStrangers
+        );
+        silo.Links.Connect(silo.Links.Create(self, silo));
+        await silo._app.StartAsync(TestContext.Current.CancellationToken).InTime();
+        return silo;
+    }
+
+    /// <summary>A raw link from a peer, for things that a real peer never does.</summary>
+    public static async Task<ClientWebSocket> DialAsync(
+        LinkIdentity silo,
+        X509Certificate2? certificate,
+        int from = 1,
+        string? query = null,
+        string subprotocol = ReplicaProtocol.Subprotocol,
+        string path = ReplicaProtocol.Path
+    )
+    {
+        var socket = new ClientWebSocket();
+        socket.Options.CollectHttpResponseDetails = true;
+        socket.Options.AddSubProtocol(subprotocol);
+        var pin = silo.Membership.Identities[silo.Replica.Index];
+        using var handler = new SocketsHttpHandler
+        {
+            SslOptions = new SslClientAuthenticationOptions
+            {
+                RemoteCertificateValidationCallback = (_, shown, _, _) =>
+                    TlsCertificate.FindProblem(shown as X509Certificate2, pin, "the silo") is null,
+                ClientCertificateContext = certificate is null
+                    ? null
+                    : SslStreamCertificateContext.Create(certificate, null, offline: true),
+            },
+        };
+        using var invoker = new HttpMessageInvoker(handler);
+        var address =
+            $"wss://{silo.Addresses[silo.Replica.Index]}{path}?{query ?? $"cluster={silo.Membership.ClusterId}&epoch={silo.Membership.Epoch}&from={from}&to={silo.Replica.Index}"}";
+        await socket.ConnectAsync(new(address), invoker, TestContext.Current.CancellationToken).InTime();
+        return socket;
+    }
+
+    public bool HasRoom(ReplicaId from) => !_isFull;
+
+    public void OnGone(ReplicaId peer) => _gone.TrySetResult(peer);
+
+    public void Forget(ReplicaId from) => Forgotten.Enqueue(from);
+
+    public void Deliver(ReplicaId from, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+        _received.Writer.TryWrite((from, envelope.ToArray(), traceParent));
+
+    public Task<(ReplicaId From, byte[] Envelope, string? Trace)> NextAsync() =>
+        _received.Reader.ReadAsync(TestContext.Current.CancellationToken).AsTask().InTime();
+
+    public bool TryNext(out byte[] envelope)
+    {
+        var any = _received.Reader.TryRead(out var next);
+        envelope = next.Envelope;
+        return any;
+    }
+
+    public Task StopAsync() => _app.StopAsync(CancellationToken.None).InTime();
+
+    public async ValueTask DisposeAsync()
+    {
+        await _app.DisposeAsync();
+        Counted.Dispose();
+    }
+}

@@ -1,0 +1,33 @@
+using System.Net.WebSockets;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.Server.Tests.Transport;
+
+/// <summary>
+/// Hundreds of connections that verify at once fill the thread pool, and the replica seems faulty.
+/// </summary>
+public sealed class VerificationTurnsTests
+{
+    [Fact]
+    public async Task A_connection_verifies_only_in_its_turn()
+    {
+        var cancelled = TestContext.Current.CancellationToken;
+        await using var port = await PortUnderTest.StartAsync();
+        using var socket = await port.ConnectAsync();
+        await PortUnderTest.SendAsync(socket, port.RequestFrame(1));
+        await port.Node.Delivered.Reader.ReadAsync(cancelled).AsTask().InTime();
+        for (var i = 0; i < Environment.ProcessorCount; i++)
+            await port.Port.Turns.WaitAsync(cancelled).InTime();
+
+        for (var nonce = 2; nonce <= 3; nonce++)
+            await PortUnderTest.SendAsync(socket, port.RequestFrame(nonce));
+        using var later = await port.ConnectAsync(); // the port goes on with what needs no turn
+        await PortUnderTest.SendAsync(later, new byte[1], WebSocketMessageType.Text);
+        await PortUnderTest.ReadToCloseAsync(later);
+        Assert.Single(port.Node.Opened);
+
+        port.Port.Turns.Release(); // one is enough, because it is given back
+        for (var i = 0; i < 2; i++)
+            await port.Node.Delivered.Reader.ReadAsync(cancelled).AsTask().InTime();
+    }
+}

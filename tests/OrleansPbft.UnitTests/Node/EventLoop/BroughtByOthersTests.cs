@@ -1,0 +1,124 @@
+using OrleansPbft.Core;
+using OrleansPbft.Node.Tests.EventLoop.Support;
+using OrleansPbft.Security;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.Node.Tests.EventLoop;
+
+/// <summary>
+/// A Byzantine replica keeps signed messages of other replicas, and repeats them. If only the sender may deliver a
+/// message, such a copy does not count.
+/// </summary>
+/// <remarks>
+/// Otherwise old FETCH-CHUNKS of a replica would use up the number that it may send, and it would never get the state.
+/// Old session keys would separate two correct replicas. An old CHECKPOINT would replace the one that its sender signed
+/// after it repaired its state.
+/// </remarks>
+public sealed class BroughtByOthersTests : IDisposable
+{
+    private readonly KeyPair[] _keys = [.. Enumerable.Range(0, 4).Select(static _ => KeyPair.Create())];
+
+    [Theory]
+    [InlineData(MessageKind.FetchChunks, 1, 0)]
+    [InlineData(MessageKind.FetchChunks, 2, 1)]
+    [InlineData(MessageKind.FetchChunks, IncomingEnvelope.FromClients, 0)]
+    [InlineData(MessageKind.Checkpoint, 1, 0)]
+    [InlineData(MessageKind.Checkpoint, 2, 1)]
+    [InlineData(MessageKind.Checkpoint, IncomingEnvelope.FromClients, 0)]
+    internal void A_request_to_fetch_chunks_or_a_checkpoint_is_accepted_only_from_its_sender(
+        MessageKind kind,
+        int relayedBy,
+        int taken
+    )
+    {
+        var membership = new Membership([.. _keys.Select(static key => key.PublicKey)]);
+        var watch = new Watch();
+        var bounds = new LaneBounds(100, 1 << 20, LaneOrigin.Peer);
+        var pipeline = new InboundPipeline(
+            [bounds, bounds, bounds, bounds],
+            Loops.MakeContext(
+                watch,
+                new EnvelopeVerifier(membership, new() { Cluster = new(4) }, new(new())),
+                new ManualTime()
+            ),
+            static failure => Assert.Fail(failure.ToString())
+        );
+        IPeerMessage message =
+            kind == MessageKind.Checkpoint
+                ? new Checkpoint(new(128), default, new(2))
+                : new FetchChunks(new(128), [PageId.Header], new(2));
+        var envelope = new ReplicaSigner(membership.Id, new(2), _keys[2]).Sign(message);
+
+        Assert.True(pipeline.TryEnqueue(3, new(envelope, relayedBy)));
+
+        Assert.Equal(taken, pipeline.Backlog);
+        Assert.Equal(1 - taken, watch.Rejected.GetValueOrDefault(RejectReason.Repeated));
+    }
+
+    /// <summary>
+    /// Correct replicas forward only requests, proposals and the messages that prove a view change or a stable
+    /// checkpoint.
+    /// </summary>
+    [Fact]
+    public void Evidence_and_requests_may_be_forwarded_by_any_replica()
+    {
+        MessageKind[] forwarded =
+        [
+            MessageKind.PrePrepare,
+            MessageKind.Suspect,
+            MessageKind.ViewChange,
+            MessageKind.NewView,
+            MessageKind.StableCheckpoint,
+        ];
+        foreach (
+            var kind in Enum.GetValues<MessageKind>()
+                .Where(static kind => kind != MessageKind.None && !EnvelopeEncoding.IsOfClients(kind))
+        )
+        {
+            Assert.Equal(
+                (kind, !forwarded.Contains(kind)),
+                (kind, EnvelopeEncoding.IsRepeated(HeaderOf(kind, sender: 2), relayedBy: 1, receiver: new(0)))
+            );
+            Assert.False(EnvelopeEncoding.IsRepeated(HeaderOf(kind, sender: 2), relayedBy: 2, receiver: new(0)));
+        }
+
+        Assert.False(
+            EnvelopeEncoding.IsRepeated(HeaderOf(MessageKind.Request, sender: 2), relayedBy: 1, receiver: new(0))
+        );
+        Assert.True(EnvelopeEncoding.IsRepeated(HeaderOf(MessageKind.Read, sender: 2), relayedBy: 1, receiver: new(0)));
+        Assert.False(
+            EnvelopeEncoding.IsRepeated(
+                HeaderOf(MessageKind.Read, sender: 2),
+                IncomingEnvelope.FromClients,
+                receiver: new(0)
+            )
+        );
+    }
+
+    /// <summary>
+    /// If a replica restarts with its clock set back, others may send it its own session key. It then knows its latest
+    /// generation.
+    /// </summary>
+    [Fact]
+    public void A_replica_may_be_shown_its_own_session_key()
+    {
+        Assert.False(
+            EnvelopeEncoding.IsRepeated(HeaderOf(MessageKind.SessionKey, sender: 0), relayedBy: 1, receiver: new(0))
+        );
+        Assert.True(EnvelopeEncoding.IsRepeated(HeaderOf(MessageKind.Status, sender: 0), relayedBy: 1, receiver: new(0)));
+    }
+
+    public void Dispose()
+    {
+        foreach (var key in _keys)
+            key.Dispose();
+    }
+
+    private static byte[] HeaderOf(MessageKind kind, int sender)
+    {
+        var header = new byte[EnvelopeEncoding.HeaderBytes(kind)];
+        var writer = new WireWriter(header);
+        EnvelopeEncoding.WriteHeader(ref writer, kind, default, new(sender), bodyBytes: 0);
+        return header;
+    }
+}

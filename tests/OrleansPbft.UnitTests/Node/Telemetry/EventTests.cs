@@ -1,0 +1,71 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Node.Tests.Telemetry;
+
+/// <summary>The events that the console and the dashboard show, by themselves and below a trace.</summary>
+[Collection(nameof(ObservedReplica))]
+public sealed class EventTests : IDisposable
+{
+    private const long Second = 1_000_000;
+
+    private readonly ObservedReplica _replica = new();
+
+    public void Dispose() => _replica.Dispose();
+
+    [Fact]
+    public void Events_are_in_order_of_time_even_if_a_replica_reports_late()
+    {
+        _replica.Happen(ProtocolEventKind.ViewChangeStarted, at: 100, view: 1);
+        EventsOf(1).Add(EventKind.Suspected, new(90), view: 0);
+        EventsOf(3).Add(EventKind.BatchFetched, new(300), view: 1);
+        _replica.Happen(ProtocolEventKind.ViewEntered, at: 200, view: 1, about: 1);
+
+        var listed = _replica.History.NewestEvents(10);
+        Assert.Equal([2, 1, 3, 2], listed.Select(static one => one.Replica));
+        Assert.Equal(listed.Select(static one => one.At).Order(), listed.Select(static one => one.At));
+
+        // The trace lasts from 100 to 200, but the last event is still its own.
+        var traced = _replica.History.Find("v1")!.Events;
+        Assert.Equal([(2, 0L), (1, 0L), (2, 200L)], traced.Select(static one => (one.Replica, one.AtUs)));
+    }
+
+    [Fact]
+    public void Retransmissions_to_one_replica_are_one_event_until_they_pause()
+    {
+        for (var second = 1; second <= 30; second++)
+        {
+            foreach (var sender in (int[])[0, 2, 3])
+                EventsOf(sender).Add(EventKind.Resent, new(second * Second), view: 0, about: 1);
+        }
+
+        EventsOf(2).Add(EventKind.Resent, new(30 * Second), view: 0, about: 3);
+        EventsOf(2).Add(EventKind.Resent, new(40 * Second), view: 0, about: 1);
+
+        Assert.Equal(
+            [
+                "replica 0 resent messages to replica 1, which lacked them",
+                "replica 2 resent messages to replica 3, which lacked them",
+                "replica 2 resent messages to replica 1, which lacked them",
+            ],
+            _replica.History.NewestEvents(100).Select(static one => one.Text)
+        );
+    }
+
+    [Theory]
+    [InlineData(true, "change to view 1, led by replica 1: nothing comes from its primary")]
+    [InlineData(false, "change to view 1, led by replica 1")]
+    public void A_change_is_not_called_planned_if_the_view_was_given_up_for_another_reason(bool isSilent, string title)
+    {
+        var cause = isSilent ? SuspicionCause.PrimarySilent : SuspicionCause.None;
+
+        _replica.Happen(ProtocolEventKind.Suspected, at: 10, amount: (long)SuspicionCause.TermEnded);
+        _replica.Happen(ProtocolEventKind.ViewGivenUp, at: 20, amount: (long)cause);
+        _replica.Happen(ProtocolEventKind.ViewChangeStarted, at: 30, view: 1);
+        _replica.Happen(ProtocolEventKind.ViewEntered, at: 40, view: 1, about: 1);
+
+        Assert.Equal(title, _replica.History.Find("v1")!.Title);
+        Assert.Equal("ViewEntered", _replica.History.NewestEvents(1)[0].Kind);
+    }
+
+    private ReplicaEvents EventsOf(int replica) => _replica.History.EventsOf(new(replica))!;
+}

@@ -1,0 +1,265 @@
+using System.Collections.Immutable;
+using System.Diagnostics;
+using Microsoft.Extensions.Diagnostics.Metrics.Testing;
+using Microsoft.Extensions.Logging;
+using OrleansPbft.Admin;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Node.Tests.Telemetry;
+
+/// <summary>
+/// The cost of observing when nothing is recorded, and the spans of phases that ended before their effects are
+/// performed.
+/// </summary>
+[Collection(nameof(ObservedReplica))]
+public sealed class ReplicaObserverTests : IDisposable
+{
+    private static readonly Batch Batch = new(
+        new(1),
+        ImmutableArray.Create(new Request(new(new(7), new(1), 1), [], default)),
+        default,
+        default
+    );
+
+    private readonly ObservedReplica _replica = new();
+
+    public void Dispose() => _replica.Dispose();
+
+    [Fact]
+    public void Deferred_requests_are_counted()
+    {
+        using var deferred = new MetricCollector<long>(_replica.Metrics.Meter, "pbft.requests.deferred");
+
+        _replica.Happen(ProtocolEventKind.Deferred, at: 1, amount: 5);
+
+        Assert.Equal(5, deferred.GetMeasurementSnapshot().EvaluateAsCounter());
+    }
+
+    /// <summary>
+    /// A busy cluster rotates every few seconds. The others may be the first to say that the term is over.
+    /// </summary>
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void The_planned_rotation_is_one_quiet_event(bool suspectsFirst)
+    {
+        if (suspectsFirst)
+            _replica.Happen(ProtocolEventKind.Suspected, at: 10, amount: (long)SuspicionCause.TermEnded);
+        _replica.Happen(ProtocolEventKind.ViewGivenUp, at: 20, amount: (long)SuspicionCause.TermEnded);
+        _replica.Happen(ProtocolEventKind.ViewChangeStarted, at: 30, view: 1);
+        _replica.Happen(ProtocolEventKind.ViewEntered, at: 40, view: 1, about: 1);
+
+        var rotated = Assert.Single(_replica.History.NewestEvents(10));
+        Assert.Equal(("Rotated", EventDocument.Info), (rotated.Kind, rotated.Severity));
+        Assert.Equal([LogLevel.Debug], _replica.Logged);
+        Assert.Equal("TermEnded", _replica.Span.GetTagItem("pbft.cause"));
+    }
+
+    [Fact]
+    public void A_rotation_to_a_dead_replica_is_reported_like_any_failure()
+    {
+        _replica.Happen(ProtocolEventKind.ViewGivenUp, at: 20, amount: (long)SuspicionCause.TermEnded);
+        _replica.Happen(ProtocolEventKind.ViewChangeStarted, at: 30, view: 1);
+
+        _replica.Happen(
+            ProtocolEventKind.Suspected,
+            at: 40,
+            view: 1,
+            about: 1,
+            amount: (long)SuspicionCause.NewViewOverdue
+        );
+        _replica.Happen(ProtocolEventKind.ViewGivenUp, at: 50, view: 1, amount: (long)SuspicionCause.NewViewOverdue);
+        _replica.Happen(ProtocolEventKind.ViewChangeStarted, at: 60, view: 2);
+        _replica.Happen(ProtocolEventKind.ViewEntered, at: 70, view: 2, about: 2);
+
+        Assert.Equal(
+            ["Suspected", "ViewGivenUp", "ViewChangeStarted", "ViewEntered"],
+            _replica.History.NewestEvents(10).Select(static one => one.Kind)
+        );
+        Assert.Contains(LogLevel.Warning, _replica.Logged);
+    }
+
+    /// <summary>
+    /// There is a listener, but this request is not sampled. Nothing is allocated for it, from its arrival to its
+    /// execution.
+    /// </summary>
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_request_that_is_not_sampled_allocates_nothing(bool keepsHistory)
+    {
+        using var replica = new ObservedReplica(keepsHistory);
+        var observer = replica.Observer;
+        var proposals = Enumerable
+            .Range(1, 1001)
+            .Select(static n => new PrePrepare(new(0), new(n), Batch, new(0)))
+            .ToArray();
+        Run(proposals[0]);
+
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        foreach (var proposal in proposals.AsSpan(1))
+            Run(proposal);
+
+        Assert.Equal(0, GC.GetAllocatedBytesForCurrentThread() - before);
+        Assert.Empty(replica.Spans);
+
+        void Run(PrePrepare proposal)
+        {
+            var n = proposal.Sequence.Value;
+            var request = new Arrival(Input.Of(Batch.Requests[0]), null, null, new(n), -1);
+            observer.Leader.OnStepping(request);
+            Assert.Null(observer.Leader.OnProposed(Event(ProtocolEventKind.Proposed, n), new(n)));
+            observer.OnStepping(request);
+            observer.OnStepping(new(Input.Of(proposal), null, null, new(n)));
+            observer.OnReported(Event(ProtocolEventKind.PrePrepared, n), new(n));
+            observer.OnReported(Event(ProtocolEventKind.Prepared, n), new(n));
+            observer.OnStepping(
+                new(Input.Of(new Vote(VotePhase.Commit, new(0), new(n), default, new(1))), null, null, new(n), 1)
+            );
+            observer.OnExecuted(new(n - 1), new(n), new(n), new(n));
+            observer.OnReported(Event(ProtocolEventKind.Committed, n), new(n));
+            observer.OnReported(Event(ProtocolEventKind.Executed, n), new(n));
+            observer.OnDrained();
+            observer.OnReplied(new(n), [], ReplyFate.Sent);
+        }
+    }
+
+    /// <summary>
+    /// One drain prepares, commits and executes, and performs all effects later. Each phase ends before the next
+    /// begins, and executing has its real duration. The diagram has the times of the spans.
+    /// </summary>
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void The_execute_span_has_the_real_duration_of_the_execution(bool keepsHistory)
+    {
+        using var replica = new ObservedReplica(keepsHistory);
+        replica.Propose(
+            new(new(0), new(5), Batch, new(0)),
+            ObservedReplica.NewTraceParent(ActivityTraceId.CreateRandom()),
+            at: 100
+        );
+        replica.Happen(ProtocolEventKind.PrePrepared, at: 150, sequence: 5);
+
+        replica.Observer.OnExecuted(new(4), new(5), new(200), new(260));
+        replica.Happen(ProtocolEventKind.Prepared, at: 900, sequence: 5);
+        replica.Happen(ProtocolEventKind.Committed, at: 900, sequence: 5);
+        replica.Happen(ProtocolEventKind.Executed, at: 900, sequence: 5);
+
+        Assert.Equal(
+            [("pre-prepare", 50), ("prepare", 50), ("commit", 0), ("execute", 60)],
+            replica.Spans.Select(static span => (span.OperationName, (int)span.Duration.TotalMicroseconds))
+        );
+        Assert.Equal(new Instant(200).ToDateTimeOffset().UtcDateTime, replica.Spans[^1].StartTimeUtc);
+        var slot = replica.Timelines.CopySlot(5)!;
+        Assert.Equal(
+            (150L, 200L, 200L, 260L),
+            (slot.PrePreparedAt, slot.PreparedAt, slot.CommittedAt, slot.ExecutedAt)
+        );
+    }
+
+    [Fact]
+    public void A_later_suspect_is_not_recorded_as_sent_again()
+    {
+        using var replica = new ObservedReplica();
+
+        replica.Timelines.OnSent(Effect.Broadcast(new Suspect(View.Initial, ObservedReplica.Id)), new(1000));
+        replica.Timelines.OnSent(
+            Effect.Broadcast(new Suspect(View.Initial, ObservedReplica.Id) { IsFinal = true }),
+            new(2000)
+        );
+
+        Assert.Equal(new() { At = 1000 }, replica.Timelines.CopyView(1)!.Suspects.Own);
+    }
+
+    /// <summary>Otherwise a diagram would show every message to the replica as missing.</summary>
+    [Fact]
+    public void A_restarted_replica_has_no_record_of_what_it_executes_again()
+    {
+        _replica.Happen(ProtocolEventKind.Executed, at: 10, sequence: 2);
+        _replica.Happen(ProtocolEventKind.Committed, at: 20, sequence: 3);
+        _replica.Happen(ProtocolEventKind.Executed, at: 30, sequence: 3);
+
+        Assert.Null(_replica.Timelines.CopySlot(2));
+        Assert.Equal(30, _replica.Timelines.CopySlot(3)!.ExecutedAt);
+    }
+
+    /// <summary>
+    /// If a primary proposes a batch again after a view change, it belongs to its old trace. A different proposal in
+    /// its place does not.
+    /// </summary>
+    [Fact]
+    public void Another_proposal_at_the_same_sequence_has_another_trace()
+    {
+        var (first, second) = (ActivityTraceId.CreateRandom(), ActivityTraceId.CreateRandom());
+        _replica.Propose(new(new(0), new(5), Batch, new(0)), ObservedReplica.NewTraceParent(first), at: 100);
+        _replica.Propose(new(new(0), new(5), Batch, new(0)), ObservedReplica.NewTraceParent(second), at: 110); // a copy
+        _replica.Happen(ProtocolEventKind.PrePrepared, at: 150, sequence: 5);
+        _replica.Happen(ProtocolEventKind.PrePrepared, at: 400, sequence: 5, view: 1); // chosen by the NEW-VIEW
+        _replica.Propose(new(new(2), new(5), Batch, new(2)), ObservedReplica.NewTraceParent(second), at: 500);
+        _replica.Happen(ProtocolEventKind.PrePrepared, at: 600, sequence: 5, view: 2);
+        var links = new List<ActivityLink>();
+        _replica.Timelines.AddLinksTo(links, maxLinks: 10);
+
+        Assert.Equal(
+            [(first, 0L), (first, 1L), (second, 2L)],
+            _replica.Spans.Select(static span => (span.TraceId, (long)span.GetTagItem("pbft.view")!))
+        );
+        Assert.Equal([second], links.Select(static link => link.Context.TraceId));
+    }
+
+    /// <summary>
+    /// If a batch has several recorded requests, the first has the phases, and the others' traces link to it.
+    /// </summary>
+    [Fact]
+    public void Recorded_requests_of_one_batch_have_linked_traces()
+    {
+        var leader = _replica.Observer.Leader;
+        var requests = Enumerable
+            .Range(1, 3)
+            .Select(static i => new Request(new(new(7), new(1), i), [], default))
+            .ToArray();
+        var traces = requests.Select(static _ => ActivityTraceId.CreateRandom()).ToArray();
+        for (var i = 0; i < 3; i++)
+            leader.OnStepping(
+                new(Input.Of(requests[i]), null, i == 1 ? null : ObservedReplica.NewTraceParent(traces[i]), new(i))
+            );
+
+        var batch = new Batch(new(1), [.. requests], default, default);
+        var sent = leader.OnProposed(Event(ProtocolEventKind.Proposed, 1) with { Batch = batch }, new(10));
+
+        Assert.Equal([traces[0], traces[2]], _replica.Spans.Select(static span => span.TraceId));
+        Assert.Equal(_replica.Spans[0].Id, sent);
+        Assert.Empty(_replica.Spans[0].Links);
+        Assert.Equal(_replica.Spans[0].SpanId, Assert.Single(_replica.Spans[1].Links).Context.SpanId);
+    }
+
+    /// <summary>
+    /// The traces that others ask for are limited. Requests that are never ordered make room for new ones.
+    /// </summary>
+    [Fact]
+    public void Traces_requested_by_others_are_limited_per_second_and_in_total()
+    {
+        var traces = new RequestTraces(PbftTelemetry.SourceOf(new(0)), beginsTraces: false);
+        var requests = Enumerable
+            .Range(1, 1000)
+            .Select(static i => new Request(new(new(7), new(1), i), [], default))
+            .ToArray();
+        var parent = ObservedReplica.NewTraceParent(ActivityTraceId.CreateRandom());
+
+        foreach (var request in requests.AsSpan(0, 500))
+            traces.OnArrived(request, parent, new(1_000_000 + request.Id.Number));
+        Assert.Equal(TraceSampling.MaxPerSecond, traces.Count);
+        foreach (var request in requests.AsSpan(500))
+            traces.OnArrived(request, parent, new(1_000_000 * request.Id.Number));
+
+        Assert.Equal(256, traces.Count);
+        Assert.Equal((null, parent), (traces.TraceParentOf(requests[0]), traces.TraceParentOf(requests[^1])));
+        traces.OnExecuted(new(new(1), [.. requests], default, default));
+        Assert.Equal(0, traces.Count);
+    }
+
+    private static ProtocolEvent Event(ProtocolEventKind kind, long sequence, long view = 0) =>
+        new(kind, new(view), new(sequence), default, default, 1, Batch);
+}

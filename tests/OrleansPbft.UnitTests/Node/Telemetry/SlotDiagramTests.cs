@@ -1,0 +1,279 @@
+using OrleansPbft.Admin;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Node.Tests.Telemetry;
+
+/// <summary>
+/// How the records of four replicas about one sequence number are joined if something unusual happened.
+/// </summary>
+public sealed class SlotDiagramTests
+{
+    private const long N = 5;
+    private const long T = 1_000_000_000; // the time when the proposal was sent
+    private const ulong A = 0xAAAAAAAA_00000000;
+    private const ulong B = 0xBBBBBBBB_00000000;
+    private const long Now = T + 10_000_000;
+
+    [Fact]
+    public void A_vote_is_drawn_as_missing_only_after_a_grace_period()
+    {
+        var slots = Agreed();
+        slots[2].Prepares.Peers[1] = default;
+        var sentAt = slots[1].Prepares.Own.At;
+
+        var early = Draw(slots, sentAt + DiagramScope.GraceUs);
+        var late = Draw(slots, sentAt + DiagramScope.GraceUs + 1);
+
+        Assert.Equal((null, null), Arrow(early, "prepare", 1, 2) is var one ? (one.Mark, one.ArrivedUs) : default);
+        Assert.Equal(
+            (TraceMessageDocument.Missing, null),
+            Arrow(late, "prepare", 1, 2) is var other ? (other.Mark, other.ArrivedUs) : default
+        );
+    }
+
+    [Fact]
+    public void A_vote_that_arrived_after_a_resend_is_drawn_from_the_resend()
+    {
+        var slots = Agreed();
+        slots[1].Commits.Peers[2].ResentAt = T + 300_000;
+        slots[2].Commits.Peers[1].At = T + 301_000;
+
+        var message = Arrow(Draw(slots), "commit", 1, 2);
+
+        Assert.Equal(
+            (TraceMessageDocument.Resent, 300_000L, 301_000L),
+            (message.Mark, message.SentUs, message.ArrivedUs)
+        );
+        Assert.Null(message.Note); // the mark says it
+    }
+
+    [Fact]
+    public void A_proposal_that_differs_from_the_agreed_batch_is_marked_as_a_lie()
+    {
+        var slots = Agreed();
+        slots[3].Proposals.Peers[0].Content = B;
+        // It votes for the proposal that it received.
+        for (var i = 0; i < 3; i++)
+            slots[i].Prepares.Peers[3].Content = B;
+
+        var trace = Draw(slots);
+
+        Assert.Equal(TraceMessageDocument.Lying, Arrow(trace, "pre-prepare", 0, 3).Mark);
+        Assert.Null(Arrow(trace, "pre-prepare", 0, 1).Mark);
+        Assert.All([0, 1, 2], to => Assert.Equal(TraceMessageDocument.Lying, Arrow(trace, "prepare", 3, to).Mark));
+        Assert.Equal("aaaaaaaa", trace.Digest);
+    }
+
+    [Fact]
+    public void A_second_proposal_to_the_same_replica_is_a_lie()
+    {
+        var slots = Agreed();
+        slots[2].Proposals.Peers[0].Contradicts = true;
+
+        var message = Arrow(Draw(slots), "pre-prepare", 0, 2);
+
+        Assert.Equal(
+            (TraceMessageDocument.Lying, "made two proposals for one sequence number"),
+            (message.Mark, message.Note)
+        );
+    }
+
+    [Fact]
+    public void A_forwarded_proposal_is_drawn_from_its_forwarder_and_the_primarys_is_missing()
+    {
+        var slots = Agreed();
+        (slots[3].Proposals.Peers[0].From, slots[3].Proposals.Peers[0].At) = (1, T + 5_000);
+        slots[1].Proposals.Peers[3].ResentAt = T + 4_000;
+
+        var trace = Draw(slots);
+
+        Assert.Equal(TraceMessageDocument.Missing, Arrow(trace, "pre-prepare", 0, 3).Mark);
+        var copy = Arrow(trace, "pre-prepare", 1, 3);
+        Assert.Equal((TraceMessageDocument.Resent, 4_000L, 5_000L), (copy.Mark, copy.SentUs, copy.ArrivedUs));
+    }
+
+    [Fact]
+    public void A_reply_with_a_different_result_is_a_lie_even_without_an_injected_fault()
+    {
+        var slots = Agreed();
+        slots[2].ReplyHash = 99;
+
+        var trace = Draw(slots);
+
+        Assert.Equal(
+            [2],
+            trace
+                .Messages.Where(static one => one is { Kind: "reply", Mark: TraceMessageDocument.Lying })
+                .Select(static one => one.From)
+        );
+    }
+
+    [Fact]
+    public void A_slot_that_a_view_change_carried_over_begins_with_the_new_view()
+    {
+        var slots = Agreed(view: 1);
+        var views = new ViewTimeline[4];
+        for (var i = 0; i < 4; i++)
+        {
+            slots[i].Proposals.Clear();
+            views[i] = new(4);
+            views[i].Reuse(1);
+            if (i != 1)
+                views[i].NewViews.Peers[1].OnArrived(T + 100, 0, 0, 1);
+            else
+                views[i].NewViews.Own.OnSent(T, 0, 0);
+        }
+
+        var trace = SlotDiagram.Draw(Everybody(Now), N, slots, static (_, _) => default, _ => views).ToDocument([]);
+
+        Assert.Equal((1L, 1), (trace.View, trace.Primary));
+        Assert.DoesNotContain(trace.Messages, static one => one.Kind == "pre-prepare");
+        Assert.Equal(
+            [0, 2, 3],
+            trace
+                .Messages.Where(static one => one is { Kind: "new-view", From: 1, Mark: null })
+                .Select(static one => one.To)
+                .Order()
+        );
+        Assert.Equal(
+            [0, 2, 3],
+            trace.Messages.Where(static one => one is { Kind: "prepare", To: 1 }).Select(static one => one.From).Order()
+        );
+    }
+
+    [Fact]
+    public void A_forwarded_request_is_drawn_from_the_backup_that_passed_it_on()
+    {
+        var slots = Agreed();
+        var id = slots[0].First.Id;
+        slots[0].First = new()
+        {
+            Id = id,
+            ForwardedAt = T - 100,
+            ForwardedBy = ReplicaSet.Empty.With(new(2)),
+        };
+        slots[2].First = new()
+        {
+            Id = id,
+            FromClientAt = T - 300,
+            RelayedAt = T - 200,
+            RelayedTo = 0,
+        };
+
+        var trace = Draw(slots);
+
+        Assert.Equal(
+            (0L, 2),
+            Assert.Single(trace.Messages, static one => one.Kind == "request") is var request
+                ? (request.ArrivedUs!.Value, request.To)
+                : default
+        );
+        Assert.Equal(
+            (2, 0, 100L, 200L),
+            Arrow(trace, "forward", 2, 0) is var forward
+                ? (forward.From, forward.To, forward.SentUs!.Value, forward.ArrivedUs!.Value)
+                : default
+        );
+    }
+
+    [Fact]
+    public void A_replica_that_executed_in_an_earlier_view_has_no_missing_votes_in_a_later_one()
+    {
+        var slots = Agreed(view: 1);
+        slots[3].Reuse(N);
+        (slots[3].View, slots[3].Digest, slots[3].CommittedAt, slots[3].ExecutedAt) = (0, A, T - 50_000, T - 50_000);
+        for (var i = 0; i < 3; i++)
+            (slots[i].Prepares.Peers[3], slots[i].Commits.Peers[3]) = (default, default);
+
+        var trace = Draw(slots);
+
+        Assert.DoesNotContain(trace.Messages, static one =>
+            one.Mark == TraceMessageDocument.Missing && one.Kind != "reply" && (one.From == 3 || one.To == 3)
+        );
+    }
+
+    [Fact]
+    public void An_early_vote_of_another_view_does_not_count_as_received()
+    {
+        var slots = Agreed();
+        slots[1].Commits.Peers[3].OnArrived(T + 9_000, view: 7, B, from: 3); // it spoils only its own record
+
+        var trace = Draw(slots);
+
+        Assert.Equal(TraceMessageDocument.Missing, Arrow(trace, "commit", 3, 1).Mark);
+        Assert.Null(Arrow(trace, "commit", 3, 2).Mark);
+    }
+
+    [Theory]
+    [InlineData("""{"grain":"Account","key":"alice","call":"Deposit","args":[100]}""", ": Account.Deposit")]
+    [InlineData(
+        "\u0081" + """{"grain":"Account","key":"alice","call":"Deposit","args":["cut off""",
+        ": Account.Deposit"
+    )]
+    [InlineData("""{"grain":"","key":"","call":"Remind","args":[]}""", ": Remind")]
+    [InlineData("""{"grain":"Account","key":"cut off""", "")]
+    [InlineData("""{"grain":"Account","key":1,"call":"Deposit"}""", "")]
+    [InlineData("""{"grain":"Account","key":"\ud800","call":"Deposit"}""", "")]
+    [InlineData("""{"grain":"Account"]""", "")]
+    [InlineData("put greeting", "")]
+    public void The_title_names_the_grain_that_a_request_calls(string operation, string called)
+    {
+        var slots = Agreed();
+        var batch = new Batch(
+            default,
+            [new(slots[0].First.Id, [System.Text.Encoding.Latin1.GetBytes(operation)], default)],
+            default,
+            default
+        );
+        slots[0].OnPhaseEnded(new() { Kind = ProtocolEventKind.Executed, Batch = batch }, default, Now);
+        slots[0].Digest = A;
+
+        Assert.Matches($": 1 request of [^:]+{called}$", Draw(slots).Title);
+    }
+
+    /// <summary>A slot on which all four agree, as each recorded it.</summary>
+    private static SlotTimeline[] Agreed(long view = 0)
+    {
+        var primary = (int)view % 4;
+        var slots = new SlotTimeline[4];
+        for (var i = 0; i < 4; i++)
+        {
+            var slot = slots[i] = new(4);
+            slot.Reuse(N);
+            slot.Proposals.Peers[primary].OnArrived(T + 100 + i, view, A, primary);
+            if (i == primary)
+                slot.Proposals.Own.OnSent(T, view, A);
+            else
+                slot.Prepares.Own.OnSent(T + 200, view, A);
+            slot.Commits.Own.OnSent(T + 400, view, A);
+            for (var peer = 0; peer < 4; peer++)
+            {
+                if (peer == i)
+                    continue;
+                if (peer != primary)
+                    slot.Prepares.Peers[peer].OnArrived(T + 300 + peer, view, A, peer);
+                slot.Commits.Peers[peer].OnArrived(T + 500 + peer, view, A, peer);
+            }
+
+            (slot.View, slot.Digest, slot.Requests) = (view, A, 1);
+            slot.First = new() { Id = new(new(17), new(1), 1) };
+            (slot.PrePreparedAt, slot.PreparedAt, slot.CommittedAt, slot.ExecutedAt) = (
+                T + 150,
+                T + 350,
+                T + 550,
+                T + 560
+            );
+            (slot.RepliedAt, slot.ReplyHash) = (T + 600, 42);
+        }
+
+        return slots;
+    }
+
+    private static DiagramScope Everybody(long now) => new(new(4), ReplicaSet.FirstN(4), now);
+
+    private static TraceDocument Draw(SlotTimeline[] slots, long now = Now) =>
+        SlotDiagram.Draw(Everybody(now), N, slots, static (_, id) => new() { Id = id }, static _ => []).ToDocument([]);
+
+    private static TraceMessageDocument Arrow(TraceDocument trace, string kind, int from, int to) =>
+        Assert.Single(trace.Messages, one => one.Kind == kind && one.From == from && one.To == to);
+}

@@ -1,0 +1,80 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Security.Tests;
+
+/// <summary>
+/// Two parties find each other without help. All replicas are correct. The clock of replica 1 was set back by 20 s,
+/// which is allowed, and it restarts twice in a row.
+/// </summary>
+public sealed class DeafReplicasTests
+{
+    /// <param name="isLost">
+    /// Whether messages between replicas 0 and 1 are lost from the second restart until replica 0 has replaced its key.
+    /// False is the control.
+    /// </param>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Replicas_hear_each_other_soon_after_the_network_is_good_again(bool isLost)
+    {
+        using var cluster = new MacCluster();
+        var random = new Random(1);
+        cluster.Time.Advance(TimeSpan.FromMinutes(50));
+        cluster.Replicas[1].Restart(); // all know its generation, X
+        cluster.Deliver();
+        cluster.Time.Advance(TimeSpan.FromSeconds(1));
+        cluster.Replicas[1].Time.Offset = TimeSpan.FromSeconds(-20);
+
+        // 1. It restarts, is shown X, and continues with X + 1. Only replica 0 hears that. It stops again before it
+        // says more.
+        cluster.Passes = static sent => Are(sent, 0, 1);
+        cluster.Replicas[1].Restart();
+        cluster.Deliver();
+        cluster.Time.Advance(TimeSpan.FromSeconds(1));
+
+        // 2. It restarts. The others show it X, and it makes a different key with the same generation X + 1.
+        cluster.Passes = sent => !isLost || !Are(sent, 0, 1);
+        cluster.Replicas[1].Restart();
+        cluster.Deliver();
+        cluster.Time.Advance(TimeSpan.FromMinutes(10));
+
+        // 3. Replica 0 replaces its key, which is an hour old, and tells all others. From now on everything arrives.
+        cluster.Passes = static _ => true;
+        var (now, last, refused) = (0, 0, 0);
+        while (now < 4_000_000 && now < last + 60_000)
+        {
+            for (var i = 0; i < 4; i++)
+            {
+                cluster.Replicas[i].Rejected.Clear();
+                cluster.Replicas[i].Inputs.Clear();
+                if (random.Next(2) == 0)
+                    continue; // the replicas do not send in step
+                cluster.Replicas[i].Outgoing.Send(ReplicaSet.FirstN(4).Without(new(i)), MacCluster.StatusOf(i));
+                cluster.Replicas[i].Outgoing.Flush();
+                cluster.Deliver();
+            }
+
+            cluster.Log.Clear();
+            var bad = cluster.Replicas.Sum(static replica =>
+                replica.Rejected.Count(static reason => reason == RejectReason.BadMac)
+            );
+            refused += bad;
+            if (bad > 0)
+                last = now;
+            var pause = random.Next(1, 500);
+            cluster.Time.Advance(TimeSpan.FromMilliseconds(pause));
+            now += pause;
+        }
+
+        Assert.True(
+            last < 60_000,
+            $"for {last / 60_000} min, {refused} envelopes refused with BadMac, for which a port disconnects its peer after 64"
+        );
+    }
+
+    private static bool Are(MacCluster.Sent sent, int one, int other) =>
+        !sent.From.IsClient
+        && !sent.To.IsClient
+        && (sent.From.Replica.Index, sent.To.Replica.Index) is var link
+        && (link == (one, other) || link == (other, one));
+}

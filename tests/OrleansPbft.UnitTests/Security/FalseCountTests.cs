@@ -1,0 +1,45 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Security.Tests;
+
+/// <summary>A few bytes that announce many items are refused before there is room for those.</summary>
+public sealed class FalseCountTests : IDisposable
+{
+    private readonly MacCluster _cluster = new();
+
+    [Theory]
+    [InlineData(MessageKind.Pack)]
+    [InlineData(MessageKind.FetchChunks)]
+    [InlineData(MessageKind.Chunks)]
+    internal void A_message_allocates_nothing_for_items_that_it_lacks(MessageKind kind)
+    {
+        byte[] body =
+            kind == MessageKind.Pack
+                ? BitConverter.GetBytes((ushort)EnvelopeEncoding.MaxPackMessages)
+                : [.. new byte[sizeof(long)], .. BitConverter.GetBytes(FetchChunks.MaxIds)];
+        var signed = Forge.Frame(Forge.ByReplica(_cluster.Keys, kind, body)).Signed.ToArray();
+        var tag = new byte[EnvelopeEncoding.MacTagBytes];
+        Assert.True(_cluster.Replicas[0].Sessions.TryWriteTag(_cluster.Replicas[1].Party, generation: 0, signed, tag));
+        byte[] envelope = [.. signed, .. tag];
+
+        AssertRefusedCheaply(() => _cluster.Replicas[1].Receive(envelope) == RejectReason.Malformed);
+    }
+
+    [Fact]
+    public void A_range_allocates_nothing_for_items_that_it_lacks()
+    {
+        byte[] range = [(byte)KeyValueOutcome.Range, .. BitConverter.GetBytes(KeyValueStore.MaxRangeItems)];
+
+        AssertRefusedCheaply(() => !KeyValueResult.TryRead(range, out _));
+    }
+
+    public void Dispose() => _cluster.Dispose();
+
+    private static void AssertRefusedCheaply(Func<bool> isRefused)
+    {
+        Assert.True(isRefused()); // the first use allocates once for all
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        isRefused();
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 4096);
+    }
+}

@@ -1,0 +1,95 @@
+using System.Collections.Immutable;
+using OrleansPbft.Core;
+using static OrleansPbft.Security.Tests.TestCluster;
+
+namespace OrleansPbft.Security.Tests;
+
+/// <summary>
+/// The messages that replicas send when a view ends or a state is fetched. They are small, but no part of them is
+/// empty.
+/// </summary>
+internal static class PeerMessages
+{
+    public static readonly Digest StateDigest = Digest.Of("state"u8);
+
+    /// <summary>A CHECKPOINT with the envelope that its sender authenticates.</summary>
+    public static Checkpoint Checkpoint(TestCluster cluster, int sender, long sequence = 128, Digest? digest = null)
+    {
+        var checkpoint = new Checkpoint(new(sequence), digest ?? StateDigest, new(sender));
+        return checkpoint with { Envelope = cluster.Signer(checkpoint.Sender).Sign(checkpoint) };
+    }
+
+    /// <summary>The certificate of a checkpoint, signed by the first q replicas.</summary>
+    public static CheckpointCertificate Certificate(TestCluster cluster, long sequence = 128) =>
+        sequence == 0
+            ? CheckpointCertificate.Genesis
+            : new(
+                new(new(sequence), StateDigest),
+                [.. Enumerable.Range(0, Options.Cluster.Quorum).Select(i => Checkpoint(cluster, i, sequence))]
+            );
+
+    /// <summary>
+    /// For view 2, at the stable checkpoint 128. 130 is prepared. 129 and, with two digests, 130 are pre-prepared.
+    /// </summary>
+    public static ViewChange ViewChange(TestCluster cluster, ReplicaId sender, long view = 2)
+    {
+        var (low, high) = (Digest.Of("a"u8), Digest.Of("b"u8));
+        if (low.CompareTo(high) > 0)
+            (low, high) = (high, low);
+        return new(
+            new(view),
+            Certificate(cluster),
+            [new(new(130), high, new(1))],
+            [new(new(129), high, new(0)), new(new(130), low, new(0)), new(new(130), high, new(1))],
+            sender
+        );
+    }
+
+    /// <summary>
+    /// For view 2, with q VIEW-CHANGEs, each authenticated by its sender, and the decision that follows from them.
+    /// </summary>
+    public static NewView NewView(TestCluster cluster, ReplicaId sender)
+    {
+        ImmutableArray<ViewChange> set =
+        [
+            .. Enumerable.Range(0, Options.Cluster.Quorum).Select(i => Signed(cluster, ViewChange(cluster, new(i)))),
+        ];
+        return new(new(2), set, ViewChangeDecision.Decide(Options.Cluster, set)!, sender);
+    }
+
+    /// <summary>The same VIEW-CHANGE with the envelope that its sender authenticates.</summary>
+    public static ViewChange Signed(TestCluster cluster, ViewChange one) =>
+        one with
+        {
+            Envelope = cluster.Signer(one.Sender).Sign(one),
+        };
+
+    /// <summary>The message that an input has.</summary>
+    public static IPeerMessage Of(Input input) =>
+        input.Kind switch
+        {
+            InputKind.PrePrepare => input.PrePrepare,
+            InputKind.Checkpoint => input.Checkpoint,
+            InputKind.StableCheckpoint => input.StableCheckpoint,
+            InputKind.Status => input.Status,
+            InputKind.Health => input.Health,
+            InputKind.Suspect => input.Suspect,
+            InputKind.ViewChange => input.ViewChange,
+            InputKind.NewView => input.NewView,
+            InputKind.FetchBatch => input.FetchBatch,
+            InputKind.Batch => input.Batch,
+            InputKind.FetchChunks => input.FetchChunks,
+            InputKind.Chunks => input.Chunks,
+            _ => throw new InvalidOperationException($"{input.Kind} is no message of a replica to its peers."),
+        };
+
+    /// <summary>The encoded id of a page, valid or not.</summary>
+    public static byte[] IdBytes(long sequence, byte content = 0)
+    {
+        var bytes = new byte[PageId.EncodedBytes];
+        Id(sequence, content).CopyTo(bytes);
+        return bytes;
+    }
+
+    public static PageId Id(long sequence, byte content) => new(new(sequence), Digest.Of([content]));
+}

@@ -1,0 +1,129 @@
+using OrleansPbft.Simulator.Epochs;
+using OrleansPbft.Simulator.Storage;
+
+namespace OrleansPbft.Simulator.Tests;
+
+/// <summary>
+/// Short runs with epochs. Each run checks every property by itself, so a test only says what must have happened in it.
+/// </summary>
+/// <remarks>If a change of the product makes a run miss one of its cases, choose another seed.</remarks>
+public sealed class EpochRunTests(ITestOutputHelper output)
+{
+    [Fact]
+    public void Four_members_grow_to_seven_and_shrink_to_four()
+    {
+        EpochChange[] changes =
+        [
+            .. Enumerable.Repeat(EpochChange.AddMember, 3),
+            .. Enumerable.Repeat(EpochChange.RemoveMember, 3),
+        ];
+
+        var report = Run(
+            new(Seed: 1, changes) { HasThief = true },
+            EpochWitness.StatesFetched,
+            EpochWitness.RetiredKeysErased,
+            EpochWitness.CallsAnsweredByLaterEpoch
+        );
+
+        Assert.Equal(6, report[EpochWitness.EpochsEnded]);
+    }
+
+    [Fact]
+    public void A_member_that_loses_its_journal_or_its_disk_votes_again_with_a_new_key() =>
+        Run(
+            new(Seed: 1, [EpochChange.LoseJournal, EpochChange.LoseDisk, EpochChange.RenewKey]),
+            EpochWitness.JournalsLost,
+            EpochWitness.DisksLost,
+            EpochWitness.RetiredKeysErased
+        );
+
+    [Fact]
+    public void Views_change_at_the_end_of_an_epoch_and_at_the_start_of_the_next() =>
+        Run(
+            new(Seed: 1, [EpochChange.RenewKey, EpochChange.RenewKey]) { Faults = [BoundaryFault.LoseProposal] },
+            EpochWitness.ViewChangesAtEnd,
+            EpochWitness.ViewChangesAtStart
+        );
+
+    [Fact]
+    public void Members_may_fail_while_the_last_batch_commits() =>
+        Run(
+            new(Seed: 1, [.. Enumerable.Repeat(EpochChange.RenewKey, 4)])
+            {
+                Faults = [BoundaryFault.CrashPrimary, BoundaryFault.CutOffPrimary, BoundaryFault.CrashAll],
+            },
+            EpochWitness.CallsAcknowledged,
+            EpochWitness.RetiredKeysErased
+        );
+
+    [Fact]
+    public void Stolen_keys_deceive_nobody_who_is_two_epochs_behind() =>
+        Run(
+            new(
+                Seed: 1,
+                [EpochChange.ReplaceMember, EpochChange.RenewKey, EpochChange.RenewKey, EpochChange.RaiseOption]
+            )
+            {
+                Faults = [BoundaryFault.CutOffBackup, BoundaryFault.None],
+                HasThief = true,
+            },
+            EpochWitness.ReplicasTwoEpochsBehind,
+            EpochWitness.ClientsTwoEpochsBehind,
+            EpochWitness.ReadsTwoEpochsBehind,
+            EpochWitness.StaleReadsAtEndedReplica,
+            EpochWitness.FalseCertificates,
+            EpochWitness.FalseCheckpoints,
+            EpochWitness.FalseReplies
+        );
+
+    [Fact]
+    public void The_ledger_only_grows_through_crashes_pruning_and_new_members() =>
+        Run(
+            new(Seed: 1, [EpochChange.ReplaceMember, EpochChange.LoseDisk, EpochChange.ReplaceMember])
+            {
+                Faults = [BoundaryFault.CrashAll, BoundaryFault.CrashPrimary],
+                HasThief = true,
+                HasLedger = true,
+            },
+            EpochWitness.StatesFetched,
+            EpochWitness.CallsFoundInLedger,
+            EpochWitness.BodiesErased,
+            EpochWitness.ReceiptsWithBody,
+            EpochWitness.ReceiptsWithoutBody,
+            EpochWitness.ReceiptsOfEarlierEpoch,
+            EpochWitness.ReceiptsAfterPruning,
+            EpochWitness.FirstEpochSignedByNewMember,
+            EpochWitness.FalseReceipts
+        );
+
+    /// <summary>The four members crash at consecutive writes. The nightly sweep has each of them crash at each.</summary>
+    [Fact]
+    public void A_handover_survives_a_crash_at_each_write()
+    {
+        var outcomes = Enum.GetValues<CrashOutcome>();
+        var crashes = EpochSweepTests.CrashUntilHandoverEnds(run =>
+            new(Seed: 1, [EpochChange.RenewKey])
+            {
+                Crash = (member, random) => new((4 * run) + member, random.Pick(outcomes)),
+            }
+        );
+
+        Assert.InRange(crashes, 25, 100);
+    }
+
+    [Fact]
+    public void The_same_seed_is_the_same_run()
+    {
+        var plan = EpochPlan.Draw(5) with { Changes = [EpochChange.ReplaceMember] };
+
+        Assert.Equal(EpochRun.Execute(plan).ToString(), EpochRun.Execute(plan).ToString());
+    }
+
+    private EpochReport Run(EpochPlan plan, params EpochWitness[] expected)
+    {
+        var report = EpochRun.Execute(plan);
+        output.WriteLine(report.ToString());
+        Assert.Empty(expected.Intersect(report.Missing));
+        return report;
+    }
+}

@@ -1,0 +1,25 @@
+using System.Xml.Linq;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.Simulator.Tests;
+
+public sealed class ShippingTests
+{
+    /// <summary>A package contains what its project refers to, so this keeps the simulator out of them.</summary>
+    [Fact]
+    public void No_shipped_project_refers_to_the_simulator_or_anything_else_in_tests()
+    {
+        string[] shipped = ["src", "silo", "client", "eng/packages"];
+        var references = shipped
+            .SelectMany(static folder =>
+                Directory.EnumerateFiles(Path.Combine(Repository.Root, folder), "*.csproj", SearchOption.AllDirectories)
+            )
+            .SelectMany(static project => XDocument.Load(project).Descendants())
+            .Where(static item => item.Name.LocalName is "ProjectReference" or "Compile")
+            .Select(static item => (string?)item.Attribute("Include") ?? "")
+            .ToArray();
+
+        Assert.Contains(references, static path => path.EndsWith("/OrleansPbft.Core.csproj", StringComparison.Ordinal));
+        Assert.DoesNotContain(references, static path => path.Split('/', '\\').Contains("tests"));
+    }
+}

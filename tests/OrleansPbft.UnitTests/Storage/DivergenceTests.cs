@@ -1,0 +1,83 @@
+using OrleansPbft.Core;
+using OrleansPbft.Simulator.Storage;
+
+namespace OrleansPbft.Storage.Tests;
+
+/// <summary>A replica sets its data aside before it replaces it as diverged.</summary>
+public sealed class DivergenceTests
+{
+    private readonly SimulatedStorage _storage = new();
+
+    [Fact]
+    public void The_journal_from_before_a_divergence_can_still_be_opened()
+    {
+        const int Replica = 2;
+        var options = Disk.Options();
+        var journal = Disk.Open(_storage, options, Replica).Journal;
+        var cluster = new TestCluster
+        {
+            OnRecord = (of, record) =>
+            {
+                if (of == Replica)
+                    journal.Append(record);
+            },
+            OnStepped = _ => journal.Flush(),
+        }.Start();
+        cluster.Submit(Make.Ping(), Make.Put(1, "deed"));
+        cluster
+            .Members[Replica]
+            .State.Services[0]
+            .Apply(KeyValueOperation.Delete("deed"), default, new System.Buffers.ArrayBufferWriter<byte>());
+
+        for (var number = 2; number < 60; number++)
+            cluster.Submit(Make.Put(number, "other", valueBytes: 300));
+
+        Assert.Single(cluster.Records[Replica], static record => record.Kind == JournalRecordKind.StateDiverged);
+        Assert.DoesNotContain("0000000001.segment", _storage.List());
+        var copy = TestMember.From(
+            Replica,
+            cluster.Options,
+            Disk.Open(_storage.Subdirectory(DivergedCopy.First), options, Replica).Records
+        );
+        Assert.InRange(copy.Replica.LastExecuted.Value, 3, 4);
+        Assert.NotNull(copy.State.Services[0].State.Find("deed"u8));
+    }
+
+    [Fact]
+    public void The_first_copy_and_the_latest_one_are_kept()
+    {
+        var journal = Disk.Open(_storage).Journal;
+
+        for (var n = 1; n <= 4; n++)
+            journal.SaveEach([Make.Prepared(n), Diverged(n)]);
+
+        Assert.Equal(
+            (1, 4),
+            (
+                PreparedIn(_storage.Subdirectory(DivergedCopy.First)),
+                PreparedIn(_storage.Subdirectory(DivergedCopy.Last))
+            )
+        );
+    }
+
+    [Fact]
+    public void Without_room_for_the_copy_nothing_that_follows_is_written()
+    {
+        var journal = Disk.Open(_storage).Journal;
+        journal.Save(Make.Prepared(1));
+        _storage.MaxBytes = _storage.BytesUsed + 100;
+
+        Assert.Throws<JournalOutOfSpaceException>(() => journal.Save(Diverged(1), Make.Prepared(2)));
+
+        _storage.MaxBytes = long.MaxValue;
+        Assert.Equal(1, PreparedIn(_storage.Copy()));
+        journal.Flush();
+        Assert.Equal((2, 1), (PreparedIn(_storage.Copy()), PreparedIn(_storage.Subdirectory(DivergedCopy.First))));
+    }
+
+    private static JournalRecord Diverged(long sequence) =>
+        new(JournalRecordKind.StateDiverged, View.Initial, new(sequence), default, null);
+
+    private static int PreparedIn(IJournalStorage storage) =>
+        Disk.Open(storage).Records.Count(static record => record.Kind == JournalRecordKind.Prepared);
+}

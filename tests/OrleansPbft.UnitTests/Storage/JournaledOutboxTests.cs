@@ -1,0 +1,130 @@
+using System.Diagnostics;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Storage.Tests;
+
+/// <summary>
+/// In the code that silos and simulations share: records come first. When they are durable, the other effects follow in
+/// the order of the machine.
+/// </summary>
+public sealed class JournaledOutboxTests
+{
+    private readonly GatedJournal _journal = new();
+    private readonly JournaledOutbox _leaving;
+    private readonly List<EffectKind> _performed = [];
+
+    public JournaledOutboxTests() => _leaving = new(_journal);
+
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task Effects_are_performed_only_after_the_records_are_durable()
+    {
+        Vote();
+        var asked = _leaving
+            .Outbox.Effects.ToArray()
+            .Select(static one => one.Kind)
+            .Where(static kind => kind is not (EffectKind.Persist or EffectKind.WakeAt))
+            .ToArray();
+        Assert.Contains(EffectKind.Broadcast, asked);
+
+        Assert.True(_leaving.Append());
+        Assert.NotEmpty(_journal.Appended);
+        Assert.Throws<UnreachableException>(() => Perform());
+        var flush = _leaving.FlushAsync(Stop).AsTask();
+        Assert.False(flush.IsCompleted);
+        Assert.Throws<UnreachableException>(() => Perform());
+        Assert.Empty(_performed);
+
+        _journal.Flush.SetResult();
+        await flush;
+        Assert.NotNull(Perform());
+        Assert.Equal(asked, _performed);
+        Assert.Equal(0, _leaving.Outbox.Count);
+    }
+
+    /// <summary>A flush that failed or was cancelled made nothing durable.</summary>
+    [Fact]
+    public async Task No_effect_is_performed_after_a_failed_flush_until_another_succeeds()
+    {
+        Vote();
+        _leaving.Append();
+        _journal.Flush.SetException(new IOException("no room"));
+        await Assert.ThrowsAsync<IOException>(() => _leaving.FlushAsync(Stop).AsTask());
+        Assert.Throws<UnreachableException>(() => Perform());
+
+        _journal.Flush = new();
+        _journal.Flush.SetResult();
+        await _leaving.FlushAsync(Stop);
+        Perform();
+        Assert.NotEmpty(_performed);
+    }
+
+    [Fact]
+    public async Task A_reply_precedes_the_flush_of_its_commit_record_but_a_message_to_a_peer_does_not()
+    {
+        var (backup, proposal) = Vote();
+        backup.Step(
+            Make.Noon,
+            Input.Of(new Vote(VotePhase.Prepare, proposal.View, proposal.Sequence, proposal.Digest, new(2))),
+            _leaving.Outbox
+        );
+        _journal.Flush.SetResult();
+        Assert.True(_leaving.Append());
+        await _leaving.FlushAsync(Stop);
+        Perform();
+        _performed.Clear();
+
+        backup.Step(
+            Make.Noon,
+            Input.Of(new Vote(VotePhase.Commit, proposal.View, proposal.Sequence, proposal.Digest, new(0))),
+            _leaving.Outbox
+        );
+        backup.Step(
+            Make.Noon,
+            Input.Of(new Vote(VotePhase.Commit, proposal.View, proposal.Sequence, proposal.Digest, new(2))),
+            _leaving.Outbox
+        );
+        Assert.False(_leaving.Append());
+        Assert.Equal(JournalRecordKind.Committed, _journal.Appended[^1].Kind);
+        Perform();
+        Assert.Contains(EffectKind.Reply, _performed);
+
+        _leaving.Outbox.Add(Effect.Broadcast(new Checkpoint(proposal.Sequence, default, new(1))));
+        Assert.True(_leaving.Append());
+        Assert.Throws<UnreachableException>(() => Perform());
+    }
+
+    [Fact]
+    public void A_step_without_records_needs_no_flush()
+    {
+        Assert.False(_leaving.Append());
+        Assert.Null(Perform());
+    }
+
+    private Instant? Perform() =>
+        _leaving.Perform(Make.Noon, (Instant _, in Effect effect) => _performed.Add(effect.Kind));
+
+    /// <summary>A backup receives a request, and votes for its proposal.</summary>
+    private (Replica Backup, PrePrepare Proposal) Vote()
+    {
+        var backup = new TestMember(1, new TestCluster(replicas: 4).Options, records: null, new(), Make.Noon);
+        backup.Replica.Step(Make.Noon, Input.Of(Make.Ping()), _leaving.Outbox);
+        var proposal = Make.PrePrepare(1, Make.Ping());
+        backup.Replica.Step(Make.Noon, Make.Signed(proposal).AsInput(), _leaving.Outbox);
+        return (backup.Replica, proposal);
+    }
+
+    private sealed class GatedJournal : IReplicaJournal
+    {
+        public Action<SequenceNumber> OnStateSaved { get; set; } = static _ => { };
+
+        public List<JournalRecord> Appended { get; } = [];
+
+        public TaskCompletionSource Flush { get; set; } = new();
+
+        public void Append(in JournalRecord record) => Appended.Add(record);
+
+        public ValueTask FlushAsync(CancellationToken cancellationToken) => new(Flush.Task);
+    }
+}
