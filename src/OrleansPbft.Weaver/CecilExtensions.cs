@@ -38,7 +38,7 @@ internal static class CecilExtensions
 
     public static bool IsMarkedTrusted(this ICustomAttributeProvider member) =>
         member.CustomAttributes.Any(static one =>
-            one.AttributeType.FullName == $"{RuntimeLibrary.Name}.TrustedAttribute"
+            one.AttributeType.FullName == $"{RuntimeLibrary.PublicNamespace}.TrustedAttribute"
         );
 
     /// <summary>The parameters that dependency injection fills.</summary>

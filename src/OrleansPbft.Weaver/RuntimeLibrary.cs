@@ -6,13 +6,14 @@ namespace OrleansPbft.Weaver;
 internal sealed class RuntimeLibrary(References references)
 {
     public const string Name = "OrleansPbft.ReplicatedGrains";
-    public const string Environment = $"{Name}.GrainEnvironment";
+    public const string PublicNamespace = "OrleansPbft";
+    public const string Environment = $"{PublicNamespace}.GrainEnvironment";
 
     private readonly ILookup<string, MethodDefinition> _methods = references
         .Resolve(Name)!
         .MainModule.Types.Where(static type =>
             type.IsPublic
-            && (type.Namespace == $"{Name}.CompilerServices" || type.FullName is Environment or $"{Name}.GrainMeter")
+            && (type.Namespace == $"{Name}.CompilerServices" || type.FullName is Environment or $"{PublicNamespace}.GrainMeter")
         )
         .SelectMany(static type => type.Methods)
         .Where(static method => method.IsPublic)

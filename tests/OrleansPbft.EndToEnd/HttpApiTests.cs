@@ -247,7 +247,7 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
         Assert.Equal(400, status);
         var detail = problem.GetProperty("detail").GetString();
         Assert.Contains(where, detail, StringComparison.Ordinal);
-        Assert.DoesNotContain("OrleansPbft.Silo", detail, StringComparison.Ordinal);
+        Assert.DoesNotContain("OrleansPbft.Server", detail, StringComparison.Ordinal);
         Assert.Equal(404, (await Silo.SendAsync(HttpMethod.Get, "/v1/kv/bad-body")).Status);
     }
 

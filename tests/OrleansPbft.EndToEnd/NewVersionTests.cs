@@ -142,7 +142,7 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
     {
         private const string Source = """
             using Microsoft.Extensions.DependencyInjection;
-            using OrleansPbft.ReplicatedGrains;
+            using OrleansPbft;
 
             var fees = Environment.GetEnvironmentVariable("FEES") is null ? typeof(Purses.NoFee) : typeof(Purses.OneCent);
             return OrleansPbft.PbftHost.Run(args, silo => silo.Services.AddSingleton(typeof(Purses.IFees), fees));

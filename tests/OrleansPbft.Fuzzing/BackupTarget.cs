@@ -155,14 +155,14 @@ internal sealed class BackupTarget : ITarget
 
             Certify(head.State, epoch);
         });
-        return JsonSerializer.SerializeToUtf8Bytes(head, EpochJson.Default.BackupHead);
+        return JsonSerializer.SerializeToUtf8Bytes(head, BackupJson.Default.BackupHead);
     }
 
     private static BackupHead? Parse(byte[] json)
     {
         try
         {
-            return JsonSerializer.Deserialize(json, EpochJson.Default.BackupHead);
+            return JsonSerializer.Deserialize(json, BackupJson.Default.BackupHead);
         }
         catch (JsonException)
         {
@@ -192,7 +192,7 @@ internal sealed class BackupTarget : ITarget
             ? []
             : JsonSerializer.SerializeToUtf8Bytes(
                 new(file.ToContent(), file.Current.Certify(state.Sequence, state.Header, signers) with { Header = [] }),
-                EpochJson.Default.BackupHead
+                BackupJson.Default.BackupHead
             );
         return [.. head, .. state.ReadAll().SelectMany(static chunk => (byte[])[.. Separator, .. chunk.Bytes.Span])];
     }

@@ -17,7 +17,7 @@ internal sealed partial class TestProject : IDisposable
         global using System.Numerics; global using System.Security.Cryptography; global using System.Text;
         global using System.Threading; global using System.Threading.Tasks; global using Microsoft.Extensions.Logging;
         global using Microsoft.Extensions.Options; global using Orleans; global using Orleans.Runtime;
-        global using OrleansPbft.ReplicatedGrains;
+        global using OrleansPbft;
         """;
 
     private static readonly Dictionary<string, MetadataReference> Metadata = ReadReferences()

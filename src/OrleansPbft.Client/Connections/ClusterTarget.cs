@@ -1,4 +1,3 @@
-using OrleansPbft.Admin;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
 
@@ -66,16 +65,6 @@ internal sealed record ClusterTarget
         return new(LoadFile());
     }
 
-    /// <summary>Gets the status that the replicas report.</summary>
-    public Task<StatusDocument> FetchStatusAsync(CancellationToken cancellationToken) =>
-        FetchStatusAsync(keys: null, cancellationToken);
-
-    /// <summary>The same, and proves <paramref name="keys"/> to the replicas of a federation, which tell members more.</summary>
-    public Task<StatusDocument> FetchStatusAsync(KeyPair? keys, CancellationToken cancellationToken) =>
-        Endpoint is not null
-            ? AskAnyAsync(StatusDocument.FetchAsync, cancellationToken)
-            : FetchNewestStatusAsync(keys, cancellationToken);
-
     /// <summary>Gets all epochs of a federation that a member can prove. That needs no quorum.</summary>
     public async Task<ClusterFile> FetchHistoryAsync(CancellationToken cancellationToken)
     {
@@ -101,7 +90,8 @@ internal sealed record ClusterTarget
             ? new(Endpoint, cluster, new() { OtherSilos = Silos[1..] }, verifier)
             : new(cluster.History ?? LoadFile(), keys!, verifier: verifier, path: ClusterPath);
 
-    private async Task<T> AskAnyAsync<T>(Func<Uri, CancellationToken, Task<T>> ask, CancellationToken cancellationToken)
+    /// <summary>Asks one silo after another, until one answers.</summary>
+    public async Task<T> AskAnyAsync<T>(Func<Uri, CancellationToken, Task<T>> ask, CancellationToken cancellationToken)
     {
         foreach (var silo in Silos[..^1])
         {
@@ -118,19 +108,8 @@ internal sealed record ClusterTarget
         return await ask(Silos[^1], cancellationToken);
     }
 
-    /// <summary>Asks the members in the file, and meanwhile whether there are others by now.</summary>
-    private async Task<StatusDocument> FetchNewestStatusAsync(KeyPair? keys, CancellationToken cancellationToken)
-    {
-        var file = LoadFile();
-        var status = FederationStatus.FetchAsync(file.Current, keys, cancellationToken);
-        var newest = await FollowAsync(file, keys, cancellationToken);
-        if (newest == file)
-            return await status;
-        await ((Task)status).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return await FederationStatus.FetchAsync(newest.Current, keys, cancellationToken);
-    }
-
-    private async Task<ClusterFile> FollowAsync(ClusterFile file, KeyPair? keys, CancellationToken cancellationToken)
+    /// <summary>Gets the newest history that a member can prove, and saves it in the folder.</summary>
+    public async Task<ClusterFile> FollowAsync(ClusterFile file, KeyPair? keys, CancellationToken cancellationToken)
     {
         var newest = await EpochSources.FollowMembersAsync(file, keys, cancellationToken);
         if (newest != file)
@@ -138,7 +117,7 @@ internal sealed record ClusterTarget
         return newest;
     }
 
-    private string ClusterPath => Path.Combine(Folder!, ConfigFolder.Cluster);
+    public ClusterFile LoadFile() => ClusterFile.LoadOwn(ClusterPath);
 
-    private ClusterFile LoadFile() => ClusterFile.LoadOwn(ClusterPath);
+    private string ClusterPath => Path.Combine(Folder!, ConfigFolder.Cluster);
 }

@@ -1,5 +1,3 @@
-using OrleansPbft.Services;
-
 namespace OrleansPbft.Security;
 
 /// <summary>The names of the files in the folder that each member or client of a federation has.</summary>

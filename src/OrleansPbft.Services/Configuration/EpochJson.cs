@@ -4,11 +4,10 @@ using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
-using OrleansPbft.Storage;
 
 namespace OrleansPbft.Services;
 
-/// <summary>The strict JSON of cluster files, members' files, backups and the configuration service.</summary>
+/// <summary>The strict JSON of cluster files, members' files and the configuration service.</summary>
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow,
@@ -21,7 +20,6 @@ namespace OrleansPbft.Services;
 [JsonSerializable(typeof(ClusterFileContent))]
 [JsonSerializable(typeof(EpochCertificate[]))]
 [JsonSerializable(typeof(MemberFile))]
-[JsonSerializable(typeof(BackupHead))]
 [JsonSerializable(typeof(ConfigurationCommand))]
 [JsonSerializable(typeof(MemberRecord))]
 [JsonSerializable(typeof(ProvenKey))]

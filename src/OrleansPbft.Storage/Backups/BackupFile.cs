@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
@@ -9,6 +10,17 @@ namespace OrleansPbft.Storage;
 /// <summary>What a backup says before its chunks.</summary>
 /// <param name="Cluster">The cluster file, up to the epoch of the state.</param>
 internal sealed record BackupHead(ClusterFileContent Cluster, CertifiedState State);
+
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow,
+    RespectNullableAnnotations = true,
+    RespectRequiredConstructorParameters = true,
+    AllowDuplicateProperties = false,
+    UseStringEnumConverter = true
+)]
+[JsonSerializable(typeof(BackupHead))]
+internal sealed partial class BackupJson : JsonSerializerContext;
 
 /// <summary>
 /// The state at one checkpoint with everything that proves it, as a stream (docs/reference/cluster-file.md#backups).
@@ -82,7 +94,7 @@ internal sealed class BackupFile : IDisposable
         IEnumerable<Chunk> chunks
     )
     {
-        var head = JsonSerializer.SerializeToUtf8Bytes(new(cluster.ToContent(), state), EpochJson.Default.BackupHead);
+        var head = JsonSerializer.SerializeToUtf8Bytes(new(cluster.ToContent(), state), BackupJson.Default.BackupHead);
         yield return Magic.ToArray();
         yield return LengthOf(head.Length);
         yield return head;
@@ -142,7 +154,7 @@ internal sealed class BackupFile : IDisposable
     {
         try
         {
-            return JsonSerializer.Deserialize(ReadFrame(), EpochJson.Default.BackupHead) ?? throw new JsonException();
+            return JsonSerializer.Deserialize(ReadFrame(), BackupJson.Default.BackupHead) ?? throw new JsonException();
         }
         catch (JsonException wrong)
         {

@@ -12,7 +12,7 @@ internal sealed class DirectoryFile : IJournalFile
     private DirectoryFile(SafeFileHandle handle, string path)
     {
         _handle = handle;
-        _path = Format.FileNames.IsUnfinished(path) ? Path.ChangeExtension(path, null) : path; // it stays open when it is renamed
+        _path = FileNames.IsUnfinished(path) ? Path.ChangeExtension(path, null) : path; // it stays open when it is renamed
         Length = RandomAccess.GetLength(handle);
     }
 

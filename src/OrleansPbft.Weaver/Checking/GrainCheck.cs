@@ -152,7 +152,7 @@ internal sealed class GrainCheck
     {
         var isOurs =
             called.Module.Assembly.Name.Name == RuntimeLibrary.Name
-            && called.DeclaringType.Namespace == RuntimeLibrary.Name;
+            && called.DeclaringType.Namespace == RuntimeLibrary.PublicNamespace;
         var pairs = reference
             .TypeArguments()
             .Zip(called.GenericParameters)

@@ -12,7 +12,7 @@ internal sealed class CountedMethod(MethodDefinition method, RuntimeLibrary runt
     /// <summary>True if an earlier build has woven the method so that grains can use it.</summary>
     public static bool IsCounted(MethodDefinition method) =>
         method.Body.Instructions[0].Operand is MethodReference first
-        && first.DeclaringType.Namespace.StartsWith(RuntimeLibrary.Name, StringComparison.Ordinal)
+        && first.DeclaringType.Scope.Name is RuntimeLibrary.Name or $"{RuntimeLibrary.Name}.dll"
         && (first.Name is "Enter" or "Begin" || method.DeclaringType.IsUnspeakable());
 
     public void AddCounters()

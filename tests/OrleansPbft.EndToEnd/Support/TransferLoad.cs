@@ -14,7 +14,7 @@ internal sealed class TransferLoad(Federation cluster, History history, TimeSpan
 {
     /// <summary>The first version of the application. Accounts may be overdrawn, so their sum is 0.</summary>
     public const string FirstVersion = """
-        using OrleansPbft.ReplicatedGrains;
+        using OrleansPbft;
 
         return OrleansPbft.PbftHost.Run(args);
 

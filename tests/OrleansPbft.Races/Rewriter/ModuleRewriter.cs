@@ -40,7 +40,7 @@ internal sealed class ModuleRewriter(ModuleDefinition module, TypeDefinition sub
 
     // Coyote's rewriter fails on the silo as a whole, and the scenarios need only one of its classes.
     private bool IsLeftOut(TypeDefinition type) =>
-        module.Name == "OrleansPbft.Silo.dll"
+        module.Name == "OrleansPbft.Server.dll"
         && !type.FullName.StartsWith("OrleansPbft.Server.MachineHost", StringComparison.Ordinal);
 
     private void Rewrite(MethodDefinition method)

@@ -4,7 +4,7 @@ using OrleansPbft.Node;
 namespace OrleansPbft.Simulator.Cluster;
 
 /// <summary>
-/// Makes the behaviour for a kind of fault. It comes from OrleansPbft.Faults if that has one, else from the simulator.
+/// Makes the behaviour for a kind of fault. It comes from OrleansPbft.Node if that has one, else from the simulator.
 /// </summary>
 internal static class Misbehaviour
 {

@@ -11,7 +11,7 @@ public sealed class CertificateRecordTests
     [Fact]
     public void A_certificate_with_the_replicas_own_checkpoint_is_read_back_and_signed_when_it_is_sent()
     {
-        using var keys = new Cryptography.Tests.TestCluster();
+        using var keys = new Security.Tests.TestCluster();
         var signed = PeerMessages.Certificate(keys);
         var certificate = new CheckpointCertificate(
             signed.Id,

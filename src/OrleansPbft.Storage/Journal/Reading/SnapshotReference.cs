@@ -17,7 +17,7 @@ internal readonly record struct SnapshotReference(
     /// <summary>Reads the body of a record. Null if the record is of another kind.</summary>
     public static SnapshotReference? Read(byte kind, ReadOnlySpan<byte> body)
     {
-        if (kind != Format.RecordKinds.Snapshot)
+        if (kind != RecordKinds.Snapshot)
             return null;
         var bytes = body.ToArray();
         var reader = new WireReader(bytes);
