@@ -66,7 +66,7 @@ public sealed class Lot : ReplicatedGrain, ILot, IRemindable
             throw new InvalidOperationException(
                 "A lot has a title of 1 to 80 characters, and is open for a second to a week."
             );
-        Become(new(title, CallerName!, Now + duration));
+        Update(new(title, CallerName!, Now + duration));
         return RegisterOrUpdateReminder("close", duration, Timeout.InfiniteTimeSpan);
     }
 
@@ -77,7 +77,7 @@ public sealed class Lot : ReplicatedGrain, ILot, IRemindable
             throw new InvalidOperationException("This lot is closed.");
         if (cents <= Standing.Cents)
             throw new BidTooLowException(Standing.Cents);
-        Become(Standing with { Cents = cents, Bidder = CallerName });
+        Update(Standing with { Cents = cents, Bidder = CallerName });
         return Task.CompletedTask;
     }
 
@@ -87,9 +87,9 @@ public sealed class Lot : ReplicatedGrain, ILot, IRemindable
     /// <inheritdoc/>
     public Task ReceiveReminder(string reminderName, TickStatus status)
     {
-        Become(Standing with { IsClosed = true });
+        Update(Standing with { IsClosed = true });
         return Task.CompletedTask;
     }
 
-    private void Become(Standing standing) => Publish(_standing = standing with { Version = standing.Version + 1 });
+    private void Update(Standing standing) => Publish(_standing = standing with { Version = standing.Version + 1 });
 }

@@ -6,8 +6,8 @@ using OrleansPbft.Silo;
 
 // dotnet run --project samples/Auction
 //
-// One process plays everybody: four replicas, the role authority, and three people with a key each. In real life each of
-// them has a machine of its own, and only its own key. So this site has no sign-in, and listens only on this machine.
+// One process plays everybody: four replicas, the role authority, and three people with a key each. In real life each
+// has its own machine, and only its own key. So this site has no sign-in, and listens only on this machine.
 using var authorityKey = KeyPair.Create();
 var builder = WebApplication.CreateBuilder(
     new WebApplicationOptions { Args = args, ContentRootPath = AppContext.BaseDirectory }

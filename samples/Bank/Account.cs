@@ -15,12 +15,12 @@ public interface IAccount : IReplicatedGrain, IGrainWithStringKey
     /// <summary>Pays to another account. Either both change or none.</summary>
     ValueTask Transfer(string to, long cents);
 
-    /// <summary>Returns the balance. To read needs no order.</summary>
+    /// <summary>Returns the balance. A read is not ordered.</summary>
     [ReadOnly]
     ValueTask<long> Balance();
 }
 
-/// <summary>What the replicas remember of an account.</summary>
+/// <summary>The replicated state of an account.</summary>
 public sealed class AccountState
 {
     /// <summary>The balance.</summary>

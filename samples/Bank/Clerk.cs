@@ -10,7 +10,7 @@ public interface IClerk : IReplicatedGrain, IGrainWithStringKey
 }
 
 /// <summary>
-/// Plays the code that a crook has put on one machine. All four replicas are in this process, so it tells them apart by
+/// Simulates code that an attacker put on one machine. All four replicas are in this process, so it tells them apart by
 /// counting: the last one invents money.
 /// </summary>
 [Trusted] // the build would refuse the static field, and rightly: it makes replicas disagree

@@ -32,7 +32,7 @@ public sealed record Entry(
     string? Revoked = null
 );
 
-/// <summary>What the replicas remember of a certificate.</summary>
+/// <summary>The replicated state of a certificate.</summary>
 public sealed class CertificateState
 {
     /// <summary>The entry; null if there is none.</summary>

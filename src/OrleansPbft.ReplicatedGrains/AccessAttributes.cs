@@ -35,8 +35,8 @@ public enum GrainData
 }
 
 /// <summary>
-/// Lets clients read the keys, states, events or history of all grains of a class. Without it, no client can. The operator of a
-/// replica can always read everything.
+/// Lets clients read the keys, states, events or history of all grains of a class. Without it, no client can. The
+/// operator of a replica can always read everything.
 /// </summary>
 /// <param name="data">What they may read.</param>
 [AttributeUsage(AttributeTargets.Class, AllowMultiple = true)]

@@ -15,7 +15,7 @@ public interface IDurableDictionary<TKey, TValue> : IDictionary<TKey, TValue>
     /// <summary>Enumerates the entries whose keys are at or after <paramref name="start"/>, in order.</summary>
     IEnumerable<KeyValuePair<TKey, TValue>> Range(TKey start);
 
-    /// <summary>Enumerates the entries whose keys are at or after <paramref name="start"/> and before <paramref name="limit"/>.</summary>
+    /// <summary>Enumerates in order, from <paramref name="start"/> to before <paramref name="limit"/>.</summary>
     IEnumerable<KeyValuePair<TKey, TValue>> Range(TKey start, TKey limit);
 }
 

@@ -14,10 +14,10 @@ namespace OrleansPbft.ReplicatedGrains;
 public static class GrainDataExtensions
 {
     /// <summary>Lists the grains of a type that exist. Their class must allow <see cref="GrainData.Keys"/>.</summary>
-    /// <param name="client">Who asks.</param>
+    /// <param name="client">The client that signs the read.</param>
     /// <param name="after"><see cref="KeyPage.Next"/> of the previous page; null for the first page.</param>
     /// <param name="limit">How many keys at most, from 1 to 1,000.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     public static Task<KeyPage> ListKeysAsync<TGrain>(
         this IPbftClient client,
         string? after = null,
@@ -50,15 +50,17 @@ public static class GrainDataExtensions
         ReadAsync<JsonElement?>(client, GrainCall.GetState(NameOf<TGrain>(), key), cancellationToken);
 
     /// <summary>
-    /// Gets the events of a grain type in their order, each once, and waits for more. Their class must allow
-    /// <see cref="GrainData.Events"/>. It asks five times a second, and tries for a minute or more if the cluster does not answer.
+    /// Streams the events of a grain type in order, each once. Their class must allow <see cref="GrainData.Events"/>.
+    /// It polls every 200 ms, and retries for at least a minute if the cluster does not answer.
     /// </summary>
-    /// <param name="client">Who asks.</param>
+    /// <param name="client">The client that signs the read.</param>
     /// <param name="key">Only the events of the grain with this key; null for all.</param>
-    /// <param name="after">The position of the last event that was handled; null to begin with the oldest that is kept.</param>
+    /// <param name="after">The position of the last handled event; null for the oldest that is kept.</param>
     /// <param name="cancellationToken">Ends the subscription.</param>
-    /// <exception cref="PbftEventsExpiredException">The next events are no longer kept. Each grain type keeps 16 MiB.</exception>
-    /// <exception cref="PbftOperationException"><paramref name="after"/> is beyond all events of the cluster.</exception>
+    /// <exception cref="PbftEventsExpiredException">
+    /// The next events have left the last 16 MiB of their type.
+    /// </exception>
+    /// <exception cref="PbftOperationException"><paramref name="after"/> is beyond the newest event.</exception>
     public static async IAsyncEnumerable<GrainEvent> WatchAsync<TGrain>(
         this IPbftClient client,
         string? key = null,
@@ -79,8 +81,8 @@ public static class GrainDataExtensions
     }
 
     /// <summary>
-    /// Gets the position of the newest event of a grain type. To show a state with live updates, get this, then read the
-    /// state, and then watch after this position.
+    /// Gets the position of the newest event of a grain type. To show a state with live updates, get this, then read
+    /// the state, and then watch after this position.
     /// </summary>
     public static Task<EventPosition> GetLatestEventPositionAsync<TGrain>(
         this IPbftClient client,
@@ -92,9 +94,9 @@ public static class GrainDataExtensions
     /// <summary>Replaces the name and the roles of a client.</summary>
     /// <param name="authority">A client with the key of the cluster's role authority.</param>
     /// <param name="client">The client that gets them.</param>
-    /// <param name="name">1 to 64 ASCII letters, digits and the signs <c>- _ . @ :</c>. No other client may have it.</param>
-    /// <param name="roles">Up to 32, spelled like the name.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <param name="name">Unique; 1 to 64 ASCII letters, digits and the signs <c>- _ . @ :</c>.</param>
+    /// <param name="roles">Up to 32, with the same characters as a name.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     public static Task SetRolesAsync(
         this IPbftClient authority,
         ClientId client,
@@ -103,7 +105,7 @@ public static class GrainDataExtensions
         CancellationToken cancellationToken = default
     ) => ChangeAsync(authority, GrainCall.SetRoles($"{client}", name, [.. roles]), cancellationToken);
 
-    /// <summary>Takes the name and all roles from a client. Only the role authority can.</summary>
+    /// <summary>Removes the name and all roles of a client. Only the role authority can.</summary>
     public static Task RemoveRolesAsync(
         this IPbftClient authority,
         ClientId client,

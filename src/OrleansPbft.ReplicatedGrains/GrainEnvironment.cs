@@ -27,7 +27,8 @@ public static class GrainEnvironment
             return Guid.NewGuid();
         Span<byte> bytes = stackalloc byte[16];
         transaction.Random.NextBytes(bytes);
-        (bytes[6], bytes[8]) = ((byte)((bytes[6] & 0x0F) | 0x40), (byte)((bytes[8] & 0x3F) | 0x80)); // version 4 of RFC 9562
+        bytes[6] = (byte)((bytes[6] & 0x0F) | 0x40); // version 4 of RFC 9562
+        bytes[8] = (byte)((bytes[8] & 0x3F) | 0x80); // and its variant
         return new(bytes, bigEndian: true);
     }
 

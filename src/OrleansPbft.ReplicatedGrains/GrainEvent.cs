@@ -12,7 +12,7 @@ public sealed class GrainEvent
 
     internal GrainEvent(GrainEventDocument published, ValueReader reader) => (_event, _reader) = (published, reader);
 
-    /// <summary>Its place in the order. Keep it to resume after this event.</summary>
+    /// <summary>Its position among all events. Keep it to resume after this event.</summary>
     public EventPosition Position => _event.Position;
 
     /// <summary>The agreed time of its transaction.</summary>
@@ -28,14 +28,14 @@ public sealed class GrainEvent
     public JsonElement Data => _event.Data;
 
     /// <summary>Reads the event if it has the name of this class.</summary>
-    /// <exception cref="Core.OperationRejectedException">It has that name, but members that the class has no place for.</exception>
+    /// <exception cref="Core.OperationRejectedException">The name matches, but the class lacks a member.</exception>
     public bool TryGet<T>([NotNullWhen(true)] out T? value)
     {
-        value =
-            Name == NameOf(typeof(T))
-                ? (T)_reader.ReadAll(Codecs.For(typeof(T).Assembly).Of(typeof(T)), Data, "The event")!
-                : default;
-        return Name == NameOf(typeof(T));
+        value = default;
+        if (Name != NameOf(typeof(T)))
+            return false;
+        value = (T)_reader.ReadAll(Codecs.For(typeof(T).Assembly).Of(typeof(T)), Data, "The event")!;
+        return true;
     }
 
     /// <summary>Position, key, name and data in one line.</summary>

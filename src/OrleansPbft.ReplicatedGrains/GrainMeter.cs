@@ -6,86 +6,85 @@ using OrleansPbft.Core;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Counts what the code of replicated grains does, so that a call that does too much ends, and at the same point at
-/// every replica. The build adds calls of these methods to that code (ADR 0030). They do nothing outside of a
-/// replicated call.
+/// Meters the code of replicated grains, so that a call that exceeds a limit is stopped at the same point at every
+/// replica. The weaver adds the calls of these methods (ADR 0030). Outside of a replicated call they do nothing.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]
 public static class GrainMeter
 {
-    internal const int MaxSteps = 5_000_000; // of a call, and of all calls of a request together
+    internal const int MaxSteps = 5_000_000; // for all calls of a request together
     internal const int MaxDepth = 250;
-    internal const int MaxDepthOfPaused = 100;
-    internal const long MaxBytes = 64 << 20; // of a call, garbage included
-    private const int BytesOfStep = 64; // clearing them takes about as long
-    private const int JsonBytesOfStep = 4;
+    internal const int MaxDepthWhilePaused = 100;
+    internal const long MaxBytes = 64 << 20; // for one call, garbage included
+    private const int BytesPerStep = 64; // clearing them takes about as long
+    private const int JsonBytesPerStep = 4;
     private const int MaxStackBytes = 1024;
-    private const int StepsOfStackByteInLoop = 20; // it is not given back before the method ends
-    private const int StepsOfException = 500;
+    private const int StepsPerStackByteInLoop = 20; // stackalloc is freed only when the method returns
+    private const int StepsPerException = 500;
 
     [ThreadStatic]
-    private static GrainCount? _count;
+    private static CallBudget? _budget;
 
-    /// <summary>What this thread counts for; null outside of a call.</summary>
-    internal static GrainCount? Current => _count;
+    /// <summary>The budget that this thread charges; null outside of a call.</summary>
+    internal static CallBudget? Current => _budget;
 
     /// <summary>True if this thread runs code that must have the same result at every replica.</summary>
-    internal static bool IsReplicated => _count is { Outer: null };
+    internal static bool IsReplicated => _budget is { Outer: null };
 
     /// <summary>True if the build has woven the assembly.</summary>
     internal static bool IsCounted(Assembly assembly) =>
         assembly.GetCustomAttributes<AssemblyMetadataAttribute>().Any(static one => one.Key == "OrleansPbft.Counted");
 
-    /// <summary>At the beginning of each method.</summary>
-    /// <returns>How deep it is, for <see cref="Leave"/> and <see cref="Catch"/>.</returns>
+    /// <summary>Charges one step at the start of a method.</summary>
+    /// <returns>The method's depth in the stack, for <see cref="Leave"/> and <see cref="Catch"/>.</returns>
     public static int Enter()
     {
-        if (_count is not { } count)
+        if (_budget is not { } budget)
             return 0;
-        count.Take(1);
-        return ++count.Depth <= count.MaxDepth
-            ? count.Depth
-            : throw count.End($"The call went more than {MaxDepth} methods deep, so it was stopped.");
+        budget.Charge(1);
+        return ++budget.Depth <= budget.MaxDepth
+            ? budget.Depth
+            : throw budget.Abort($"The call went more than {MaxDepth} methods deep, so it was stopped.");
     }
 
-    /// <summary>At the end of each method.</summary>
+    /// <summary>Restores the depth when a method returns.</summary>
     public static void Leave(int depth)
     {
-        if (_count is { } count)
-            count.Depth = depth - 1;
+        if (_budget is { } budget)
+            budget.Depth = depth - 1;
     }
 
-    /// <summary>Where a method catches an exception, which has ended the methods that it called.</summary>
+    /// <summary>Restores the depth and charges 500 steps when a method catches an exception.</summary>
     public static void Catch(int depth)
     {
-        if (_count is not { } count)
+        if (_budget is not { } budget)
             return;
-        count.Depth = depth;
-        count.Take(StepsOfException);
+        budget.Depth = depth;
+        budget.Charge(StepsPerException);
     }
 
-    /// <summary>Where a loop begins again.</summary>
-    public static void Loop() => _count?.Take(1);
+    /// <summary>Charges one step for a backward branch.</summary>
+    public static void Loop() => _budget?.Charge(1);
 
-    /// <summary>Before the call takes this many bytes, as <see cref="MemorySize"/> counts them.</summary>
+    /// <summary>Charges for an allocation, in bytes as <see cref="MemorySize"/> estimates them.</summary>
     internal static void Allocate(double bytes)
     {
-        if (_count is not { } count || bytes <= 0)
+        if (_budget is not { } budget || bytes <= 0)
             return;
-        count.Bytes += (long)Math.Min(bytes, MaxBytes + 1);
-        if (count.Bytes > MaxBytes)
-            throw count.End($"The call took more than {MaxBytes} bytes of memory, so it was stopped.");
-        count.Take((int)bytes / BytesOfStep);
+        budget.Bytes += (long)Math.Min(bytes, MaxBytes + 1);
+        if (budget.Bytes > MaxBytes)
+            throw budget.Abort($"The call took more than {MaxBytes} bytes of memory, so it was stopped.");
+        budget.Charge((int)bytes / BytesPerStep);
     }
 
-    /// <summary>Makes something without counting it for the call.</summary>
-    internal static T Paused<T>(Func<T> make)
+    /// <summary>Runs code without charging the call for it.</summary>
+    internal static T Paused<T>(Func<T> work)
     {
         var paused = Pause();
         try
         {
-            return make();
+            return work();
         }
         finally
         {
@@ -93,125 +92,123 @@ public static class GrainMeter
         }
     }
 
-    /// <summary>Before memory on the stack in a loop.</summary>
+    /// <summary>Like <see cref="Stack"/>, in a loop. It also charges 20 steps for each byte.</summary>
     public static nuint StackInLoop(nuint bytes)
     {
-        _count?.Take((((int)Math.Min(bytes, MaxStackBytes) + 15) & ~15) * StepsOfStackByteInLoop);
+        _budget?.Charge((((int)Math.Min(bytes, MaxStackBytes) + 15) & ~15) * StepsPerStackByteInLoop);
         return Stack(bytes);
     }
 
-    /// <summary>Before memory on the stack.</summary>
+    /// <summary>Stops the call before a <see langword="stackalloc"/> of more than 1,024 bytes.</summary>
     public static nuint Stack(nuint bytes) =>
-        _count is not { } count || bytes <= MaxStackBytes
+        _budget is not { } budget || bytes <= MaxStackBytes
             ? bytes
-            : throw count.End(
+            : throw budget.Abort(
                 $"The call took more than {MaxStackBytes} bytes on the stack at once, so it was stopped. Use an array."
             );
 
     /// <summary>
-    /// Before an exception is thrown. Its message is then the same at every replica, which those of libraries may not
-    /// be.
+    /// Notes that woven code throws an exception. Its message is equal at all replicas, unlike those of libraries.
     /// </summary>
     public static Exception? Throw(Exception? exception)
     {
-        if (_count is { } count)
-            count.Thrown = exception;
+        if (_budget is { } budget)
+            budget.Thrown = exception;
         return exception;
     }
 
-    /// <summary>Before work that other replicas may not do in this call, such as creating a service.</summary>
+    /// <summary>
+    /// Stops charging the call, for work that not every replica does in it, such as creating a service.
+    /// </summary>
     public static object? Pause()
     {
-        if (_count is not { Outer: null } count)
+        if (_budget is not { Outer: null } budget)
             return null; // outside of a call, or paused already
-        count.Context = SynchronizationContext.Current;
-        SynchronizationContext.SetSynchronizationContext(null); // what begins here may go on after the call
-        // It has limits, but of its own.
+        budget.Context = SynchronizationContext.Current;
+        SynchronizationContext.SetSynchronizationContext(null); // tasks started here may outlive the call
+        // The paused work gets a budget of its own.
         return Use(
             new()
             {
-                Outer = count,
-                Depth = count.Depth,
-                MaxDepth = count.Depth + MaxDepthOfPaused,
+                Outer = budget,
+                Depth = budget.Depth,
+                MaxDepth = budget.Depth + MaxDepthWhilePaused,
             }
         );
     }
 
-    /// <summary>After it.</summary>
+    /// <summary>Undoes the <see cref="Pause"/> that returned this value.</summary>
     public static void Resume(object? paused)
     {
-        if (paused is not GrainCount count)
+        if (paused is not CallBudget budget)
             return;
-        SynchronizationContext.SetSynchronizationContext(count.Context);
-        Use(count);
+        SynchronizationContext.SetSynchronizationContext(budget.Context);
+        Use(budget);
     }
 
-    /// <summary>Before .NET does work that takes about as long as this many steps.</summary>
+    /// <summary>Charges for work that .NET is about to do.</summary>
     internal static void Charge(double steps)
     {
         if (steps >= 1)
-            _count?.Take((int)Math.Min(steps, MaxSteps + 1));
+            _budget?.Charge((int)Math.Min(steps, MaxSteps + 1));
     }
 
-    /// <summary>Ends the call, if there is one, because its result would differ between replicas.</summary>
+    /// <summary>Stops the current call, if any, because its result would differ between replicas.</summary>
     internal static void Refuse(string problem)
     {
-        if (_count is { Outer: null } count)
-            throw count.End(problem);
+        if (_budget is { Outer: null } budget)
+            throw budget.Abort(problem);
     }
 
-    /// <summary>When a state is read or written.</summary>
-    internal static void Convert(int jsonBytes)
+    /// <summary>Charges for reading or writing JSON.</summary>
+    internal static void ChargeJson(int jsonBytes)
     {
-        _count?.ValueSteps += Math.Min(jsonBytes / JsonBytesOfStep, MaxSteps - _count.Steps);
-        _count?.Take(jsonBytes / JsonBytesOfStep);
+        _budget?.JsonSteps += Math.Min(jsonBytes / JsonBytesPerStep, MaxSteps - _budget.Steps);
+        _budget?.Charge(jsonBytes / JsonBytesPerStep);
     }
 
-    /// <summary>Counts for a call from here on, or for none. Returns for which one it did before.</summary>
-    internal static GrainCount? Use(GrainCount? count)
+    /// <summary>Sets the budget that this thread charges, and returns the previous one.</summary>
+    internal static CallBudget? Use(CallBudget? budget)
     {
-        var before = _count;
-        _count = count;
+        var before = _budget;
+        _budget = budget;
         return before;
     }
 }
 
-/// <summary>What one call from outside may still do.</summary>
+/// <summary>The steps, memory and depth that one call from outside has used, and their limits.</summary>
 /// <param name="stepsTaken">How many steps the earlier calls of its request took.</param>
-internal sealed class GrainCount(int stepsTaken = 0)
+internal sealed class CallBudget(int stepsTaken = 0)
 {
     private readonly int _maxSteps = GrainMeter.MaxSteps - stepsTaken;
     private Dictionary<object, int>? _numbers;
 
-    /// <summary>How many steps it took.</summary>
     public int Steps { get; private set; }
 
-    /// <summary>How many of them went into JSON.</summary>
-    public int ValueSteps { get; set; }
+    /// <summary>The part of <see cref="Steps"/> that was charged for JSON.</summary>
+    public int JsonSteps { get; set; }
 
-    /// <summary>How much memory it took.</summary>
+    /// <summary>All memory that the call has allocated.</summary>
     public long Bytes { get; set; }
 
     public int Depth { get; set; }
 
     public int MaxDepth { get; init; } = GrainMeter.MaxDepth;
 
-    /// <summary>The call whose count is paused; null for a call.</summary>
-    public GrainCount? Outer { get; init; }
+    /// <summary>For paused work, the budget of its call; otherwise null.</summary>
+    public CallBudget? Outer { get; init; }
 
-    /// <summary>What continues tasks of the call, while it is paused.</summary>
+    /// <summary>The call's context, saved while it is paused.</summary>
     public SynchronizationContext? Context { get; set; }
 
-    /// <summary>How many queries are waiting for an element of another query.</summary>
+    /// <summary>How deeply LINQ enumerators are nested now.</summary>
     public int QueryDepth { get; set; }
 
     /// <summary>The last exception that a grain's code has thrown, not a library.</summary>
     public Exception? Thrown { get; set; }
 
-    /// <summary>
-    /// Why the call was stopped. The code cannot catch it for long, because it cannot take another step.
-    /// </summary>
-    public Exception? Problem { get; private set; }
+    /// <summary>Why the call was stopped. Catching it does not help, because every later step throws.</summary>
+    public Exception? Failure { get; private set; }
 
     /// <summary>Numbers the objects that the call hashes by reference.</summary>
     public int NumberOf(object value)
@@ -221,21 +218,25 @@ internal sealed class GrainCount(int stepsTaken = 0)
         return _numbers[value];
     }
 
-    public void Take(int steps)
+    public void Charge(int steps)
     {
         Steps += steps;
-        if (Steps <= _maxSteps && Problem is null)
+        if (Steps <= _maxSteps && Failure is null)
             return;
         Steps = Math.Min(Steps, _maxSteps);
-        // The call is not to blame, and may succeed in another request.
+        // Earlier calls of the request have used steps, so this one may succeed in a request of its own.
         if (_maxSteps < GrainMeter.MaxSteps)
-            Problem ??= new ResultTooLargeException();
-        throw End($"The call took more than {_maxSteps} steps, so it was stopped.");
+            Failure ??= new ResultTooLargeException();
+        throw Abort($"The call took more than {_maxSteps} steps, so it was stopped.");
     }
 
-    public Exception End(string problem) => Problem ??= new OperationRejectedException(problem);
+    public Exception Abort(string problem) => Failure ??= new OperationRejectedException(problem);
 
-    /// <summary>Ends the call for a reason other than a limit. A shortage of this machine replaces any other reason.</summary>
-    public Exception End(Exception problem) =>
-        Problem = Problem is null || ReplicatedState.IsOfThisMachine(problem) ? problem : Problem;
+    /// <summary>Stops the call. The first reason stays, unless this one is a fault of the machine.</summary>
+    public Exception Abort(Exception problem)
+    {
+        if (Failure is null || ReplicatedState.IsOfThisMachine(problem))
+            Failure = problem;
+        return Failure;
+    }
 }

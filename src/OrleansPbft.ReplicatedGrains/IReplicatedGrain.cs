@@ -6,8 +6,8 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </summary>
 /// <remarks>
 /// The interface also extends one of Orleans' key interfaces, such as <see cref="IGrainWithStringKey"/>. Methods return
-/// <see cref="Task"/>, <see cref="ValueTask"/>, or one of them with a result. A method with <c>[ReadOnly]</c> must change
-/// nothing, and is ordered only if it asks for the time or for random values. A <see cref="CancellationToken"/> comes
-/// last: it ends the wait, not the call.
+/// <see cref="Task"/>, <see cref="ValueTask"/>, or one of them with a result. A method with <c>[ReadOnly]</c> must
+/// change nothing, and is ordered only if it asks for the time or for random values. A <see cref="CancellationToken"/>
+/// comes last: it ends the wait, not the call.
 /// </remarks>
 public interface IReplicatedGrain : IGrain;

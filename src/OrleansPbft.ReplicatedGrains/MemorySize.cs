@@ -6,8 +6,8 @@ using System.Runtime.CompilerServices;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Estimates how many bytes a type takes, generously and for a 64-bit process (ADR 0030). It reads only declarations, and
-/// no private field of .NET, so all machines get the same numbers.
+/// Estimates how many bytes a type takes, generously and for a 64-bit process (ADR 0030). It reads only declarations,
+/// and no private field of .NET, so all machines get the same numbers.
 /// </summary>
 internal static class MemorySize
 {
@@ -50,17 +50,18 @@ internal static class MemorySize
         };
 
     private static long MeasureObject(Type type) =>
-        type == typeof(object) ? Header
-        : type == typeof(string) || type.IsArray ? 2 * Header
-        : type == typeof(Random) ? 5 * PlatformObject
-        : type.IsValueType && !Is(type, typeof(ImmutableArray<>)) ? Header + Align(OfValue(type))
-        : type.BaseType is null || TypeNames.IsOfPlatform(type)
-            ? PlatformObject + (FirstCapacity * OfTypeArguments(type))
-        : OfObject(type.BaseType) + OfFields(type);
+        type switch
+        {
+            _ when type == typeof(object) => Header,
+            _ when type == typeof(string) || type.IsArray => 2 * Header,
+            _ when type == typeof(Random) => 5 * PlatformObject,
+            { IsValueType: true } when !Is(type, typeof(ImmutableArray<>)) => Header + Align(OfValue(type)),
+            { BaseType: { } parent } when !TypeNames.IsOfPlatform(type) => OfObject(parent) + OfFields(type),
+            _ => PlatformObject + (FirstCapacity * OfTypeArguments(type)),
+        };
 
     private static long OfFields(Type type) =>
-        type.GetFields(BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly)
-            .Sum(static field => Align(OfValue(field.FieldType)));
+        type.GetFields(Member.Own).Sum(static field => Align(OfValue(field.FieldType)));
 
     private static long OfTypeArguments(Type type) => type.GenericTypeArguments.Sum(static one => Align(OfValue(one)));
 

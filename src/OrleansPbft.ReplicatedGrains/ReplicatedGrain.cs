@@ -5,7 +5,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>The base of the class behind a replicated grain's interface, in place of Orleans' <see cref="Grain"/>.</summary>
+/// <summary>The base class of a replicated grain, in place of Orleans' <see cref="Grain"/>.</summary>
 /// <remarks>
 /// <para>One call from outside is one transaction. A call that throws has changed nothing, also in the grains that it
 /// called. The grain's fields are stored after each call, except injected services and those marked
@@ -13,7 +13,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <para>Every replica runs the code by itself, so it must compute the same everywhere, and wait for nothing but other
 /// replicated grains. The build checks this (docs/guides/determinism.md).</para>
 /// </remarks>
-[StatelessWorker] // for the object that forwards Orleans' calls to the replicas, as is the next
+[StatelessWorker] // both are for the Orleans activation that only forwards calls to the replicas
 [Reentrant]
 public abstract class ReplicatedGrain : IGrainBase
 {
@@ -29,8 +29,8 @@ public abstract class ReplicatedGrain : IGrainBase
         );
 
     /// <summary>
-    /// The grain's key as text: a string, a decimal number or a Guid with hyphens, and after a plus sign the extension of
-    /// a compound key.
+    /// The grain's key as text: a string, a decimal number or a Guid with hyphens, and after a plus sign the extension
+    /// of a compound key.
     /// </summary>
     protected string Key => Activation.Path.Key;
 
@@ -44,8 +44,8 @@ public abstract class ReplicatedGrain : IGrainBase
     protected Random Random => Transaction.Random;
 
     /// <summary>
-    /// The client that signed the call. Grains that call each other see the one outside. HTTP and Orleans callers act as
-    /// their silo.
+    /// The client that signed the call. Grains that call each other see the one outside. HTTP and Orleans callers act
+    /// as their silo.
     /// </summary>
     /// <exception cref="OperationRejectedException">The transaction is a reminder, which nobody signs.</exception>
     protected ClientId Caller =>
@@ -57,7 +57,7 @@ public abstract class ReplicatedGrain : IGrainBase
     /// <summary>The replicated grain that makes this call; null if it comes from a client or is a reminder.</summary>
     protected IReplicatedGrain? CallingGrain => Transaction.CallingGrain;
 
-    /// <summary>Other replicated grains. To call one is part of the same transaction, unless its method is <c>[OneWay]</c>.</summary>
+    /// <summary>Gets other replicated grains. Calls join this transaction, unless they are <c>[OneWay]</c>.</summary>
     protected IGrainFactory GrainFactory => Transaction;
 
     /// <summary>True if earlier calls have stored anything for this grain.</summary>
@@ -74,12 +74,14 @@ public abstract class ReplicatedGrain : IGrainBase
     [SuppressMessage("Naming", "CA1725", Justification = "Named as in Orleans' Grain, whose overrides are ported.")]
     public virtual Task OnActivateAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    /// <summary>Has <see cref="IRemindable.ReceiveReminder(string, TickStatus)"/> called at an agreed time, as a transaction of its own.</summary>
+    /// <summary>Schedules a call of the grain's <see cref="IRemindable"/>, as a transaction of its own.</summary>
     /// <param name="reminderName">1 to 200 characters. It replaces a reminder of the same name.</param>
     /// <param name="dueTime">How long from now, up to ten years.</param>
-    /// <param name="period">How often after that, from a second to ten years; <see cref="Timeout.InfiniteTimeSpan"/> for once.</param>
-    /// <remarks>A reminder that throws changes nothing, and comes again after 1, 2, 4 and more seconds, up to an hour.</remarks>
-    /// <exception cref="OperationRejectedException">An argument is out of range, or the grain is no <see cref="IRemindable"/>.</exception>
+    /// <param name="period">From a second to ten years; <see cref="Timeout.InfiniteTimeSpan"/> for once.</param>
+    /// <remarks>A reminder that throws is rolled back, and retried with a backoff from 1 s to 1 h.</remarks>
+    /// <exception cref="OperationRejectedException">
+    /// An argument is out of range, or the grain is not remindable.
+    /// </exception>
     public Task<IGrainReminder> RegisterOrUpdateReminder(string reminderName, TimeSpan dueTime, TimeSpan period)
     {
         ArgumentNullException.ThrowIfNull(reminderName);
@@ -106,7 +108,7 @@ public abstract class ReplicatedGrain : IGrainBase
     public Task<IGrainReminder?> GetReminder(string reminderName)
     {
         ArgumentNullException.ThrowIfNull(reminderName);
-        GrainMeter.Charge(GrainTransaction.StepsOfEntry + Key.Length + reminderName.Length);
+        GrainMeter.Charge(GrainTransaction.StepsPerEntry + Key.Length + reminderName.Length);
         return Task.FromResult<IGrainReminder?>(
             new Reminders(Transaction.State).Has(Activation.Path, reminderName)
                 ? new ReminderHandle(reminderName)
@@ -126,12 +128,12 @@ public abstract class ReplicatedGrain : IGrainBase
     /// Has the next call run <see cref="OnActivateAsync"/> again. It saves no memory, because no grain stays in memory
     /// between calls. The grain's states, collections and reminders stay.
     /// </summary>
-    /// <exception cref="OperationRejectedException">The class has stored fields, which would be lost. The build refuses that too.</exception>
+    /// <exception cref="OperationRejectedException">The class has stored fields, which would be lost.</exception>
     protected void DeactivateOnIdle() => Activation.Deactivate();
 
     /// <summary>
-    /// Deletes the grain's fields, states, collections and reminders when this call ends. Its events stay. Each entry of
-    /// a collection takes 50 steps, so empty a very large one in several calls first.
+    /// Deletes the grain's fields, states, collections and reminders when this call ends. Its events stay. Each entry
+    /// of a collection takes 50 steps, so empty a very large one in several calls first.
     /// </summary>
     protected void DeleteGrain() => Activation.Delete();
 
@@ -140,7 +142,7 @@ public abstract class ReplicatedGrain : IGrainBase
 
     /// <summary>Publishes an event. Subscribers get it if the transaction commits, and only then.</summary>
     /// <param name="event">Up to 16 KiB as JSON. Its class's name or <c>[Alias]</c> names the event.</param>
-    /// <exception cref="OperationRejectedException">It is too large or cannot be kept, or the method is read-only.</exception>
+    /// <exception cref="OperationRejectedException">It is too large or cannot be kept, or this is a read.</exception>
     protected void Publish(object @event)
     {
         ArgumentNullException.ThrowIfNull(@event);
@@ -163,7 +165,7 @@ public abstract class ReplicatedGrain : IGrainBase
     private sealed record ReminderHandle(string ReminderName) : IGrainReminder;
 }
 
-/// <summary>The base of a replicated grain with one state, in place of Orleans' <see cref="Grain{TGrainState}"/>.</summary>
+/// <summary>A replicated grain with one state, in place of Orleans' <see cref="Grain{TGrainState}"/>.</summary>
 /// <typeparam name="TState">Its new instance is the state of a grain that was never changed.</typeparam>
 public abstract class ReplicatedGrain<TState> : ReplicatedGrain
     where TState : class, new()

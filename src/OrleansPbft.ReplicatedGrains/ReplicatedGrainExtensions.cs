@@ -13,10 +13,10 @@ public static class ReplicatedGrainExtensions
     /// <param name="client">The client that signs the calls. The grain sees it as the caller.</param>
     /// <param name="key">The grain's key.</param>
     /// <param name="callId">
-    /// A name for one call that changes something, of 1 to 200 characters. Every call through the returned grain has
-    /// it, so get a grain for each call. Repeat the call if you do not know whether it was executed: within a day, it
-    /// returns the first result instead of being executed twice. Another call with that name is refused. A call that
-    /// failed has changed nothing, and is executed again.
+    /// An idempotency key for one call that changes something, of 1 to 200 characters. Every call through the returned
+    /// grain has it, so get a grain for each call. Repeat the call if you do not know whether it was executed: within a
+    /// day, it returns the first result instead of being executed twice. Another call with that id is refused. A call
+    /// that failed has changed nothing, and is executed again.
     /// </param>
     /// <exception cref="NotSupportedException">
     /// There is an id, and the client is from <c>GetPbftClient</c>, whose key does not last.
@@ -53,9 +53,9 @@ public static class ReplicatedGrainExtensions
     /// </summary>
     /// <param name="grain">A grain from Orleans, from a client or from a tester. It does not change.</param>
     /// <param name="callId">
-    /// As for <see cref="GetGrain{TGrain}(IPbftClient, string, string)"/>. For a grain from Orleans it belongs to the silo's key, so it is refused in an
-    /// Orleans cluster with replicas on several silos. It is also refused in calls between replicated grains, and in
-    /// read-only calls.
+    /// As for <see cref="GetGrain{TGrain}(IPbftClient, string, string)"/>. For a grain from Orleans it belongs to the
+    /// silo's key, so it is refused in an Orleans cluster with replicas on several silos. It is also refused in calls
+    /// between replicated grains, and in read-only calls.
     /// </param>
     /// <typeparam name="TGrain">The grain's interface.</typeparam>
     public static TGrain WithCallId<TGrain>(this TGrain grain, string callId)

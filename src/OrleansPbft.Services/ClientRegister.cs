@@ -6,7 +6,6 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-/// <summary>A command to the list of clients.</summary>
 [JsonDerivedType(typeof(AllowClient), "allow")]
 [JsonDerivedType(typeof(RemoveClient), "remove")]
 [JsonDerivedType(typeof(ListClients), "list")]
@@ -15,24 +14,18 @@ internal abstract record ClientCommand
     public byte[] Encode() => ServiceJson.Encode(this);
 }
 
-/// <summary>Allows a client to use the cluster.</summary>
-/// <param name="Client">The client's id, in 32 hexadecimal digits.</param>
-/// <param name="Name">Its name for people.</param>
+/// <summary>Allows a client, named by its id of 32 hexadecimal digits, to use the cluster.</summary>
 internal sealed record AllowClient(string Client, string Name) : ClientCommand;
 
-/// <summary>Takes a client off the list. The answer is the client, or nobody if it was not there.</summary>
-/// <param name="Client">The client's id.</param>
+/// <summary>Removes a client. The result lists it, or is empty if it was not on the list.</summary>
 internal sealed record RemoveClient(string Client) : ClientCommand;
 
-/// <summary>Lists clients in the order of their ids. This is a query.</summary>
-/// <param name="After">The id after which to begin; empty for all.</param>
+/// <summary>A query for the next page of clients, by id. An empty id asks for the first page.</summary>
 internal sealed record ListClients(string After) : ClientCommand;
 
 /// <summary>A client on the list.</summary>
-/// <param name="Client">Its id, in 32 hexadecimal digits.</param>
-/// <param name="Name">Its name for people.</param>
 /// <param name="MayChange">
-/// True if it may change the list, and always stays on it. These are the clients in the cluster file.
+/// True for a client of the cluster file. It may change the list, and cannot be removed.
 /// </param>
 /// <param name="By">
 /// The id of the client that allowed it, and that alone can remove it. Empty for the clients in the cluster file.
@@ -45,39 +38,30 @@ internal sealed record ListedEntry(string Client, string Name, bool MayChange = 
 /// </summary>
 internal sealed class ClientRegister : IStateMachine, IClientList
 {
-    /// <summary>The most clients on the list.</summary>
     public const int MaxClients = 65_536;
 
-    private const int MaxListed = 300; // in one answer
+    private const int PageSize = 300;
 
     private readonly OrderedStore _store = new();
 
-    // How many clients each of those in the cluster file has allowed.
-    private readonly Dictionary<string, int> _places = new(StringComparer.Ordinal);
+    // For each client of the cluster file, how many others it has allowed.
+    private readonly Dictionary<string, int> _allowedCounts = new(StringComparer.Ordinal);
 
-    // What the store has, for other threads: each client, and who allowed it.
+    // A copy of the store for other threads: each client, and who allowed it.
     private volatile ConcurrentDictionary<ClientId, ClientId> _allowed = [];
 
     /// <summary>Starts with the clients in the cluster file, which must be the same at all replicas.</summary>
-    public ClientRegister(IEnumerable<(ClientId Client, string Name)> first)
-    {
-        ArgumentNullException.ThrowIfNull(first);
-        SetPermanent(first);
-    }
+    public ClientRegister(IEnumerable<(ClientId Client, string Name)> permanent) => SetPermanent(permanent);
 
-    /// <inheritdoc/>
     public string Name => $"{IClientList.ServiceName}/1";
 
-    /// <inheritdoc/>
     public StateTree State => _store.State;
 
     /// <summary>The list is bounded, and the members must be able to change while the state is full.</summary>
     bool IStateMachine.ChecksQuota => true;
 
-    /// <inheritdoc/>
-    public int PermanentClients => _places.Count;
+    public int PermanentClients => _allowedCounts.Count;
 
-    /// <inheritdoc/>
     public void SetPermanent(IEnumerable<(ClientId Client, string Name)> clients)
     {
         ListedEntry[] permanent =
@@ -85,26 +69,18 @@ internal sealed class ClientRegister : IStateMachine, IClientList
             .. clients.Select(static one => new ListedEntry($"{one.Client}", one.Name, MayChange: true)),
         ];
         var staying = permanent.Select(static one => one.Client).ToHashSet(StringComparer.Ordinal);
-        foreach (
-            var one in _store
-                .From([])
-                .Select(Read)
-                .Where(one => !staying.Contains(one.MayChange ? one.Client : one.By))
-                .ToArray()
-        )
+        var leaving = _store.From([]).Select(Read).Where(one => !staying.Contains(one.MayChange ? one.Client : one.By));
+        foreach (var one in leaving.ToArray())
             _store.Delete(Encoding.UTF8.GetBytes(one.Client));
         foreach (var one in permanent.Where(one => Find(one.Client) != one))
             Put(one);
-        ReadAllowed();
+        RebuildIndexes();
     }
 
-    /// <inheritdoc/>
     public ClientId AllowedBy(ClientId client) => _allowed.GetValueOrDefault(client);
 
-    /// <inheritdoc/>
     public bool Allows(ClientId client) => _allowed.ContainsKey(client);
 
-    /// <inheritdoc/>
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
         var command = ServiceJson.DecodeOperation<ClientCommand>(operation);
@@ -123,7 +99,6 @@ internal sealed class ClientRegister : IStateMachine, IClientList
             Remove(former.Client, by, result);
     }
 
-    /// <inheritdoc/>
     public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result)
     {
         if (ServiceJson.DecodeOperation<ClientCommand>(operation) is not ListClients { After: var after })
@@ -132,16 +107,15 @@ internal sealed class ClientRegister : IStateMachine, IClientList
             .From(Encoding.UTF8.GetBytes(after))
             .Select(Read)
             .Where(entry => entry.Client != after)
-            .Take(MaxListed);
+            .Take(PageSize);
         WriteResult([.. entries], result);
     }
 
-    /// <inheritdoc/>
     public bool Restore(StateTree state)
     {
         if (!_store.Restore(state))
             return false;
-        ReadAllowed();
+        RebuildIndexes();
         return true;
     }
 
@@ -153,14 +127,14 @@ internal sealed class ClientRegister : IStateMachine, IClientList
         if (!IClientList.IsName(client.Name))
             throw new OperationRejectedException($"A client's name has {IClientList.NameRule}.");
         var isNew = FindOwn(client.Client, client.By) is null;
-        var places = MaxClients / _places.Count;
-        if (isNew && _places[client.By] >= places)
-            throw new OperationRejectedException($"You have allowed {places} clients, which is the most.");
+        var limit = MaxClients / _allowedCounts.Count;
+        if (isNew && _allowedCounts[client.By] >= limit)
+            throw new OperationRejectedException($"You have allowed {limit} clients, which is the limit.");
         WriteResult([client], result);
         Put(client);
         if (!isNew)
             return;
-        _places[client.By]++;
+        _allowedCounts[client.By]++;
         _allowed[id] = Parse(client.By);
     }
 
@@ -171,7 +145,7 @@ internal sealed class ClientRegister : IStateMachine, IClientList
         if (known is null)
             return;
         _store.Delete(Encoding.UTF8.GetBytes(client));
-        _places[by]--;
+        _allowedCounts[by]--;
         _allowed.TryRemove(Parse(client), out _);
     }
 
@@ -182,8 +156,8 @@ internal sealed class ClientRegister : IStateMachine, IClientList
     private ListedEntry? FindOwn(string client, string by) =>
         Find(client) switch
         {
-            { MayChange: true } first => throw new OperationRejectedException(
-                $"{first.Name} is in the cluster file, and stays on the list."
+            { MayChange: true } permanent => throw new OperationRejectedException(
+                $"{permanent.Name} is in the cluster file, and stays on the list."
             ),
             { } other when other.By != by => throw new OperationRejectedException(
                 $"{other.Name} was allowed by {Find(other.By)?.Name}, and only that client can change this."
@@ -199,20 +173,20 @@ internal sealed class ClientRegister : IStateMachine, IClientList
     private static ListedEntry Read(PageEntry entry) => ServiceJson.Decode<ListedEntry>(entry.Value.Span);
 
     private static void WriteResult(ListedEntry[] entries, IBufferWriter<byte> result) =>
-        result.Write(ServiceJson.Encode(entries));
+        ServiceJson.Encode(entries, result);
 
     private static ClientId Parse(string client) =>
         TryParse(client, out var id) ? id : throw new FormatException($"{client} is not the id of a client.");
 
     private static bool TryParse(string client, out ClientId id) =>
-        ClientId.TryParse(client, out id) && $"{id}" == client; // one spelling, because it is a key
+        ClientId.TryParse(client, out id) && $"{id}" == client; // only the canonical form, because it is a key
 
-    private void ReadAllowed()
+    private void RebuildIndexes()
     {
         var all = _store.From([]).Select(Read).ToArray();
-        _places.Clear();
-        foreach (var first in all.Where(static one => one.MayChange))
-            _places[first.Client] = all.Count(one => one.By == first.Client);
+        _allowedCounts.Clear();
+        foreach (var permanent in all.Where(static one => one.MayChange))
+            _allowedCounts[permanent.Client] = all.Count(one => one.By == permanent.Client);
         _allowed = new(
             all.Select(static one => KeyValuePair.Create(Parse(one.Client), one.MayChange ? default : Parse(one.By)))
         );

@@ -19,7 +19,6 @@ internal sealed class ExecutionScope : IDisposable
     /// <summary>The scope that the caller runs in; null outside of any operation.</summary>
     public static ExecutionScope? Current => Ambient.Value;
 
-    /// <summary>Begins a scope, which lasts until it is disposed.</summary>
     public static ExecutionScope Enter() => new();
 
     /// <summary>
@@ -57,7 +56,7 @@ internal sealed class ExecutionScope : IDisposable
             $"Replicated code called {call}. The call was not sent, because every replica would send it, outside of the transaction. "
                 + "A replicated grain calls other replicated grains through its GrainFactory property."
         );
-        // When another thread gets here differs between replicas.
+        // The timing of other threads differs between replicas, so their refusals must not change the result.
         if (Environment.CurrentManagedThreadId == _thread)
             _refusal ??= refusal;
         return refusal;
@@ -70,7 +69,7 @@ internal sealed class ExecutionScope : IDisposable
             throw refusal;
     }
 
-    /// <summary>Returns the first refusal since the last time; null if there was none.</summary>
+    /// <summary>Returns and clears the first refusal; null if there was none.</summary>
     public OperationRejectedException? TakeRefusal() => Interlocked.Exchange(ref _refusal, null);
 
     public void Dispose() => Ambient.Value = _outer;

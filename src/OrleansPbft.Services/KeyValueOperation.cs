@@ -17,6 +17,8 @@ public static class KeyValueOperation
     internal const byte IncrementCode = 4;
     internal const byte RangeCode = 5;
 
+    private const int ConditionBytes = sizeof(byte) + sizeof(long);
+
     /// <summary>Reads one entry. The outcome is Found or NotFound.</summary>
     /// <exception cref="ArgumentException">The key is longer than 65,535 bytes in UTF-8.</exception>
     public static byte[] Get(string key) => Start(GetCode, key, 0, out _);
@@ -63,7 +65,7 @@ public static class KeyValueOperation
     {
         var afterBytes = Encoding.UTF8.GetBytes(after ?? "");
         if (afterBytes.Length > ushort.MaxValue)
-            throw new ArgumentException("The key is too long to encode.", nameof(after));
+            throw new ArgumentException($"The key has {afterBytes.Length} bytes; the limit is 65535.", nameof(after));
         var operation = Start(
             RangeCode,
             prefix,
@@ -77,18 +79,17 @@ public static class KeyValueOperation
         return operation;
     }
 
-    /// <summary>Says what an operation asks for, such as <c>put "greeting" = "hello"</c>. Null if it is malformed.</summary>
-    /// <param name="operation">The operation.</param>
-    /// <param name="show">Writes a key or value so that it cannot be mistaken for the words around it.</param>
+    /// <summary>Describes an operation, such as <c>put "greeting" = "hello"</c>; null if it is malformed.</summary>
+    /// <param name="show">Quotes a key or a value.</param>
     internal static string? Describe(ReadOnlySpan<byte> operation, Func<ReadOnlySpan<byte>, string> show)
     {
         var reader = new OperationReader(operation);
-        if (!reader.TryReadByte(out var code) || !reader.TryReadShort(out var key))
+        if (!reader.TryReadByte(out var code) || !reader.TryReadBytes16(out var key))
             return null;
         var text = code switch
         {
             GetCode => $"get {show(key)}",
-            PutCode when DescribeCondition(ref reader) is { } condition && reader.TryReadLong(out var value) =>
+            PutCode when DescribeCondition(ref reader) is { } condition && reader.TryReadBytes32(out var value) =>
                 $"put {show(key)} = {show(value)}{condition}",
             DeleteCode when DescribeCondition(ref reader) is { } condition => $"delete {show(key)}{condition}",
             IncrementCode when reader.TryReadInt64(out var by) => FormattableString.Invariant(
@@ -96,7 +97,7 @@ public static class KeyValueOperation
             ),
             RangeCode
                 when reader.TryReadByte(out var hasAfter)
-                    && reader.TryReadShort(out var after)
+                    && reader.TryReadBytes16(out var after)
                     && reader.TryReadUInt32(out var limit) =>
                 $"list up to {limit} keys with the prefix {show(key)}{(hasAfter == 0 ? "" : $" after {show(after)}")}",
             _ => null,
@@ -109,15 +110,13 @@ public static class KeyValueOperation
             : FormattableString.Invariant($" if its version is {version}");
     }
 
-    private const int ConditionBytes = sizeof(byte) + sizeof(long);
-
-    private static byte[] Start(byte code, string key, int more, out Span<byte> rest)
+    private static byte[] Start(byte code, string key, int fieldBytes, out Span<byte> rest)
     {
         ArgumentNullException.ThrowIfNull(key);
         var length = Encoding.UTF8.GetByteCount(key);
         if (length > ushort.MaxValue)
-            throw new ArgumentException("The key is too long to encode.", nameof(key));
-        var operation = new byte[sizeof(byte) + sizeof(ushort) + length + more];
+            throw new ArgumentException($"The key has {length} bytes; the limit is 65535.", nameof(key));
+        var operation = new byte[sizeof(byte) + sizeof(ushort) + length + fieldBytes];
         operation[0] = code;
         BinaryPrimitives.WriteUInt16LittleEndian(operation.AsSpan(1), (ushort)length);
         Encoding.UTF8.GetBytes(key, operation.AsSpan(3));

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Buffers.Binary;
 using System.Collections.Immutable;
 using System.Text;
@@ -51,35 +52,24 @@ public sealed record KeyValueItem(string Key, ReadOnlyMemory<byte> Value, long V
 /// <summary>A decoded result of a <see cref="KeyValueStore"/>.</summary>
 public sealed class KeyValueResult
 {
-    private KeyValueResult(
-        KeyValueOutcome outcome,
-        long version,
-        ReadOnlyMemory<byte> value,
-        ImmutableArray<KeyValueItem> items,
-        string? next
-    )
-    {
-        Outcome = outcome;
-        Version = version;
-        Value = value;
-        Items = items;
-        Next = next;
-    }
+    internal const int ItemHeaderBytes = sizeof(ushort) + sizeof(long) + sizeof(uint);
+
+    private KeyValueResult(KeyValueOutcome outcome) => Outcome = outcome;
 
     /// <summary>What happened.</summary>
     public KeyValueOutcome Outcome { get; }
 
     /// <summary>The entry's version. <see cref="KeyValueOutcome"/> says which one.</summary>
-    public long Version { get; }
+    public long Version { get; private init; }
 
     /// <summary>The value read, or the number after an increment.</summary>
-    public ReadOnlyMemory<byte> Value { get; }
+    public ReadOnlyMemory<byte> Value { get; private init; }
 
     /// <summary>The entries of a range.</summary>
-    public ImmutableArray<KeyValueItem> Items { get; }
+    public ImmutableArray<KeyValueItem> Items { get; private init; } = [];
 
     /// <summary>If a range is not complete, the key to continue after; else null.</summary>
-    public string? Next { get; }
+    public string? Next { get; private init; }
 
     /// <summary>
     /// The value that was read or counted, the entries of a range on a line each, or else the outcome.
@@ -94,7 +84,7 @@ public sealed class KeyValueResult
         };
 
     private static string Show(ReadOnlyMemory<byte> value) =>
-        new OperationResult(OperationStatus.Done, value).ToString();
+        new OperationResult(Core.OperationStatus.Done, value).ToString();
 
     /// <summary>Reads only the outcome of an encoded result. None if the bytes are not valid.</summary>
     internal static KeyValueOutcome OutcomeOf(ReadOnlySpan<byte> encoding) =>
@@ -105,7 +95,7 @@ public sealed class KeyValueResult
     /// <summary>Reads a result. False if the bytes are not valid.</summary>
     internal static bool TryRead(ReadOnlyMemory<byte> encoding, out KeyValueResult result)
     {
-        result = new(KeyValueOutcome.None, 0, default, [], null);
+        result = new(KeyValueOutcome.None);
         var reader = new OperationReader(encoding.Span);
         if (!reader.TryReadByte(out var code))
             return false;
@@ -114,9 +104,9 @@ public sealed class KeyValueResult
             return TryReadRange(encoding, ref reader, ref result);
         if (outcome is < KeyValueOutcome.Found or > KeyValueOutcome.Overflow)
             return false;
-        if (!reader.TryReadInt64(out var version) || !reader.TryReadLong(out var value) || !reader.IsAtEnd)
+        if (!reader.TryReadInt64(out var version) || !reader.TryReadBytes32(out var value) || !reader.IsAtEnd)
             return false;
-        result = new(outcome, version, LastRead(encoding, reader, value.Length), [], null);
+        result = new(outcome) { Version = version, Value = LastRead(encoding, reader, value.Length) };
         return true;
     }
 
@@ -126,16 +116,16 @@ public sealed class KeyValueResult
         ref KeyValueResult result
     )
     {
-        var most = Math.Min(KeyValueStore.MaxRangeItems, encoding.Length / ItemHeaderBytes);
-        if (!reader.TryReadUInt32(out var count) || count > most)
+        var maxCount = Math.Min(KeyValueStore.MaxRangeItems, encoding.Length / ItemHeaderBytes);
+        if (!reader.TryReadUInt32(out var count) || count > maxCount)
             return false;
         var items = ImmutableArray.CreateBuilder<KeyValueItem>((int)count);
         for (var i = 0; i < count; i++)
         {
             if (
-                !reader.TryReadShort(out var key)
+                !reader.TryReadBytes16(out var key)
                 || !reader.TryReadInt64(out var version)
-                || !reader.TryReadLong(out var value)
+                || !reader.TryReadBytes32(out var value)
             )
                 return false;
             items.Add(new(Encoding.UTF8.GetString(key), LastRead(encoding, reader, value.Length), version));
@@ -144,7 +134,7 @@ public sealed class KeyValueResult
         if (!reader.TryReadByte(out var more) || more > 1 || !reader.IsAtEnd || (more == 1 && count == 0))
             return false;
         var read = items.MoveToImmutable();
-        result = new(KeyValueOutcome.Range, 0, default, read, more == 1 ? read[^1].Key : null);
+        result = new(KeyValueOutcome.Range) { Items = read, Next = more == 1 ? read[^1].Key : null };
         return true;
     }
 
@@ -155,7 +145,7 @@ public sealed class KeyValueResult
     ) => encoding.Slice(reader.Position - length, length);
 
     internal static void Write(
-        System.Buffers.IBufferWriter<byte> writer,
+        IBufferWriter<byte> writer,
         KeyValueOutcome outcome,
         long version,
         ReadOnlySpan<byte> value = default
@@ -170,7 +160,7 @@ public sealed class KeyValueResult
         writer.Advance(bytes);
     }
 
-    internal static void WriteRange(System.Buffers.IBufferWriter<byte> writer, List<PageEntry> entries, bool more)
+    internal static void WriteRange(IBufferWriter<byte> writer, List<PageEntry> entries, bool more)
     {
         var head = writer.GetSpan(sizeof(byte) + sizeof(uint));
         head[0] = (byte)KeyValueOutcome.Range;
@@ -192,6 +182,4 @@ public sealed class KeyValueResult
         writer.GetSpan(1)[0] = more ? (byte)1 : (byte)0;
         writer.Advance(1);
     }
-
-    internal const int ItemHeaderBytes = sizeof(ushort) + sizeof(long) + sizeof(uint);
 }

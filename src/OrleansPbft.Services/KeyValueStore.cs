@@ -41,7 +41,6 @@ public sealed class KeyValueStore : IStateMachine, ICountedService, IHistorySour
     /// <inheritdoc/>
     public StateTree State => _store.State;
 
-    /// <summary>How many entries there are.</summary>
     internal long Count => _store.Count;
 
     int ICountedService.Steps => (int)Math.Min(int.MaxValue, _store.BytesVisited / Work.LeafBytesPerUnit);
@@ -89,9 +88,7 @@ public sealed class KeyValueStore : IStateMachine, ICountedService, IHistorySour
         if (!reader.TryReadByte(out var code))
             throw new OperationRejectedException("The operation is empty.");
         if (!mayWrite && code is not (KeyValueOperation.GetCode or KeyValueOperation.RangeCode))
-        {
             throw new OperationRejectedException("The operation is not read-only.");
-        }
 
         switch (code)
         {
@@ -129,11 +126,11 @@ public sealed class KeyValueStore : IStateMachine, ICountedService, IHistorySour
     {
         var key = ReadKey(ref reader);
         var condition = ReadCondition(ref reader);
-        if (!reader.TryReadLong(out var value))
+        if (!reader.TryReadBytes32(out var value))
             throw Malformed();
         RequireEnd(ref reader);
         if (value.Length > MaxValueBytes)
-            throw new OperationRejectedException($"The value has {value.Length} bytes; {MaxValueBytes} is the most.");
+            throw new OperationRejectedException($"The value has {value.Length} bytes; the limit is {MaxValueBytes}.");
 
         var version = _store.Find(key)?.Version ?? 0;
         if (condition is { } expected && expected != version)
@@ -188,10 +185,10 @@ public sealed class KeyValueStore : IStateMachine, ICountedService, IHistorySour
     private void Range(ref OperationReader reader, IBufferWriter<byte> result)
     {
         if (
-            !reader.TryReadShort(out var prefix)
+            !reader.TryReadBytes16(out var prefix)
             || !reader.TryReadByte(out var hasAfter)
             || hasAfter > 1
-            || !reader.TryReadShort(out var after)
+            || !reader.TryReadBytes16(out var after)
             || (hasAfter == 0 && !after.IsEmpty)
             || !reader.TryReadUInt32(out var limit)
         )
@@ -202,7 +199,7 @@ public sealed class KeyValueStore : IStateMachine, ICountedService, IHistorySour
 
         _range.Clear();
         var bytes = 0;
-        var more = false;
+        var hasMore = false;
         var start = hasAfter == 1 && after.SequenceCompareTo(prefix) > 0 ? after : prefix;
         foreach (var entry in _store.From(start))
         {
@@ -211,24 +208,24 @@ public sealed class KeyValueStore : IStateMachine, ICountedService, IHistorySour
             if (hasAfter == 1 && entry.Key.Span.SequenceCompareTo(after) <= 0)
                 continue;
             bytes += KeyValueResult.ItemHeaderBytes + entry.Key.Length + entry.Value.Length;
-            more = _range.Count == limit || (bytes > MaxRangeBytes && _range.Count > 0);
-            if (more)
+            hasMore = _range.Count == limit || (bytes > MaxRangeBytes && _range.Count > 0);
+            if (hasMore)
                 break;
             _range.Add(entry);
         }
 
-        KeyValueResult.WriteRange(result, _range, more);
+        KeyValueResult.WriteRange(result, _range, hasMore);
         _range.Clear();
     }
 
     private static ReadOnlySpan<byte> ReadKey(ref OperationReader reader)
     {
-        if (!reader.TryReadShort(out var key))
+        if (!reader.TryReadBytes16(out var key))
             throw Malformed();
         if (key.IsEmpty)
             throw new OperationRejectedException("The key is empty.");
         if (key.Length > MaxKeyBytes)
-            throw new OperationRejectedException($"The key has {key.Length} bytes; {MaxKeyBytes} is the most.");
+            throw new OperationRejectedException($"The key has {key.Length} bytes; the limit is {MaxKeyBytes}.");
         if (!Utf8.IsValid(key))
             throw new OperationRejectedException("The key is not UTF-8.");
         var control = key.IndexOfAny(ControlCharacters);

@@ -33,7 +33,7 @@ internal ref struct OperationReader(ReadOnlySpan<byte> bytes)
     }
 
     /// <summary>Reads a length of 16 bits and as many bytes.</summary>
-    public bool TryReadShort(out ReadOnlySpan<byte> value)
+    public bool TryReadBytes16(out ReadOnlySpan<byte> value)
     {
         value = default;
         return TryTake(sizeof(ushort), out var length)
@@ -41,7 +41,7 @@ internal ref struct OperationReader(ReadOnlySpan<byte> bytes)
     }
 
     /// <summary>Reads a length of 32 bits and as many bytes.</summary>
-    public bool TryReadLong(out ReadOnlySpan<byte> value)
+    public bool TryReadBytes32(out ReadOnlySpan<byte> value)
     {
         value = default;
         return TryReadUInt32(out var length) && length <= int.MaxValue && TryTake((int)length, out value);

@@ -86,12 +86,15 @@ internal sealed class ServiceState(OrderedStore store)
     /// <summary>False if the text has half a surrogate pair.</summary>
     public static bool IsUnicode(string text)
     {
-        var rest = text.AsSpan();
-        while (rest.IndexOfAnyInRange('\uD800', '\uDFFF') is >= 0 and var at)
+        var first = text.AsSpan().IndexOfAnyInRange('\uD800', '\uDFFF');
+        if (first < 0)
+            return true;
+        for (var i = first; i < text.Length; i++)
         {
-            if (Rune.DecodeFromUtf16(rest[at..], out _, out _) != System.Buffers.OperationStatus.Done)
+            if (char.IsSurrogatePair(text, i))
+                i++;
+            else if (char.IsSurrogate(text[i]))
                 return false;
-            rest = rest[(at + 2)..];
         }
 
         return true;

@@ -23,7 +23,7 @@ internal static class AllowList
 
     /// <summary>True if the list names the type, and grains may use some of it.</summary>
     public static bool IsKnown(string type) =>
-        EntriesOf(type).Any(entry => entry.AllowsGrains && entry.Types.Contains(type));
+        EntriesOf(type).Any(entry => entry.IsAllowed && entry.Types.Contains(type));
 
     /// <summary>The name that the list has for a method or a field.</summary>
     public static string NameOf(string metadataName) =>
@@ -69,11 +69,11 @@ internal static class AllowList
                 case ">":
                     last!.Advice = string.Join(' ', words.Skip(1));
                     break;
-                case var _ when line.Split(':') is { Length: 2 } sides:
-                    entries.Add(new(types, WordsOf(sides[0])) { Members = [.. WordsOf(sides[1])] });
-                    break;
                 default:
-                    last!.Members.AddRange(words);
+                    if (line.Split(':') is [var terms, var members])
+                        entries.Add(new(types, WordsOf(terms)) { Members = [.. WordsOf(members)] });
+                    else
+                        last!.Members.AddRange(words);
                     break;
             }
 

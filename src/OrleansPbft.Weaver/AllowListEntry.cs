@@ -1,6 +1,6 @@
 namespace OrleansPbft.Weaver;
 
-/// <summary>One verdict of AllowList.txt.</summary>
+/// <summary>One entry of AllowList.txt.</summary>
 /// <param name="types">Patterns for the full names of types.</param>
 /// <param name="words">The terms and the rule, as the list has them.</param>
 internal sealed class AllowListEntry(IReadOnlyList<string> types, string[] words)
@@ -8,18 +8,18 @@ internal sealed class AllowListEntry(IReadOnlyList<string> types, string[] words
     public IReadOnlyList<string> Types => types;
 
     /// <summary>Patterns for members of those types.</summary>
-    public List<string> Members { get; set; } = [];
+    public List<string> Members { get; init; } = [];
 
     public IReadOnlyList<AllowListTerm> Terms { get; } =
     [.. words.Where(static word => !IsRule(word)).Select(static word => new AllowListTerm(word))];
 
-    /// <summary>The id of the diagnostic for code that may not use the members.</summary>
+    /// <summary>The id of the error for code that may not use the members.</summary>
     public string? Rule { get; } = words.FirstOrDefault(IsRule);
 
     /// <summary>What a grain should do instead; null if the rule's own advice fits.</summary>
     public string? Advice { get; set; }
 
-    public bool AllowsGrains => Members.Count > 0 && Terms.Count > 0;
+    public bool IsAllowed => Members.Count > 0 && Terms.Count > 0;
 
     public bool Has(string term) => Terms.Any(candidate => candidate.Name == term);
 

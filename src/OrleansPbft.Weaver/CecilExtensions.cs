@@ -4,7 +4,7 @@ using Mono.Cecil.Cil;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>Questions about compiled code that Cecil does not answer itself.</summary>
+/// <summary>Queries on compiled code that Cecil lacks.</summary>
 internal static class CecilExtensions
 {
     private static readonly ConditionalWeakTable<ModuleDefinition, object> PlatformModules = [];
@@ -71,7 +71,7 @@ internal static class CecilExtensions
             _ => [type],
         };
 
-    /// <summary>The definitions of <see cref="Parts"/> that are no part of the platform.</summary>
+    /// <summary>The definitions of <see cref="Parts"/> that are not part of the platform.</summary>
     public static IEnumerable<TypeDefinition> UserParts(this TypeReference type) =>
         type.Parts().Select(static part => part.Resolve()).Where(static part => part?.Module.IsPlatform() == false);
 
@@ -81,7 +81,7 @@ internal static class CecilExtensions
     public static IList<TypeReference> TypeArguments(this MemberReference member) =>
         member is IGenericInstance generic ? generic.GenericArguments : Array.Empty<TypeReference>();
 
-    /// <summary>Puts the type arguments of a call into a type of its signature, for use in the calling module.</summary>
+    /// <summary>Substitutes a call's type arguments into a type of its signature, and imports the result.</summary>
     public static TypeReference Close(this TypeReference type, MethodReference call)
     {
         switch (type)
@@ -121,8 +121,8 @@ internal static class CecilExtensions
     }
 
     /// <summary>
-    /// Makes the operand of an instruction fit for a signature. Only a signature tells Cecil that a referenced type is a
-    /// struct, and this type may be in none yet.
+    /// Makes the operand of an instruction fit for a signature. Only a signature tells Cecil that a referenced type is
+    /// a struct, and this type may be in none yet.
     /// </summary>
     public static TypeReference ForSignature(this TypeReference type)
     {
@@ -158,6 +158,13 @@ internal static class CecilExtensions
         il.Expand(instruction, [.. added, moved]);
     }
 
+    /// <summary>True for <c>base(...)</c> and for <c>base.Method(...)</c> of a virtual method.</summary>
+    public static bool CallsBaseClass(this Instruction call) =>
+        call.OpCode == OpCodes.Call
+        && ((MethodReference)call.Operand).Resolve()
+            is { DeclaringType: { IsValueType: false, IsSealed: false } } method
+        && (method.IsConstructor || method.IsVirtual);
+
     private static bool MarksPlatform(CustomAttribute attribute) =>
         attribute.AttributeType.Name switch
         {
@@ -168,11 +175,4 @@ internal static class CecilExtensions
             "AssemblyMetadataAttribute" => attribute.ConstructorArguments[0].Value is "OrleansPbft.Library",
             _ => false,
         };
-
-    /// <summary>True for <c>base(...)</c> and for <c>base.Method(...)</c> of a virtual method.</summary>
-    public static bool CallsBaseClass(this Instruction call) =>
-        call.OpCode == OpCodes.Call
-        && ((MethodReference)call.Operand).Resolve()
-            is { DeclaringType: { IsValueType: false, IsSealed: false } } method
-        && (method.IsConstructor || method.IsVirtual);
 }

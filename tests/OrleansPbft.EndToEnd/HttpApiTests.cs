@@ -224,7 +224,7 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
         );
 
         Assert.Equal(400, status);
-        Assert.Contains("1024 is the most", problem.GetProperty("detail").GetString(), StringComparison.Ordinal);
+        Assert.Contains("the limit is 1024", problem.GetProperty("detail").GetString(), StringComparison.Ordinal);
     }
 
     [Theory]

@@ -86,11 +86,11 @@ public sealed class CallTests
     )]
     [InlineData(
         """{"grain":"Account","key":"a","call":"Deposit","args":[]}""",
-        "The method is Deposit(Int64 cents): Int64, not 0 arguments."
+        "Deposit(Int64 cents): Int64 takes 1 argument, but the call has 0."
     )]
     [InlineData(
         """{"grain":"Account","key":"a","call":"Deposit","args":["1"]}""",
-        "The method is Deposit(Int64 cents): Int64, and cents is no Int64."
+        "The method is Deposit(Int64 cents): Int64, and cents is not a valid Int64."
     )]
     [InlineData(
         """{"grain":"Account","key":"a","call":"Deposit","args":[null]}""",
@@ -107,15 +107,15 @@ public sealed class CallTests
     [InlineData("""{"grain":"","key":"a","call":"Deposit","args":[]}""", "The call names no grain.")]
     [InlineData(
         """{"grain":"Account","key":"a","call":"Deposit","args":[1],"type":"System.Object"}""",
-        "The command is not valid JSON for this service."
+        "The operation is not valid JSON for this service."
     )]
     [InlineData(
         """{"grain":"Account","key":"a","call":"Deposit"}""",
-        "The command is not valid JSON for this service."
+        "The operation is not valid JSON for this service."
     )]
     [InlineData(
         """{"grain":"Account","key":"a","call":"Deposit","args":[1""",
-        "The command is not valid JSON for this service."
+        "The operation is not valid JSON for this service."
     )]
     public void A_wrong_call_gets_a_clear_error(string call, string error)
     {

@@ -155,7 +155,7 @@ public sealed class OrleansModelTests
         );
 
         Assert.Equal(
-            "The grain Room is no IVault.",
+            "The grain Room does not implement IVault.",
             Assert.Throws<PbftOperationException>(() => _grains.Run(call, isReadOnly: false)).Message
         );
         Assert.StartsWith(

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
@@ -64,9 +63,10 @@ public sealed class TesterTests
         );
         var service = new ReplicatedGrainService(new([typeof(Careless)], services)) { Observer = monitor };
         var call = new GrainCall(nameof(Careless), "a", nameof(ICareless.Use), [JsonElement.Parse("\"ignores\"")]);
+        var operation = call.Encode();
 
         Assert.Throws<InsufficientExecutionStackException>(() =>
-            service.Apply(call.Encode(), new(new(7), new(1), new(9), 0, 0), new ArrayBufferWriter<byte>())
+            service.Apply(operation, new(new(7), new(1), new(9), 0, 0), new System.Buffers.ArrayBufferWriter<byte>())
         );
 
         Assert.Matches(@"Careless/a\.Use of the client 0+7 at n9 halts this replica", await log.LineAsync("halts"));

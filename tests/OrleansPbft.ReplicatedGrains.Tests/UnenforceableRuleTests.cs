@@ -18,7 +18,7 @@ public sealed class UnenforceableRuleTests
                 "ILax.Filtered has [Filter], a rule that replicas cannot enforce",
                 "ILax.Marked has [Marker], a rule that replicas cannot enforce",
                 "ILax.Required has [Requirement], a rule that replicas cannot enforce",
-                "Lax.Helper has [Authorize], but it is no method of the grain's interface",
+                "Lax.Helper has [Authorize], but it is not a method of the grain's interface",
             ],
             refusal
                 .Message.Split('\n')

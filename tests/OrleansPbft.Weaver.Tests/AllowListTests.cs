@@ -76,14 +76,14 @@ public sealed class AllowListTests : IDisposable
     public void Grains_get_no_whole_namespace() =>
         Assert.DoesNotContain(
             AllowList
-                .Entries.Where(static entry => entry.AllowsGrains && !entry.Has("hash"))
+                .Entries.Where(static entry => entry.IsAllowed && !entry.Has("hash"))
                 .SelectMany(static entry => entry.Types),
             static type => type.Contains('*')
         );
 
     private static string? Describe(IMemberDefinition member, RuntimeLibrary runtime)
     {
-        if (ListedMembers.Find(member) is not { AllowsGrains: true } entry || (entry.Has("hash") && !entry.Has("use")))
+        if (ListedMembers.Find(member) is not { IsAllowed: true } entry || (entry.Has("hash") && !entry.Has("use")))
             return null;
         var plan = member is MethodDefinition method
             ? CallPlan.Of(CallOf(method), method, entry, constraint: null, runtime)

@@ -74,7 +74,7 @@ public sealed class MemoryTests
     [MemberData(nameof(Names))]
     public void Memory_is_charged(string name)
     {
-        var (work, count) = (Cases[name], new GrainCount());
+        var (work, count) = (Cases[name], new CallBudget());
         var first = Metered.Run(work).Count.Bytes;
 
         GrainMeter.Use(count);

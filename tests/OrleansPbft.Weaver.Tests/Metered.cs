@@ -6,9 +6,9 @@ namespace OrleansPbft.Weaver.Tests;
 /// <summary>Runs woven code as a replica does: counted, and under the invariant culture.</summary>
 internal static class Metered
 {
-    public static (T Result, GrainCount Count) Run<T>(Func<T> work)
+    public static (T Result, CallBudget Count) Run<T>(Func<T> work)
     {
-        var (count, culture) = (new GrainCount(), CultureInfo.CurrentCulture);
+        var (count, culture) = (new CallBudget(), CultureInfo.CurrentCulture);
         CultureInfo.CurrentCulture = CultureInfo.InvariantCulture;
         GrainMeter.Use(count);
         try
@@ -22,7 +22,7 @@ internal static class Metered
         }
     }
 
-    public static GrainCount Count(Action work) =>
+    public static CallBudget Count(Action work) =>
         Run(() =>
         {
             work();

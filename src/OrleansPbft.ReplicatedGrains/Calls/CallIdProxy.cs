@@ -8,7 +8,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </summary>
 internal class CallIdProxy : DispatchProxy
 {
-    private const string Entry = "OrleansPbft.CallId";
+    private const string ContextKey = "OrleansPbft.CallId";
 
     private string _id = "";
 
@@ -27,22 +27,22 @@ internal class CallIdProxy : DispatchProxy
     /// <summary>Gets the id of the call that has arrived; null if it has none.</summary>
     public static string? Take()
     {
-        var id = RequestContext.Get(Entry) as string;
+        var id = RequestContext.Get(ContextKey) as string;
         if (id is not null)
-            RequestContext.Remove(Entry); // or it would travel on with the silo's messages
+            RequestContext.Remove(ContextKey); // or Orleans would propagate it with the silo's own calls
         return id;
     }
 
     protected override object? Invoke(MethodInfo? targetMethod, object?[]? args)
     {
-        RequestContext.Set(Entry, _id);
+        RequestContext.Set(ContextKey, _id);
         try
         {
             return targetMethod!.Invoke(Grain, BindingFlags.DoNotWrapExceptions, binder: null, args, culture: null);
         }
         finally
         {
-            RequestContext.Remove(Entry);
+            RequestContext.Remove(ContextKey);
         }
     }
 }

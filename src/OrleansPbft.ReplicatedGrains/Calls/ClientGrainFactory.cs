@@ -33,12 +33,8 @@ internal sealed class ClientGrainFactory(IPbftClient client) : GrainFactoryBase
         }
 
         var token = arguments is [.., CancellationToken last] ? last : CancellationToken.None;
-        return method.ReadResult(
-            await GrainFailure
-                .RethrowAsync(caller.CallAsync(call, method.IsReadOnly, token), reader)
-                .ConfigureAwait(false),
-            reader
-        );
+        var answer = GrainFailure.RethrowAsync(caller.CallAsync(call, method.IsReadOnly, token), reader);
+        return method.ReadResult(await answer.ConfigureAwait(false), reader);
     }
 
     public override object CreateReference(Type contract, GrainPath grain) =>

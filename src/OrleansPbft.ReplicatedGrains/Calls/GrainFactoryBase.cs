@@ -1,12 +1,11 @@
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Orleans' <see cref="IGrainFactory"/> for replicated grains. A derived class carries out their calls.</summary>
+/// <summary>Orleans' <see cref="IGrainFactory"/> for replicated grains. A derived class makes the calls.</summary>
 internal abstract class GrainFactoryBase : IGrainFactory, IGrainReferenceFactory
 {
     /// <summary>Reads values whose references belong to this factory.</summary>
     public ValueReader Reader => field ??= new(this);
 
-    /// <inheritdoc/>
     public abstract object CreateReference(Type contract, GrainPath grain);
 
     /// <summary>Makes a call, and returns its result. Every failure is in the task.</summary>
@@ -59,14 +58,11 @@ internal abstract class GrainFactoryBase : IGrainFactory, IGrainReferenceFactory
         GetGrain(interfaceType, grainKey, grainClassNamePrefix: null);
 
     public TGrainInterface GetGrain<TGrainInterface>(GrainId grainId)
-        where TGrainInterface : IAddressable =>
-        (TGrainInterface)CreateReference(
-            typeof(TGrainInterface),
-            GrainInterface.Of(typeof(TGrainInterface)).PathOf(grainId.Key) with
-            {
-                Name = grainId.Type.ToString()!,
-            }
-        );
+        where TGrainInterface : IAddressable
+    {
+        var key = GrainInterface.Of(typeof(TGrainInterface)).PathOf(grainId.Key).Key;
+        return (TGrainInterface)CreateReference(typeof(TGrainInterface), new(grainId.Type.ToString()!, key));
+    }
 
     public IAddressable GetGrain(GrainId grainId) => throw NeedsInterface();
 
@@ -87,13 +83,11 @@ internal abstract class GrainFactoryBase : IGrainFactory, IGrainReferenceFactory
     private IGrain Get(Type contract, object key, string? extension = null, string? classPrefix = null)
     {
         ArgumentNullException.ThrowIfNull(key);
-        return string.IsNullOrEmpty(classPrefix)
-            ? (IGrain)CreateReference(
-                contract,
-                new(GrainInterface.Of(contract).Name, GrainInterface.Spell(key, extension))
-            )
-            : throw new NotSupportedException(
+        if (!string.IsNullOrEmpty(classPrefix))
+            throw new NotSupportedException(
                 "A replicated grain is chosen by its interface, not by a prefix of its class. For a call id, use WithCallId."
             );
+        var path = new GrainPath(GrainInterface.Of(contract).Name, GrainInterface.FormatKey(key, extension));
+        return (IGrain)CreateReference(contract, path);
     }
 }

@@ -27,20 +27,18 @@ internal static class GrainFailure
     ])!;
 
     /// <summary>Makes an exception of the same type and with the same fields, but with this message.</summary>
-    /// <returns>The copy, whose inner exception is the original. A plain refusal if a field cannot be kept.</returns>
+    /// <returns>The copy, with the original as its inner exception; a refusal if a field cannot be kept.</returns>
     public static Exception Copy(Exception original, string message, ValueReader reader) =>
         Describe(original) is { } details
             ? Create(original.GetType(), details, message, original, reader)
             : new OperationRejectedException(message, original);
 
-    /// <summary>Makes the answer of a replica to a call that ended with this exception, whose message they all share.</summary>
-    /// <param name="failure">The exception.</param>
-    /// <param name="note">Follows its message.</param>
-    public static OperationRejectedException ToRejection(Exception failure, string note)
+    /// <summary>Turns the exception of a call into its result. Its message must be equal at all replicas.</summary>
+    public static OperationRejectedException ToRejection(Exception failure, string suffix)
     {
         try
         {
-            var message = Shorten(failure.Message).Replace(GrainClient.DetailsSeparator, ' ') + note;
+            var message = Shorten(failure.Message).Replace(GrainClient.DetailsSeparator, ' ') + suffix;
             if (Describe(failure) is { } details)
                 message += GrainClient.DetailsSeparator + JsonSerializer.Serialize(details, GrainClient.Json);
             var cause = failure;
@@ -48,7 +46,7 @@ internal static class GrainFailure
                 cause = inner;
             return cause == failure ? new(message) : new(message, cause);
         }
-        // The exception's own code has failed.
+        // An overridden member of the exception has thrown.
         catch (Exception another)
             when (another is not ResultTooLargeException && !ReplicatedState.IsOfThisMachine(another))
         {
@@ -56,7 +54,7 @@ internal static class GrainFailure
         }
     }
 
-    /// <summary>Cuts a message. The result is valid Unicode, whatever the message was.</summary>
+    /// <summary>Truncates a message, and replaces half a surrogate pair.</summary>
     public static string Shorten(string message, int chars = MaxMessageChars) =>
         Encoding.UTF8.GetString(Encoding.UTF8.GetBytes(message[..Math.Min(message.Length, chars)]));
 
@@ -89,7 +87,7 @@ internal static class GrainFailure
         ValueReader reader
     )
     {
-        // An overridden Message, and the name of a parameter, add words that the message has already.
+        // An overridden Message, or a parameter name, would add text that the received message has already.
         const string Placeholder = "\u0001";
         var fields = (object?[])reader.ReadAll(FieldsOf(type), details.Fields, "The exception")!;
         return
@@ -115,32 +113,26 @@ internal static class GrainFailure
     private static ExceptionDetails? Describe(Exception failure)
     {
         var type = failure.GetType();
-        // The message of these is made of the state of their class in .NET, which is not kept.
+        // These build their message from private fields of .NET, which are not sent.
         if (
             failure is OperationRejectedException or AggregateException or TypeInitializationException
             || type.IsGenericType
         )
             return null;
         var fields = FieldsOf(type);
-        return Codecs.Walk("", fields).Any(static one => one.Codec.Problem is not null)
-            ? null
-            : new(
-                $"{type.FullName}, {type.Assembly.GetName().Name}",
-                ValueWriter.ToElement(fields, failure, "The exception")
-            )
-            {
-                Parameter = failure is ArgumentException { ParamName: { } name } ? Shorten(name) : null,
-            };
+        if (Codecs.Walk("", fields).Any(static one => one.Codec.Problem is not null))
+            return null;
+        var name = $"{type.FullName}, {type.Assembly.GetName().Name}";
+        return new(name, ValueWriter.ToElement(fields, failure, "The exception"))
+        {
+            Parameter = failure is ArgumentException { ParamName: { } parameter } ? Shorten(parameter) : null,
+        };
     }
 
     private static FieldsCodec FieldsOf(Type type) =>
         Fields.GetValue(type, static type =>
-            new(
-                type,
-                new(
-                    Member.Of(type, TypeNames.IsOfPlatform).Where(static one => !one.IsIgnored),
-                    Codecs.For(type.Assembly)
-                )
-            )
-        );
+        {
+            var members = Member.Of(type, TypeNames.IsOfPlatform).Where(static one => !one.IsIgnored);
+            return new(type, new(members, Codecs.For(type.Assembly)));
+        });
 }

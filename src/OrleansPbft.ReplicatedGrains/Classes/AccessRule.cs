@@ -4,15 +4,13 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Who may call one method of one class, by the attributes of the method, its interface and its class.</summary>
+/// <summary>Who may call one method, by the attributes of the method, its interfaces and its class.</summary>
 internal sealed class AccessRule
 {
     private readonly GrainsOnlyAttribute[] _grains;
-    private readonly string[][] _roles; // one of each is needed; an empty list asks for a name
+    private readonly string[][] _roles; // a client needs one role of each list; for an empty list, only a name
 
-    /// <param name="grain">The class.</param>
-    /// <param name="implemented">Its method.</param>
-    /// <param name="declared">All methods of interfaces that lead there. The rules of each hold for all.</param>
+    /// <param name="declared">The interface methods that it implements. All their rules apply.</param>
     public AccessRule(Type grain, MethodInfo implemented, MethodInfo[] declared)
     {
         var contracts = GrainInterface
@@ -40,12 +38,7 @@ internal sealed class AccessRule
     /// <summary>Finds the access rules of a class that the replicas would not enforce as they are written.</summary>
     public static IEnumerable<string> FindProblems(Type grain)
     {
-        const BindingFlags Own =
-            BindingFlags.Instance
-            | BindingFlags.Static
-            | BindingFlags.Public
-            | BindingFlags.NonPublic
-            | BindingFlags.DeclaredOnly;
+        const BindingFlags Own = Member.Own | BindingFlags.Static;
         var maps = Array.ConvertAll(GrainInterface.AllOf(grain), grain.GetInterfaceMap);
         var called = maps.SelectMany(static map => map.InterfaceMethods.Concat(map.TargetMethods))
             .Select(static method => method.GetBaseDefinition())
@@ -68,7 +61,7 @@ internal sealed class AccessRule
             let problem = Protects(member) ? FindProblem(attribute)
             : member is Type
                 ? "but no method for it to protect. Put the attribute on the class, or on the interface with the methods."
-            : "but it is no method of the grain's interface, and only calls of those are checked. Move the attribute there."
+            : "but it is not a method of the grain's interface, and only calls of those are checked. Move the attribute there."
             where problem is not null
             select $"{type.Name}{(member is Type ? "" : "." + member.Name)} has [{declared.AttributeType.Name.Replace("Attribute", "", StringComparison.Ordinal)}], {problem}";
     }
@@ -76,9 +69,8 @@ internal sealed class AccessRule
     public static string[] Split(string? roles) =>
         roles?.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries) ?? [];
 
-    /// <summary>Says who may call, if this caller may not; otherwise null.</summary>
+    /// <summary>Describes who may call, if this caller may not; otherwise null.</summary>
     /// <param name="callingGrain">The class of the calling grain; null for a call from outside.</param>
-    /// <param name="client">Gets the client's name and roles, if it has any.</param>
     public string? FindRefusal(Type? callingGrain, Func<ClientInfo?> client)
     {
         foreach (var rule in _grains)
@@ -100,7 +92,7 @@ internal sealed class AccessRule
         return null;
     }
 
-    /// <summary>True for our attribute, and for those of ASP.NET Core, its filters and other libraries, by their names.</summary>
+    /// <summary>True for our attribute, and by name for the authorization attributes of other libraries.</summary>
     private static bool IsAccessRule(Type attribute) =>
         attribute == typeof(GrainsOnlyAttribute)
         || GrainClass
@@ -116,7 +108,7 @@ internal sealed class AccessRule
         {
             GrainsOnlyAttribute grains => grains
                 .Callers.Where(static one => !one.IsAssignableTo(typeof(IReplicatedGrain)))
-                .Select(static other => $"but {other.Name} is no replicated grain.")
+                .Select(static other => $"but {other.Name} is not a replicated grain.")
                 .FirstOrDefault(),
             AuthorizeAttribute { Policy: not null } or AuthorizeAttribute { AuthenticationSchemes: not null } =>
                 "with a policy or scheme, which replicas do not know. Use Roles, or check Caller in the method.",
@@ -126,7 +118,7 @@ internal sealed class AccessRule
             _ => "a rule that replicas cannot enforce. Use [Authorize] with Roles, or check Caller in the method.",
         };
 
-    /// <summary>True for a derived attribute that sets the roles, and has nothing else that a handler or filter could use.</summary>
+    /// <summary>True for a derived attribute that only sets the roles: it adds no interface and no field.</summary>
     private static bool OnlyNamesRoles(AuthorizeAttribute rule) =>
         rule.Roles is not null
         && !rule.GetType().GetInterfaces().Except(typeof(AuthorizeAttribute).GetInterfaces()).Any()

@@ -5,7 +5,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>A class of replicated grains. It must have passed <see cref="GrainClassCheck.FindBasicProblems"/>.</summary>
+/// <summary>A grain class that has passed <see cref="GrainClassCheck.FindBasicProblems"/>.</summary>
 internal sealed class GrainClass
 {
     private readonly Dictionary<string, (GrainMethod Method, AccessRule Rule)> _byName = new(StringComparer.Ordinal);
@@ -16,7 +16,7 @@ internal sealed class GrainClass
         Type = type;
         Interface = GrainInterface.Of(GrainInterface.LeavesOf(type)[0]);
         Codecs = Codecs.For(type.Assembly);
-        Constructor = GrainConstructor.Of(type, Codecs)!;
+        Constructor = new(type, Codecs);
         var fields = Member
             .Of(type, IsOurs)
             .Where(static one => !one.IsIgnored && !GrainConstructor.IsInfrastructure(one.Field.FieldType))
@@ -31,22 +31,21 @@ internal sealed class GrainClass
             );
         IsReentrant = AncestorsOf(type)
             .Any(static one => !IsOurs(one) && one.IsDefined(typeof(ReentrantAttribute), inherit: false));
-        var mapped = GrainInterface
+        (MethodInfo Declared, MethodInfo Implemented)[] mapped = GrainInterface
             .AllOf(type)
             .Select(type.GetInterfaceMap)
             .SelectMany(static map => map.InterfaceMethods.Zip(map.TargetMethods))
             .ToArray();
-        var declarations = mapped.ToLookup(static one => one.Second, static one => one.First);
+        var declarations = mapped.ToLookup(static one => one.Implemented, static one => one.Declared);
         Methods =
         [
             .. mapped
-                .Where(static one =>
-                    one.First is { IsPublic: true, IsStatic: false } && GrainMethod.FindProblem(one.First) is null
-                )
+                .Where(static one => one.Declared is { IsPublic: true, IsStatic: false })
+                .Where(static one => GrainMethod.FindProblem(one.Declared) is null)
                 .Select(one =>
                     (
-                        Method: GrainMethod.Of(one.First),
-                        Rule: new AccessRule(type, one.Second, [.. declarations[one.Second]])
+                        Method: GrainMethod.Of(one.Declared),
+                        Rule: new AccessRule(type, one.Implemented, [.. declarations[one.Implemented]])
                     )
                 )
                 .OrderBy(static one => one.Method.Name, StringComparer.Ordinal),
@@ -54,7 +53,7 @@ internal sealed class GrainClass
         foreach (var one in Methods)
             _byName.TryAdd(one.Method.Name, one);
         foreach (var one in Methods)
-            _byName.TryAdd(one.Method.Signature, one); // for a caller that knows more overloads
+            _byName.TryAdd(one.Method.Signature, one); // a newer caller may know an overload, and send this
         _readers = [.. type.GetCustomAttributes<AllowReadAttribute>(inherit: true)];
     }
 
@@ -63,10 +62,9 @@ internal sealed class GrainClass
     /// <summary>The interface that extends all its others.</summary>
     public GrainInterface Interface { get; }
 
-    /// <summary>What calls it in a <see cref="GrainCall"/>, and begins the keys of its grains' records.</summary>
+    /// <summary>Its name in calls, and the prefix of its grains' records.</summary>
     public string Name => Interface.Name;
 
-    /// <summary>Those of the class's assembly.</summary>
     public Codecs Codecs { get; }
 
     public GrainConstructor Constructor { get; }
@@ -88,7 +86,7 @@ internal sealed class GrainClass
     /// <summary>The methods by name, each with who may call it.</summary>
     public (GrainMethod Method, AccessRule Rule)[] Methods { get; }
 
-    /// <summary>False if nothing stops an endless loop in its code, because the build did not change that.</summary>
+    /// <summary>False if its assembly was not woven, so nothing stops an endless loop.</summary>
     public bool IsCounted => GrainMeter.IsCounted(Type.Assembly);
 
     /// <summary>All types that it stores, takes or returns, each with the path that leads to it.</summary>
@@ -99,7 +97,6 @@ internal sealed class GrainClass
             .Concat(Methods.SelectMany(one => one.Method.ValuesIn(Name)))
             .SelectMany(static root => Codecs.Walk(root.Path, root.Codec));
 
-    /// <summary>What callers need to know.</summary>
     public GrainContract Contract =>
         new(
             Name,
@@ -143,11 +140,9 @@ internal sealed class GrainClass
             one.Data.HasFlag(data) && (one.Roles is null || AccessRule.Split(one.Roles).Intersect(roles).Any())
         );
 
-    /// <summary>Tells a client what it would need to read this.</summary>
     public string DescribeRefusal(GrainData data, ClientId client) =>
         $"The client {client} may not read the {data} of {Name}. That needs [AllowRead(GrainData.{data})] on its class, and one of the roles that it names.";
 
-    /// <summary>The type and its base classes.</summary>
     public static IEnumerable<Type> AncestorsOf(Type? type)
     {
         for (; type is not null; type = type.BaseType)

@@ -9,20 +9,17 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </summary>
 internal static class GrainClassCheck
 {
-    private const BindingFlags AnyInstance = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
-
     /// <summary>True for a class that is meant as a replicated grain, by its base class or its interface.</summary>
     public static bool IsGrain(Type type) =>
         type is { IsClass: true, IsAbstract: false }
         && !type.IsAssignableTo(typeof(GrainReference))
         && (type.IsAssignableTo(typeof(ReplicatedGrain)) || type.IsAssignableTo(typeof(IReplicatedGrain)));
 
-    /// <summary>Checks the classes of an assembly. The build calls this by its name.</summary>
+    /// <summary>Checks the classes of an assembly. The weaver calls this by reflection.</summary>
     public static IReadOnlyList<(Type Type, string Problem)> FindProblems(Assembly assembly) =>
         Run(assembly.GetTypes().Where(IsGrain), container: null).Problems;
 
-    /// <param name="types">The classes.</param>
-    /// <param name="container">Knows which services there are; null if that is not known yet.</param>
+    /// <param name="container">Null in the build, where the registered services are not known.</param>
     public static (List<GrainClass> Classes, List<(Type Type, string Problem)> Problems) Run(
         IEnumerable<Type> types,
         IServiceProviderIsKeyedService? container
@@ -33,36 +30,33 @@ internal static class GrainClassCheck
         foreach (var type in types)
         {
             var basic = FindBasicProblems(type).ToArray();
-            problems.AddRange(
-                basic.Concat(FindUnreplicated(type)).Concat(FindIgnored(type)).Select(problem => (type, problem))
-            );
-            if (basic.Length > 0)
-                continue;
-            var grain = new GrainClass(type);
-            if (classes.Find(other => other.Name == grain.Name) is { } namesake)
-                problems.Add(
-                    (
-                        type,
-                        $"{namesake.Type.Name} and {type.Name} are both the grain {grain.Name}. Give each an interface of its own, with another name or [Alias]."
-                    )
-                );
-            classes.Add(grain);
-            problems.AddRange(
-                FindProblems(grain, container).Distinct(StringComparer.Ordinal).Select(problem => (type, problem))
-            );
+            List<string> found = [.. basic, .. FindUnreplicated(type), .. FindIgnored(type)];
+            if (basic.Length == 0)
+            {
+                var grain = new GrainClass(type);
+                if (classes.Find(other => other.Name == grain.Name) is { } duplicate)
+                    found.Add(
+                        $"{duplicate.Type.Name} and {type.Name} are both the grain {grain.Name}. Give each an interface of its own, with another name or [Alias]."
+                    );
+                classes.Add(grain);
+                found.AddRange(FindProblems(grain, container).Distinct(StringComparer.Ordinal));
+            }
+
+            problems.AddRange(found.Select(problem => (type, problem)));
         }
 
         return (classes, problems);
     }
 
-    /// <summary>Finds what keeps a class from being described at all.</summary>
+    /// <summary>Finds what prevents creating a <see cref="GrainClass"/> at all.</summary>
     public static IEnumerable<string> FindBasicProblems(Type type)
     {
         if (!type.IsAssignableTo(typeof(ReplicatedGrain)))
             yield return $"{type.Name} implements an {nameof(IReplicatedGrain)}, but would run on one silo alone. Derive it from ReplicatedGrain or ReplicatedGrain<TState>.";
         if (type.ContainsGenericParameters)
             yield return $"{TypeNames.Describe(type)} is generic, which a replicated grain cannot be. Make it abstract, and derive a class for each type argument.";
-        if (GrainInterface.LeavesOf(type).Length is not 1 and var count)
+        var count = GrainInterface.LeavesOf(type).Length;
+        if (count != 1)
             yield return $"{type.Name} must implement one interface that is an {nameof(IReplicatedGrain)}, not {count}. That interface may extend others.";
         if (type.GetConstructors().Length != 1)
             yield return $"{type.Name} must have exactly one public constructor.";
@@ -76,7 +70,7 @@ internal static class GrainClassCheck
             .Where(static one =>
                 one != typeof(IRemindable)
                 && !one.IsAssignableTo(typeof(IReplicatedGrain))
-                && one.GetMethods(AnyInstance).Length > 0
+                && one.GetMethods(Member.AnyInstance).Length > 0
             )
             .Select(plain =>
                 $"{type.Name} implements {plain.Name}, whose methods the replicas would not execute. Let {plain.Name} extend {nameof(IReplicatedGrain)}, or remove it."
@@ -87,7 +81,7 @@ internal static class GrainClassCheck
     {
         if (type.IsAssignableTo(typeof(IIncomingGrainCallFilter)))
             yield return $"{type.Name} is its own {nameof(IIncomingGrainCallFilter)}, which replicas do not run. Use [Authorize] and [GrainsOnly], or check Caller in its methods.";
-        var methods = Array.FindAll(type.GetMethods(AnyInstance), static one => one.DeclaringType != typeof(Grain));
+        var methods = type.GetMethods(Member.AnyInstance).Where(static one => one.DeclaringType != typeof(Grain));
         if (
             methods.Any(static one => one.Name.EndsWith(nameof(IGrainBase.OnDeactivateAsync), StringComparison.Ordinal))
         )
@@ -114,9 +108,9 @@ internal static class GrainClassCheck
             grain.Fields.Problem is { } clash ? $"{grain.Type.Name} {clash}" : null,
             .. methods.Select(GrainMethod.FindProblem),
             .. AccessRule.FindProblems(grain.Type),
-            .. Repeated(grain.Methods.Select(static one => one.Method.Name))
+            .. Duplicates(grain.Methods.Select(static one => one.Method.Name))
                 .Select(name => $"{grain.Name} has two methods {name}. Give one of them an [Alias]."),
-            .. Repeated(grain.Facets.Select(static one => one.Name))
+            .. Duplicates(grain.Facets.Select(static one => one.Name))
                 .Select(name => $"{grain.Name} has two states or collections '{name}'. Give one of them another name."),
             .. grain
                 .Facets.Where(static one => one.Problem is not null)
@@ -131,7 +125,7 @@ internal static class GrainClassCheck
         return problems.OfType<string>();
     }
 
-    private static IEnumerable<string> Repeated(IEnumerable<string> names) =>
+    private static IEnumerable<string> Duplicates(IEnumerable<string> names) =>
         names
             .CountBy(static name => name, StringComparer.Ordinal)
             .Where(static one => one.Value > 1)

@@ -8,38 +8,33 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>All classes of replicated grains in a silo.</summary>
 internal sealed class GrainClasses
 {
+    private readonly GrainClass[] _all;
     private readonly FrozenDictionary<string, GrainClass> _byName;
     private readonly ILookup<string, GrainClass> _byBaseInterface;
 
-    /// <param name="types">The classes.</param>
-    /// <param name="services">Give them what their constructors ask for.</param>
     /// <exception cref="NotSupportedException">Some cannot work. The message has a line for each problem.</exception>
     public GrainClasses(IEnumerable<Type> types, IServiceProvider services)
     {
         var (classes, problems) = GrainClassCheck.Run(types, services.GetService<IServiceProviderIsKeyedService>());
         if (problems.Count > 0)
             throw new NotSupportedException(string.Join('\n', problems.Select(static one => one.Problem)));
-        All = [.. classes.OrderBy(static one => one.Name, StringComparer.Ordinal)];
+        _all = [.. classes.OrderBy(static one => one.Name, StringComparer.Ordinal)];
         Services = services;
-        Contracts = Array.ConvertAll(All, static one => one.Contract);
-        _byName = All.ToFrozenDictionary(static one => one.Name, StringComparer.Ordinal);
-        _byBaseInterface = All.SelectMany(static one =>
+        Contracts = Array.ConvertAll(_all, static one => one.Contract);
+        _byName = _all.ToFrozenDictionary(static one => one.Name, StringComparer.Ordinal);
+        _byBaseInterface = _all.SelectMany(static one =>
                 GrainInterface.AllOf(one.Type).Select(contract => (GrainInterface.Of(contract).Name, Class: one))
             )
             .ToLookup(static one => one.Name, static one => one.Class, StringComparer.Ordinal);
     }
 
-    /// <summary>The classes, by name.</summary>
-    public GrainClass[] All { get; }
-
     /// <summary>The container of the services that grains inject.</summary>
     public IServiceProvider Services { get; }
 
-    /// <summary>What callers may call.</summary>
     public GrainContract[] Contracts { get; }
 
     /// <summary>The grains of which <see cref="GrainClass.IsCounted"/> is false.</summary>
-    public string[] Uncounted => [.. All.Where(static one => !one.IsCounted).Select(static one => one.Name)];
+    public string[] Uncounted => [.. _all.Where(static one => !one.IsCounted).Select(static one => one.Name)];
 
     /// <summary>Finds a class by the name of its interface, or of a base interface that no other class has.</summary>
     public GrainClass? Find(string name) =>
@@ -55,8 +50,7 @@ internal sealed class GrainClasses
                 : $"There is no grain {name}."
         );
 
-    /// <summary>Finds the class of a grain, and gives its name and key their one spelling.</summary>
-    /// <param name="grain">The grain as a caller named it.</param>
+    /// <summary>Finds the class of a grain, and the canonical form of its path.</summary>
     /// <param name="contract">An interface that the class must have.</param>
     /// <exception cref="OperationRejectedException">There is no such grain.</exception>
     public (GrainClass Class, GrainPath Path) Resolve(GrainPath grain, Type? contract = null)
@@ -64,6 +58,6 @@ internal sealed class GrainClasses
         var found = Get(grain.Name);
         return contract is null || found.Interface.Type.IsAssignableTo(contract)
             ? (found, new(found.Name, found.Interface.Normalize(grain.Key)))
-            : throw new OperationRejectedException($"The grain {found.Name} is no {contract.Name}.");
+            : throw new OperationRejectedException($"The grain {found.Name} does not implement {contract.Name}.");
     }
 }

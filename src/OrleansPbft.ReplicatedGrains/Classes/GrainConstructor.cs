@@ -19,8 +19,10 @@ internal sealed class GrainConstructor
     private readonly ConstructorInvoker _invoker;
     private readonly (ParameterInfo Parameter, GrainFacet? Facet, object? Key)[] _parameters;
 
-    private GrainConstructor(ConstructorInfo constructor, Codecs codecs)
+    /// <param name="type">A class with exactly one public constructor.</param>
+    public GrainConstructor(Type type, Codecs codecs)
     {
+        var constructor = type.GetConstructors().Single();
         _invoker = ConstructorInvoker.Create(constructor);
         _parameters = Array.ConvertAll(constructor.GetParameters(), one =>
             (one, GrainFacet.Of(one, codecs), one.GetCustomAttribute<FromKeyedServicesAttribute>()?.Key)
@@ -30,14 +32,10 @@ internal sealed class GrainConstructor
     /// <summary>The states and collections that it asks for.</summary>
     public IEnumerable<GrainFacet> Facets => _parameters.Select(static one => one.Facet).OfType<GrainFacet>();
 
-    /// <summary>Gets the constructor of a class; null unless it has exactly one that is public.</summary>
-    public static GrainConstructor? Of(Type type, Codecs codecs) =>
-        type.GetConstructors() is [var only] ? new(only, codecs) : null;
-
     /// <summary>True for a type whose objects are never state, wherever they come from.</summary>
     public static bool IsInfrastructure(Type type) => Infrastructure.Any(type.IsAssignableTo);
 
-    /// <summary>True if a field of this type is taken to hold an argument of the constructor, and so is not stored.</summary>
+    /// <summary>True if a field of this type counts as injected, and so is not stored.</summary>
     public bool IsInjected(Type field) =>
         !field.IsValueType && field != typeof(string) && _parameters.Any(one => one.Parameter.ParameterType == field);
 
@@ -57,7 +55,6 @@ internal sealed class GrainConstructor
             )
             .Select(static one => one.Parameter);
 
-    /// <summary>Gets the arguments for one grain.</summary>
     public object?[] Resolve(GrainActivation activation) =>
         Array.ConvertAll(_parameters, one =>
             one.Facet is null ? Resolve(activation, one.Parameter, one.Key) : activation.Facet(one.Facet.Name)
@@ -75,12 +72,12 @@ internal sealed class GrainConstructor
         if (type == typeof(TimeProvider))
             return GrainEnvironment.Time();
         var services = activation.Transaction.Services;
-        return (key is null ? services.GetService(type) : services.GetKeyedService(type, key))
-            ?? (
-                type == typeof(ILogger) ? NullLogger.Instance
-                : type.IsAssignableTo(typeof(ILogger))
-                    ? Activator.CreateInstance(typeof(NullLogger<>).MakeGenericType(type.GenericTypeArguments))
-                : parameter.DefaultValue
-            );
+        if ((key is null ? services.GetService(type) : services.GetKeyedService(type, key)) is { } service)
+            return service;
+        if (type == typeof(ILogger))
+            return NullLogger.Instance;
+        return type.IsAssignableTo(typeof(ILogger))
+            ? Activator.CreateInstance(typeof(NullLogger<>).MakeGenericType(type.GenericTypeArguments))
+            : parameter.DefaultValue;
     }
 }

@@ -6,7 +6,7 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>A state or collection that the grains of a class have.</summary>
 /// <param name="Name">Its name in the grain's record.</param>
-/// <param name="Codec">That of the state, or of one entry of the collection.</param>
+/// <param name="Codec">The codec of the state, or of one entry of the collection.</param>
 /// <param name="Create">Makes the object that a grain uses for one call.</param>
 internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation, GrainFacet, IGrainStorage> Create)
 {
@@ -16,7 +16,7 @@ internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation
     /// <summary>True for a collection, of which the record has only the number of entries.</summary>
     public bool IsCollection { get; private init; }
 
-    /// <summary>For a dictionary, spells the key of an entry.</summary>
+    /// <summary>For a dictionary, encodes the key of an entry.</summary>
     public Func<object, string>? KeyOfEntry { get; private init; }
 
     /// <summary>Why it cannot be kept; null if it can.</summary>
@@ -29,55 +29,39 @@ internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation
     public static GrainFacet? Of(ParameterInfo parameter, Codecs codecs)
     {
         var type = parameter.ParameterType;
-        var (kind, arguments) = (
-            type.IsGenericType ? type.GetGenericTypeDefinition() : null,
-            type.GenericTypeArguments
-        );
-        var name = parameter.GetCustomAttribute<PersistentStateAttribute>()?.StateName
+        var kind = type.IsGenericType ? type.GetGenericTypeDefinition() : null;
+        var arguments = type.GenericTypeArguments;
+        var declared = parameter.GetCustomAttribute<PersistentStateAttribute>()?.StateName
             ?? parameter.GetCustomAttribute<TransactionalStateAttribute>()?.StateName
             ?? parameter.GetCustomAttribute<FromKeyedServicesAttribute>()?.Key as string;
-        GrainFacet Named(GrainFacet facet, string attribute) =>
-            name is null || name.Contains('/', StringComparison.Ordinal) || name.StartsWith('$')
-                ? facet with
-                {
-                    Problem =
-                        $"needs a name under which it is stored, without / and $. Give it [{attribute}(\"{parameter.Name}\")].",
-                }
-                : facet;
-
         if (kind == typeof(IPersistentState<>))
-            return Named(OfState(name ?? parameter.Name!, arguments[0], codecs), "PersistentState");
+            return Describe(typeof(PersistentState<>), arguments[0], "PersistentState");
         if (kind == typeof(ITransactionalState<>))
-            return Named(
-                new(
-                    name ?? parameter.Name!,
-                    codecs.Of(arguments[0]),
-                    CreatorOf(typeof(TransactionalState<>), arguments)
-                ),
-                "TransactionalState"
-            );
+            return Describe(typeof(TransactionalState<>), arguments[0], "TransactionalState");
         if (kind == typeof(IDurableList<>))
-            return Named(
-                new(name ?? parameter.Name!, codecs.Of(arguments[0]), CreatorOf(typeof(DurableList<>), arguments))
-                {
-                    IsCollection = true,
-                },
-                "FromKeyedServices"
-            );
+            return Describe(typeof(DurableList<>), arguments[0], "FromKeyedServices") with { IsCollection = true };
         if (kind != typeof(IDurableDictionary<,>))
             return null;
         var entry = typeof(KeyValuePair<,>).MakeGenericType(arguments);
-        return Named(
-            new(name ?? parameter.Name!, codecs.Of(entry), CreatorOf(typeof(DurableDictionary<,>), arguments))
+        var dictionary = Describe(typeof(DurableDictionary<,>), entry, "FromKeyedServices");
+        var keyProblem = OrderedKey.Supports(arguments[0])
+            ? null
+            : $"has keys of the type {TypeNames.Describe(arguments[0])}, which have no stored order. Use a string, an integer, a Guid, a date or a tuple of these.";
+        return dictionary with
+        {
+            IsCollection = true,
+            KeyOfEntry = pair => OrderedKey.Encode(entry.GetProperty(nameof(KeyValuePair<,>.Key))!.GetValue(pair)!),
+            Problem = dictionary.Problem ?? keyProblem,
+        };
+
+        GrainFacet Describe(Type storage, Type value, string attribute) =>
+            new(declared ?? parameter.Name!, codecs.Of(value), CreatorOf(storage, arguments))
             {
-                IsCollection = true,
-                KeyOfEntry = pair => OrderedKey.Encode(entry.GetProperty(nameof(KeyValuePair<,>.Key))!.GetValue(pair)!),
-                Problem = OrderedKey.Supports(arguments[0])
-                    ? null
-                    : $"has keys of the type {TypeNames.Describe(arguments[0])}, which have no stored order. Use a string, an integer, a Guid, a date or a tuple of these.",
-            },
-            "FromKeyedServices"
-        );
+                Problem =
+                    declared is null || declared.Contains('/', StringComparison.Ordinal) || declared.StartsWith('$')
+                        ? $"needs a name under which it is stored, without / and $. Give it [{attribute}(\"{parameter.Name}\")]."
+                        : null,
+            };
     }
 
     private static Func<GrainActivation, GrainFacet, IGrainStorage> CreatorOf(Type storage, params Type[] arguments)

@@ -5,7 +5,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>The interface of a replicated grain: its name, and how its keys are spelled.</summary>
+/// <summary>The interface of a replicated grain: its name, and the format of its keys.</summary>
 internal sealed class GrainInterface
 {
     private const int MaxKeyChars = 1024;
@@ -50,12 +50,12 @@ internal sealed class GrainInterface
 
     private bool IsInteger => KeyType.StartsWith(nameof(Int64), StringComparison.Ordinal);
 
-    /// <exception cref="OperationRejectedException">It is no interface of a replicated grain.</exception>
+    /// <exception cref="OperationRejectedException">It is not the interface of a replicated grain.</exception>
     public static GrainInterface Of(Type type) =>
         type.IsInterface && type.IsAssignableTo(typeof(IReplicatedGrain))
             ? Known.GetValue(type, static type => new(type))
             : throw new OperationRejectedException(
-                $"{type.Name} is no replicated grain. Use an interface that extends {nameof(IReplicatedGrain)}."
+                $"{type.Name} is not a replicated grain. Use an interface that extends {nameof(IReplicatedGrain)}."
             );
 
     /// <summary>The interfaces of a class that extend <see cref="IReplicatedGrain"/>.</summary>
@@ -72,26 +72,28 @@ internal sealed class GrainInterface
     }
 
     /// <summary>Joins the parts of a key. As in Orleans, a blank extension is none.</summary>
-    public static string Spell(object key, string? extension = null) =>
+    public static string FormatKey(object key, string? extension = null) =>
         string.Create(
             CultureInfo.InvariantCulture,
             $"{key}{(string.IsNullOrWhiteSpace(extension) ? "" : "+" + extension)}"
         );
 
-    /// <summary>Gives a key its one spelling, so that all callers reach the same grain.</summary>
-    /// <exception cref="OperationRejectedException">It is no key of this grain.</exception>
+    /// <summary>Returns the canonical form of a key, so that all callers reach the same grain.</summary>
+    /// <exception cref="OperationRejectedException">It is not a valid key of this grain.</exception>
     public string Normalize(string key)
     {
         if (key.Length > MaxKeyChars)
-            throw new OperationRejectedException($"The key of a grain has at most {MaxKeyChars} characters.");
+            throw new OperationRejectedException(
+                $"The key of a grain has at most {MaxKeyChars} characters, not {key.Length}."
+            );
         ServiceState.RequireUnicode(key, "The key of a grain");
         if (KeyType == nameof(String))
             return key;
         var (primary, extension) = Split(key);
-        return Spell(primary, extension);
+        return FormatKey(primary, extension);
     }
 
-    /// <summary>The key as Orleans spells it.</summary>
+    /// <summary>Converts a key to Orleans' format.</summary>
     public IdSpan ToIdSpan(string key) =>
         KeyType == nameof(String)
             ? IdSpan.Create(key)
@@ -101,35 +103,27 @@ internal sealed class GrainInterface
                 var (guid, extension) => GrainIdKeyExtensions.CreateGuidKey((Guid)guid, extension),
             };
 
-    /// <summary>The grain with a key that Orleans has spelled.</summary>
+    /// <summary>The grain with a key in Orleans' format.</summary>
     public GrainPath PathOf(IdSpan key)
     {
+        if (KeyType == nameof(String))
+            return new(Name, key.ToString() ?? "");
         var id = GrainId.Create(GrainType.Create(Name), key);
         string? extension;
-        return new(
-            Name,
-            KeyType == nameof(String) ? key.ToString() ?? ""
-                : IsInteger ? Spell(id.GetIntegerKey(out extension), extension)
-                : Spell(id.GetGuidKey(out extension), extension)
-        );
+        object primary = IsInteger ? id.GetIntegerKey(out extension) : id.GetGuidKey(out extension);
+        return new(Name, FormatKey(primary, extension));
     }
 
     private (object Primary, string? Extension) Split(string key)
     {
         var parts = KeyType.Contains('+', StringComparison.Ordinal) ? key.Split('+', 2) : [key];
-        object? primary = IsInteger
-            ? long.TryParse(parts[0], NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number)
-                ? number
-                : null
-            : Guid.TryParse(parts[0], out var guid)
-                ? guid
-                : null;
-        return (
-            primary
-                ?? throw new OperationRejectedException(
-                    $"The key of a grain {Name} is of the type {KeyType}, which '{key}' is not."
-                ),
-            parts.ElementAtOrDefault(1)
+        var (primary, extension) = (parts[0], parts.ElementAtOrDefault(1));
+        if (IsInteger && long.TryParse(primary, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var n))
+            return (n, extension);
+        if (!IsInteger && Guid.TryParse(primary, out var guid))
+            return (guid, extension);
+        throw new OperationRejectedException(
+            $"The key of a grain {Name} is of the type {KeyType}, which '{key}' is not."
         );
     }
 }

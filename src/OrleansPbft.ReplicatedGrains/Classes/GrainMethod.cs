@@ -25,24 +25,24 @@ internal sealed class GrainMethod
     {
         var (parameters, owner) = (method.GetParameters(), method.DeclaringType!);
         Info = method;
-        Codecs = Codecs.For(owner.Assembly);
+        var codecs = Codecs.For(owner.Assembly); // callers have the interface's assembly too
         ReturnType = GrainReturnType.Of(method.ReturnType)!;
         _invoker = MethodInvoker.Create(method);
         _takesToken = parameters is [.., var last] && last.ParameterType == typeof(CancellationToken);
         _parameters = _takesToken ? parameters[..^1] : parameters;
-        _arguments = Array.ConvertAll(_parameters, one => Codecs.Of(one.ParameterType));
-        _result = ReturnType.Result is { } result ? Codecs.Of(result) : null;
+        _arguments = Array.ConvertAll(_parameters, one => codecs.Of(one.ParameterType));
+        _result = ReturnType.Result is { } result ? codecs.Of(result) : null;
         _isNeverNull = Array.ConvertAll(_parameters, static one =>
             new NullabilityInfoContext().Create(one).WriteState == NullabilityState.NotNull
         );
         Signature =
             $"{method.Name}({string.Join(',', _parameters.Select(static one => TypeNames.Describe(one.ParameterType)))})";
-        var namesakes = owner
+        var overloads = owner
             .GetInterfaces()
             .Append(owner)
             .SelectMany(static one => one.GetMethods())
             .Count(one => one.Name == method.Name);
-        Name = TypeNames.AliasOf(method) ?? (namesakes > 1 ? Signature : method.Name);
+        Name = TypeNames.AliasOf(method) ?? (overloads > 1 ? Signature : method.Name);
         IsReadOnly = method.IsDefined(typeof(ReadOnlyAttribute));
         IsOneWay = method.IsDefined(typeof(OneWayAttribute));
         Interleaves = method.IsDefined(typeof(AlwaysInterleaveAttribute));
@@ -51,19 +51,14 @@ internal sealed class GrainMethod
 
     public MethodInfo Info { get; }
 
-    /// <summary>What calls it in a <see cref="GrainCall"/>: its alias, its name, or for an overload its <see cref="Signature"/>.</summary>
+    /// <summary>Its name in calls: its alias, its name, or for an overload its <see cref="Signature"/>.</summary>
     public string Name { get; }
 
     /// <summary>Its name with the types of its parameters, such as <c>Enter(PlayerInfo)</c>.</summary>
     public string Signature { get; }
 
-    /// <summary>How it answers.</summary>
     public GrainReturnType ReturnType { get; }
 
-    /// <summary>Those of the interface's assembly, which callers have too.</summary>
-    public Codecs Codecs { get; }
-
-    /// <summary>True if it must change nothing.</summary>
     public bool IsReadOnly { get; }
 
     /// <summary>True if another grain's call runs later, in a transaction of its own.</summary>
@@ -74,7 +69,6 @@ internal sealed class GrainMethod
 
     public TransactionOption Transaction { get; }
 
-    /// <summary>What callers need to know.</summary>
     public MethodContract Contract =>
         new(
             Name,
@@ -89,7 +83,6 @@ internal sealed class GrainMethod
             IsReadOnly
         );
 
-    /// <summary>Gets a method's description, which is made once.</summary>
     /// <exception cref="NotSupportedException">It has a <see cref="FindProblem">problem</see>.</exception>
     public static GrainMethod Of(MethodInfo method) =>
         Known.GetOrAdd(method, static method =>
@@ -118,15 +111,14 @@ internal sealed class GrainMethod
             : null;
     }
 
-    /// <summary>The codecs of its arguments and its result, each with its place for a message.</summary>
+    /// <summary>The codecs of its arguments and its result, each with its path for error messages.</summary>
     public IEnumerable<(string Path, Codec Codec)> ValuesIn(string grain) =>
         _parameters
             .Select(one => $"{grain}.{Info.Name}({one.Name})")
             .Zip(_arguments)
             .Concat(_result is null ? [] : [($"The result of {grain}.{Info.Name}", _result)]);
 
-    /// <summary>Writes a call of this method.</summary>
-    /// <exception cref="OperationRejectedException">The key, the id or an argument would arrive as something else.</exception>
+    /// <exception cref="OperationRejectedException">The key, the id or an argument cannot be kept.</exception>
     public GrainCall CreateCall(GrainPath grain, ReadOnlySpan<object?> arguments, string? id)
     {
         ServiceState.RequireUnicode(grain.Key, "The key of a grain");
@@ -141,11 +133,15 @@ internal sealed class GrainMethod
     /// <exception cref="OperationRejectedException">They are not those of this method.</exception>
     public object?[] ReadArguments(JsonElement[] arguments, ValueReader reader)
     {
-        if (
-            arguments.Length > _parameters.Length
-            || (arguments.Length < _parameters.Length && !_parameters[arguments.Length].HasDefaultValue)
-        )
-            throw new OperationRejectedException($"The method is {Contract}, not {arguments.Length} arguments.");
+        var required = Array.FindLastIndex(_parameters, static one => !one.HasDefaultValue) + 1;
+        if (arguments.Length < required || arguments.Length > _parameters.Length)
+        {
+            var expected = required == _parameters.Length ? $"{required}" : $"{required} to {_parameters.Length}";
+            throw new OperationRejectedException(
+                $"{Contract} takes {expected} argument{(expected == "1" ? "" : "s")}, but the call has {arguments.Length}."
+            );
+        }
+
         var values = new object?[_parameters.Length + (_takesToken ? 1 : 0)];
         for (var i = 0; i < _parameters.Length; i++)
         {
@@ -171,15 +167,12 @@ internal sealed class GrainMethod
         return values;
     }
 
-    /// <summary>Runs the method.</summary>
     public Task Invoke(object grain, object?[] arguments) =>
         ReturnType.ToTask(_invoker.Invoke(grain, arguments.AsSpan())!);
 
-    /// <summary>Writes the result of a task that is done.</summary>
     public JsonElement WriteResult(Task done) =>
         _result is null ? NoResult : ValueWriter.ToElement(_result, ReturnType.ResultOf(done), "The result");
 
-    /// <summary>Reads a result.</summary>
     public object? ReadResult(JsonElement answer, ValueReader reader) =>
         _result is null ? null : reader.ReadAll(_result, answer, "The result");
 }

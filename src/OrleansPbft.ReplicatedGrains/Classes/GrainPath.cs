@@ -2,15 +2,17 @@ using System.Globalization;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Which grain, such as <c>Account/alice</c>.</summary>
+/// <summary>Identifies a grain, such as <c>Account/alice</c>.</summary>
 /// <param name="Name">The name of its interface.</param>
-/// <param name="Key">Its key, as <see cref="GrainInterface.Normalize"/> spells it.</param>
+/// <param name="Key">Its key, in the form that <see cref="GrainInterface.Normalize"/> returns.</param>
 internal readonly record struct GrainPath(string Name, string Key)
 {
-    /// <summary>Begins the keys of what belongs to the grain. It has the length, because a key can have any character.</summary>
+    /// <summary>
+    /// The prefix of the grain's other entries. It has the length, because a key may contain slashes.
+    /// </summary>
     public string Prefix => FormattableString.Invariant($"{Name}/{Key.Length}/{Key}/");
 
-    /// <summary>The grain behind a reference of ours or of Orleans, or a grain itself.</summary>
+    /// <summary>The path of a grain, or of a reference of ours or of Orleans.</summary>
     public static GrainPath Of(IAddressable grain)
     {
         if (grain is CallIdProxy named)
@@ -21,7 +23,7 @@ internal readonly record struct GrainPath(string Name, string Key)
             return instance.Activation.Path;
         return GrainInterface.LeavesOf(grain.GetType()) is [var contract] && grain is GrainReference reference
             ? GrainInterface.Of(contract).PathOf(reference.GrainId.Key)
-            : throw new CodecException("is no reference to a replicated grain. Get one from GetGrain.");
+            : throw new CodecException("is not a reference to a replicated grain. Get one from GetGrain.");
     }
 
     /// <summary>Reads what <see cref="ToString"/> wrote; null if it is something else.</summary>

@@ -6,7 +6,7 @@ internal abstract class GrainReturnType
     /// <summary>The type of the result; null if there is none.</summary>
     public abstract Type? Result { get; }
 
-    /// <summary>Gets the kind of answer for a return type; null if a grain cannot return it.</summary>
+    /// <summary>Returns null if a grain cannot return this type.</summary>
     public static GrainReturnType? Of(Type returned)
     {
         if (returned == typeof(Task) || returned == typeof(ValueTask))
@@ -18,13 +18,12 @@ internal abstract class GrainReturnType
             : null;
     }
 
-    /// <summary>Makes what the caller's proxy returns.</summary>
+    /// <summary>Converts a pending result to the method's return type.</summary>
     public abstract object ToCaller(Task<object?> answer);
 
-    /// <summary>Makes a task of what a grain's method returned.</summary>
+    /// <summary>Converts what a grain's method returned to a task.</summary>
     public abstract Task ToTask(object returned);
 
-    /// <summary>Gets the result of a task that is done.</summary>
     public abstract object? ResultOf(Task done);
 
     private sealed class Typed<T>(Type returned) : GrainReturnType

@@ -12,7 +12,7 @@ public static class Allocations
     public static long ElementBytes<T>()
         where T : allows ref struct => SizeOf<T>.Value;
 
-    /// <summary>For a new object.</summary>
+    /// <summary>Charges for a new object.</summary>
     public static void NewObject<T>()
         where T : allows ref struct
     {
@@ -20,7 +20,7 @@ public static class Allocations
             GrainMeter.Allocate(SizeOf<T>.Object);
     }
 
-    /// <summary>Before a value is converted to an object.</summary>
+    /// <summary>Charges for boxing a value.</summary>
     public static void NewBox<T>()
         where T : allows ref struct
     {
@@ -28,24 +28,24 @@ public static class Allocations
             NewObject<T>();
     }
 
-    /// <summary>Before a new array.</summary>
+    /// <summary>Charges for a new array, and returns its length.</summary>
     public static nint NewArray<T>(nint length)
     {
         NewElements<T>(length);
         return length;
     }
 
-    /// <summary>Before a new array with this many elements in all dimensions.</summary>
+    /// <summary>Charges for a new array with this many elements in all dimensions.</summary>
     public static void NewElements<T>(double count)
     {
         if (GrainMeter.Current is not null)
             GrainMeter.Allocate(SizeOf<T[]>.Object + (Math.Max(count, 0) * SizeOf<T>.Value));
     }
 
-    /// <summary>Multiplies the lengths of an array. .NET refuses huge ones even beside an empty one.</summary>
+    /// <summary>Multiplies the lengths of an array. 0 counts as 1, because .NET still checks the others.</summary>
     public static double TimesLength(double product, int length) => product * Math.Max(length, 1);
 
-    /// <summary>Before an array or another object is cloned.</summary>
+    /// <summary>Charges for cloning an array or another object.</summary>
     public static void Clone(object? original)
     {
         if (original is null || GrainMeter.Current is null)

@@ -21,7 +21,7 @@ public static class ArgumentFilters
             ? OrdinalComparer<T>.Simplest
             : comparer;
 
-    /// <summary>Gives tuples and structs that hold the grain's own types the same hash codes in every process.</summary>
+    /// <summary>Gives tuples and structs of the grain's own types equal hash codes in every process.</summary>
     public static IEqualityComparer<T>? Stable<T>(IEqualityComparer<T>? comparer) =>
         GrainMeter.IsReplicated && (comparer is null || comparer == EqualityComparer<T>.Default)
             ? StableEqualityComparer<T>.IfNeeded
@@ -78,7 +78,7 @@ public static class ArgumentFilters
             GrainMeter.Refuse("The call parsed a date without a year, which would come from the machine's clock.");
     }
 
-    /// <summary>Refuses to parse a big integer with an exponent, whose cost does not follow from the length of the text.</summary>
+    /// <summary>Refuses to parse a big integer with an exponent, whose cost does not follow from its length.</summary>
     public static void RefuseExponent(NumberStyles style)
     {
         if (style.HasFlag(NumberStyles.AllowExponent))

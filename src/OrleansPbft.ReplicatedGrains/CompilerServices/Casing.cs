@@ -6,7 +6,8 @@ namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
 /// <summary>
 /// Stands in for the methods that change the case of letters. Newer versions of ICU know more letters. So a replicated
-/// call changes only Latin, Greek, Cyrillic and Armenian letters that all versions know. See <see cref="Replacements"/>.
+/// call changes only Latin, Greek, Cyrillic and Armenian letters that all versions know. See
+/// <see cref="Replacements"/>.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]
@@ -59,8 +60,11 @@ public static class Casing
                 result[i] = Map(input.Text[i], input.Change);
         });
 
-    private static char Map(char letter, Func<char, char> change) =>
-        IsStable(letter) && change(letter) is var changed && IsStable(changed) ? changed : letter;
+    private static char Map(char letter, Func<char, char> change)
+    {
+        var changed = change(letter);
+        return IsStable(letter) && IsStable(changed) ? changed : letter;
+    }
 
     private static bool IsStable(char letter) => letter is <= '\u058F' or (>= '\u1E00' and <= '\u1FFF');
 }

@@ -10,20 +10,20 @@ namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 /// </summary>
 /// <remarks>
 /// The build takes the first overload that fits. A <see langword="long"/> receives the size of an argument
-/// (<see cref="Sizes"/>). A result replaces the first argument. A last parameter <c>elementBytes</c> receives the bytes of
-/// all type arguments of the call, or those of a character if it has none.
+/// (<see cref="Sizes"/>). A result replaces the first argument. A last parameter <c>elementBytes</c> receives the bytes
+/// of all type arguments of the call, or those of a character if it has none.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]
 public static class Costs
 {
-    private const int BytesOfChar = 4; // with the copy that a builder has, or as UTF-8
-    private const int BytesOfSplitChar = 24; // every second one may become a string
+    private const int BytesPerChar = 4; // with the copy that a builder has, or as UTF-8
+    private const int BytesPerSplitChar = 24; // every second one may become a string
     private const int ElementsPerStep = 4;
     private const int PairsPerStep = 256;
     private const int StepsPerNestedQuery = 1000;
 
-    /// <summary>Before a read-only wrapper is made. Each wrapper around a wrapper slows down every use, and takes stack.</summary>
+    /// <summary>Charges for wrapping a read-only wrapper again, which slows every use and takes stack.</summary>
     public static void Wrap(object? collection) =>
         GrainMeter.Charge(
             collection?.GetType().Namespace == "System.Collections.ObjectModel" ? GrainMeter.MaxSteps / 200 : 0
@@ -86,10 +86,10 @@ public static class Costs
             };
 
     /// <summary>Takes memory for characters, or for the bytes of a number.</summary>
-    public static void Text(long size) => Copy(size, BytesOfChar);
+    public static void Text(long size) => Copy(size, BytesPerChar);
 
     /// <summary>Splits a string.</summary>
-    public static void Split(long size) => Copy(size, BytesOfSplitChar);
+    public static void Split(long size) => Copy(size, BytesPerSplitChar);
 
     /// <summary>Takes memory for a width or a shift, whose sign is only a direction.</summary>
     public static void Pad(long width) => Text(Math.Abs(width));
@@ -131,7 +131,7 @@ public static class Costs
         GrainMeter.Charge(8.0 * exponentSize * (1 + ((double)modulusSize * modulusSize / PairsPerStep)));
 
     /// <summary>
-    /// Makes a query that calls another one without <see cref="Sequences"/> in between. The price keeps a loop from
+    /// Makes a query that calls another one without <see cref="Sequences"/> in between. The charge keeps a loop from
     /// nesting more of them than the stack can hold.
     /// </summary>
     public static void Nest() => GrainMeter.Charge(StepsPerNestedQuery);

@@ -38,11 +38,13 @@ public static partial class Replacements
         ref StringBuilder.AppendInterpolatedStringHandler handler
     ) => AppendLine(builder);
 
-    /// <summary>Replaces <see cref="MemberInfo.Name"/>. The classes of grain references are numbered in each process.</summary>
+    /// <summary>
+    /// Replaces <see cref="MemberInfo.Name"/>, which for a grain reference differs between processes.
+    /// </summary>
     public static string TypeName(MemberInfo member) =>
         (member is Type type && GrainMeter.IsReplicated ? TypeNames.Visible(type) : member).Name;
 
-    /// <summary>Replaces <see cref="Exception.Message"/>. That of a failed cast names the class of a grain reference.</summary>
+    /// <summary>Replaces <see cref="Exception.Message"/>, which may name the class of a grain reference.</summary>
     public static string Message(Exception exception)
     {
         var message = exception.Message;

@@ -58,18 +58,18 @@ public static class Sequences
 
         public bool MoveNext()
         {
-            if (GrainMeter.Current is not { } count)
+            if (GrainMeter.Current is not { } budget)
                 return Advance();
-            count.Take(1);
+            budget.Charge(1);
             try
             {
-                return ++count.QueryDepth <= MaxQueryDepth
+                return ++budget.QueryDepth <= MaxQueryDepth
                     ? Advance()
-                    : throw count.End($"The call nested more than {MaxQueryDepth} queries, so it was stopped.");
+                    : throw budget.Abort($"The call nested more than {MaxQueryDepth} queries, so it was stopped.");
             }
             finally
             {
-                count.QueryDepth--;
+                budget.QueryDepth--;
             }
         }
 

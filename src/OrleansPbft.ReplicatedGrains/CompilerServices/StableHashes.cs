@@ -9,8 +9,8 @@ namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
 /// <summary>
 /// Hash codes that are the same in every process. With those of .NET, other keys would collide at each replica, and
-/// their <c>Equals</c> would take other steps there. They are used outside of replicated calls too, because a dictionary
-/// may be filled there.
+/// their <c>Equals</c> would take other steps there. They are used outside of replicated calls too, because a
+/// dictionary may be filled there.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]
@@ -21,7 +21,7 @@ public static class StableHashes
 
     private static readonly ConcurrentDictionary<Type, HashSource> Sources = new();
 
-    /// <summary>Replaces <see cref="EqualityComparer{T}.GetHashCode(T)"/>, which records call for each member.</summary>
+    /// <summary>Replaces <see cref="EqualityComparer{T}.GetHashCode(T)"/>, which records use.</summary>
     public static int StableHash<T>(EqualityComparer<T> comparer, T value) =>
         comparer == EqualityComparer<T>.Default ? Of(value) : comparer.GetHashCode(value!);
 
@@ -116,8 +116,7 @@ public static class StableHashes
     }
 
     internal static IEnumerable<FieldInfo> FieldsOf(Type type) =>
-        type.GetFields(BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic)
-            .OrderBy(static member => member.MetadataToken);
+        type.GetFields(Member.AnyInstance).OrderBy(static member => member.MetadataToken);
 
     private static int OfText(string text)
     {

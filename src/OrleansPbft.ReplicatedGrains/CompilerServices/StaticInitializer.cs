@@ -12,14 +12,14 @@ namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 [Experimental("PBFT903")]
 public static class StaticInitializer
 {
-    /// <summary>At the beginning of the constructor.</summary>
+    /// <summary>Sets a new budget and the invariant culture, when the constructor begins.</summary>
     /// <returns>What <see cref="End"/> restores.</returns>
     public static object Begin()
     {
-        var outer = new Surroundings(GrainMeter.Current, CultureInfo.CurrentCulture, CultureInfo.CurrentUICulture);
+        var outer = new Ambient(GrainMeter.Current, CultureInfo.CurrentCulture, CultureInfo.CurrentUICulture);
         Apply(
             new(
-                new() { MaxDepth = GrainMeter.MaxDepthOfPaused },
+                new() { MaxDepth = GrainMeter.MaxDepthWhilePaused },
                 CultureInfo.InvariantCulture,
                 CultureInfo.InvariantCulture
             )
@@ -27,15 +27,15 @@ public static class StaticInitializer
         return outer;
     }
 
-    /// <summary>At its end, also after an exception.</summary>
-    public static void End(object outer) => Apply((Surroundings)outer);
+    /// <summary>Restores budget and culture when the constructor ends, also by an exception.</summary>
+    public static void End(object outer) => Apply((Ambient)outer);
 
-    private static void Apply(Surroundings surroundings)
+    private static void Apply(Ambient state)
     {
-        GrainMeter.Use(surroundings.Count);
-        CultureInfo.CurrentCulture = surroundings.Culture;
-        CultureInfo.CurrentUICulture = surroundings.UICulture;
+        GrainMeter.Use(state.Budget);
+        CultureInfo.CurrentCulture = state.Culture;
+        CultureInfo.CurrentUICulture = state.UICulture;
     }
 
-    private sealed record Surroundings(GrainCount? Count, CultureInfo Culture, CultureInfo UICulture);
+    private sealed record Ambient(CallBudget? Budget, CultureInfo Culture, CultureInfo UICulture);
 }

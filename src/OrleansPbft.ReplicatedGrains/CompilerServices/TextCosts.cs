@@ -11,8 +11,8 @@ namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 [Experimental("PBFT903")]
 public static class TextCosts
 {
-    private const int CharsOfNumber = 16; // or of a date, a Guid or a name
-    private const int MaxCharsOfDouble = 320;
+    private const int CharsPerNumber = 16; // or of a date, a Guid or a name
+    private const int MaxCharsPerDouble = 320;
 
     /// <summary>Writes characters.</summary>
     public static void Print<T>(ReadOnlySpan<T> value) => Costs.Text(value.Length);
@@ -66,7 +66,7 @@ public static class TextCosts
                 );
                 break;
             case not null:
-                Costs.Text(value is char ? 1 : CharsOfNumber);
+                Costs.Text(value is char ? 1 : CharsPerNumber);
                 break;
         }
 
@@ -76,7 +76,7 @@ public static class TextCosts
         static object? PartOf(object pair, string name) => pair.GetType().GetProperty(name)!.GetValue(pair);
     }
 
-    /// <summary>At the end of a ToString. .NET may copy its result, even if that is no new string.</summary>
+    /// <summary>Charges for the result of a ToString. .NET may copy it, even if the string is not new.</summary>
     public static string? PrintResult(string? text)
     {
         Print(text);
@@ -99,7 +99,8 @@ public static class TextCosts
         foreach (var range in format.AsSpan().Split('{'))
         {
             var part = format.AsSpan(range);
-            if (part.IndexOf('}') is var end and > 0)
+            var end = part.IndexOf('}');
+            if (end > 0)
                 ChargeHole(part[..end], values);
         }
     }
@@ -142,8 +143,13 @@ public static class TextCosts
         Costs.Pairs(Sizes.Of(text), oldValue.Length);
         var matches = 0;
         var rest = text.ToString().AsSpan();
-        for (; rest.IndexOf(oldValue, StringComparison.OrdinalIgnoreCase) is var at and >= 0; matches++)
+        int at;
+        while ((at = rest.IndexOf(oldValue, StringComparison.OrdinalIgnoreCase)) >= 0)
+        {
+            matches++;
             rest = rest[(at + oldValue.Length)..];
+        }
+
         Costs.Repeat(newSize, matches);
     }
 
@@ -159,7 +165,9 @@ public static class TextCosts
 
     private static void ChargeHole(ReadOnlySpan<char> hole, ReadOnlySpan<object?> values)
     {
-        var indexEnd = hole.IndexOfAny(',', ':') is var at and >= 0 ? at : hole.Length;
+        var indexEnd = hole.IndexOfAny(',', ':');
+        if (indexEnd < 0)
+            indexEnd = hole.Length;
         if (!int.TryParse(hole[..indexEnd], out var index) || index < 0 || index >= values.Length)
             return;
         Print(values[index]);
@@ -177,7 +185,7 @@ public static class TextCosts
                 (sum, number) = (sum + number, 0);
         }
 
-        Costs.Text(format.Length + sum + number + (value is double && !format.IsEmpty ? MaxCharsOfDouble : 0));
+        Costs.Text(format.Length + sum + number + (value is double && !format.IsEmpty ? MaxCharsPerDouble : 0));
         if (
             value is DateTime { Kind: not DateTimeKind.Utc }
             && (format.Contains('z') || format is "U" or [.., ':', 'U'])

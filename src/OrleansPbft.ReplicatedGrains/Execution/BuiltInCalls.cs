@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Collections.Immutable;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
@@ -7,8 +6,8 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Answers the calls that name no grain: keys, raw states, events and roles. <see cref="GrainCall"/> has their shapes.</summary>
-/// <param name="transaction">The state, and who asks. Nobody stands for this replica's operator, who may read everything.</param>
+/// <summary>Answers the calls of <see cref="GrainCall"/> that name no grain: keys, states, events and roles.</summary>
+/// <param name="transaction">Without a caller, it is this replica's operator, who may read everything.</param>
 /// <param name="authority">The clients that may give names and roles.</param>
 internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<ClientId> authority)
 {
@@ -22,21 +21,21 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
             nameof(GrainCall.ListKeys) => Write(
                 GrainRecord.ListKeys(
                     transaction.State,
-                    Readable(call, GrainData.Keys),
+                    RequireReadable(call, GrainData.Keys),
                     Argument<string?>(call, 1),
                     Argument<int>(call, 2)
                 )
             ),
             nameof(GrainCall.Exists) => Write(
-                transaction.State.Contains(PathIn(call, Readable(call, GrainData.Keys)).ToString())
+                transaction.State.Contains(PathIn(call, RequireReadable(call, GrainData.Keys)).ToString())
             ),
-            nameof(GrainCall.GetState) => GetState(call, Readable(call, GrainData.State)),
-            nameof(GrainCall.ReadEvents) => Write(ReadEvents(call, Readable(call, GrainData.Events))),
+            nameof(GrainCall.GetState) => GetState(call, RequireReadable(call, GrainData.State)),
+            nameof(GrainCall.ReadEvents) => Write(ReadEvents(call, RequireReadable(call, GrainData.Events))),
             nameof(GrainCall.LatestEvent) => Write(
-                new EventLog(transaction.State, Readable(call, GrainData.Events).Name).Latest
+                new EventLog(transaction.State, RequireReadable(call, GrainData.Events).Name).Latest
             ),
             nameof(GrainCall.WhoAmI) => Write(transaction.CallerInfo),
-            nameof(GrainCall.ListClients) => Write(Administered().List(Required<string>(call, 0))),
+            nameof(GrainCall.ListClients) => Write(RequireAuthority().List(Required<string>(call, 0))),
             nameof(GrainCall.SetRoles) or nameof(GrainCall.RemoveRoles) => isOrdered
                 ? ChangeRoles(call)
                 : throw new OperationRejectedException($"{call.Call} is not read-only."),
@@ -67,7 +66,7 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
     private static GrainPath PathIn(GrainCall call, GrainClass grain) =>
         new(grain.Name, grain.Interface.Normalize(Required<string>(call, 1)));
 
-    private GrainClass Readable(GrainCall call, GrainData data)
+    private GrainClass RequireReadable(GrainCall call, GrainData data)
     {
         var grain = transaction.Classes.Get(Required<string>(call, 0));
         return transaction.Caller is not { } caller || grain.AllowsRead(data, transaction.CallerInfo?.Roles ?? [])
@@ -75,7 +74,7 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
             : throw new UnauthorizedAccessException(grain.DescribeRefusal(data, caller));
     }
 
-    private ClientDirectory Administered() =>
+    private ClientDirectory RequireAuthority() =>
         transaction.Caller is not { } caller || authority.Contains(caller)
             ? _clients
             : throw new UnauthorizedAccessException(
@@ -86,7 +85,7 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
 
     private JsonElement ChangeRoles(GrainCall call)
     {
-        var clients = Administered();
+        var clients = RequireAuthority();
         if (!ClientId.TryParse(Required<string>(call, 0), out var client))
             throw new OperationRejectedException("A client's id has 32 hexadecimal digits.");
         if (call.Call == nameof(GrainCall.SetRoles))
@@ -102,25 +101,15 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
             Argument<EventPosition?>(call, 2)
         );
 
-    /// <summary>The grain's record with names in place of ids; null if it has none. A collection shows its size.</summary>
+    /// <summary>The grain's record with names for ids and counts for collections; null if it has none.</summary>
     private JsonElement GetState(GrainCall call, GrainClass grain)
     {
         if (transaction.State.FindJson(PathIn(call, grain).ToString()) is not { } stored)
             return Write<object?>(null);
-        var bytes = new ArrayBufferWriter<byte>();
-        using (var writer = new Utf8JsonWriter(bytes))
-        {
-            writer.WriteStartObject();
-            foreach (var (name, json) in new GrainRecord(stored).Members)
-            {
-                writer.WritePropertyName(name);
-                writer.WriteRawValue(WithNames(grain, name, json).Span, skipInputValidation: true);
-            }
-
-            writer.WriteEndObject();
-        }
-
-        return JsonElement.Parse(bytes.WrittenSpan);
+        var members = new GrainRecord(stored).Members.Select(member =>
+            KeyValuePair.Create(member.Key, WithNames(grain, member.Key, member.Value))
+        );
+        return JsonElement.Parse(GrainRecord.ToJson(members).Span);
     }
 
     private ReadOnlyMemory<byte> WithNames(GrainClass grain, string name, ReadOnlyMemory<byte> json)
@@ -129,7 +118,7 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
         if (facet?.IsCollection == true)
             return (byte[])[.. "{\"count\":"u8, .. json.Span, .. "}"u8];
         var codec = facet?.Codec ?? grain.Fields;
-        var value = transaction.Reader.ReadAll(codec, JsonElement.Parse(json.Span), "The state");
+        var value = transaction.Reader.ReadAll(codec, json, "The state");
         if (facet is null)
         {
             var holder = RuntimeHelpers.GetUninitializedObject(grain.Type);

@@ -6,10 +6,6 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>A call of a method, or a reminder.</summary>
-/// <param name="Class">The class of the called grain.</param>
-/// <param name="Path">The called grain.</param>
-/// <param name="Name">The name of the method or reminder.</param>
-/// <param name="IsReadOnly">True if it must change nothing.</param>
 /// <param name="Interleaves">True if it may run while another call of the grain waits.</param>
 /// <param name="Sender">The grain that makes it; null if none does.</param>
 internal sealed record Invocation(
@@ -28,15 +24,15 @@ internal sealed record Invocation(
 /// The running calls of a transaction. It promises that a call which throws has changed nothing, whether or not its
 /// caller catches the exception, and that this exception has the same message at every replica.
 /// </summary>
-internal sealed class CallStack(GrainTransaction transaction, GrainCount count, GrainOperation? operation)
+internal sealed class CallStack(GrainTransaction transaction, CallBudget budget, GrainOperation? operation)
 {
     private const int MaxDepth = 32;
-    private const int StepsOfFailure = 1000;
+    private const int StepsPerFailure = 1000;
 
     private readonly List<Invocation> _running = [];
     private readonly Dictionary<GrainPath, GrainActivation> _active = [];
     private readonly List<GrainActivation> _reentered = []; // by calls that may have changed them
-    private readonly HashSet<Exception> _agreed = new(ReferenceEqualityComparer.Instance);
+    private readonly HashSet<Exception> _deterministic = new(ReferenceEqualityComparer.Instance);
 
     /// <summary>The grain whose code runs; null if none does.</summary>
     public GrainPath? Running => _running is [.., var last] ? last.Path : null;
@@ -44,13 +40,11 @@ internal sealed class CallStack(GrainTransaction transaction, GrainCount count, 
     /// <summary>The grain that called it.</summary>
     public GrainPath? Sender => _running is [.., var last] ? last.Sender : null;
 
-    /// <summary>The outermost read-only method that is running, under which nothing may write; null if there is none.</summary>
+    /// <summary>The outermost running read-only method, under which nothing may write; null if none runs.</summary>
     public Invocation? ReadOnlyMethod { get; private set; }
 
     /// <summary>Runs a call with a savepoint.</summary>
-    /// <param name="call">The call.</param>
     /// <param name="prepare">Checks the call before the grain is loaded, and returns what invokes it.</param>
-    /// <param name="writeResult">Writes the result of the completed task.</param>
     public JsonElement Run(
         Invocation call,
         Func<Func<ReplicatedGrain, Task>> prepare,
@@ -58,11 +52,12 @@ internal sealed class CallStack(GrainTransaction transaction, GrainCount count, 
     )
     {
         if (_running.Count == MaxDepth)
-            throw count.End($"Grains called each other {MaxDepth} times deep.");
+            throw budget.Abort($"Grains called each other {MaxDepth} times deep.");
         var trace = operation?.Trace(call.Path, call.Name, _running.Count);
-        var (savepoint, reentries, reader) = (transaction.State.Save(), _reentered.Count, ReadOnlyMethod);
-        var (steps, methods, context) = (count.Steps, count.Depth, SynchronizationContext.Current);
-        var defaults = transaction.VaryingDefaults;
+        var savepoint = transaction.State.Save();
+        var (reentries, outerReadOnly) = (_reentered.Count, ReadOnlyMethod);
+        var (steps, depth, context) = (budget.Steps, budget.Depth, SynchronizationContext.Current);
+        var defaults = transaction.EnvironmentDefaults;
         var isReentry = _active.TryGetValue(call.Path, out var grain);
         var waiting = _running.FindAll(one => one.Path == call.Path);
         _running.Add(call);
@@ -70,15 +65,9 @@ internal sealed class CallStack(GrainTransaction transaction, GrainCount count, 
         {
             var invoke = prepare();
             if (waiting.Count > 0)
-                Reenter(
-                    call,
-                    waiting,
-                    grain
-                        ?? throw new OperationRejectedException(
-                            $"{call} was called while the grain's constructor ran. Call other grains in OnActivateAsync."
-                        )
-                );
-            var result = Invoke(call, grain ??= Activate(call), invoke, writeResult);
+                Reenter(call, waiting, grain);
+            grain ??= Activate(call);
+            var result = Invoke(call, grain, invoke, writeResult);
             if (isReentry && call.IsReadOnly)
                 _reentered.RemoveAt(reentries);
             if (isReentry)
@@ -87,8 +76,8 @@ internal sealed class CallStack(GrainTransaction transaction, GrainCount count, 
                 throw new OperationRejectedException(
                     $"{call} cannot go on after the failure of a call that had entered {call.Path} again. Let the exception pass."
                 );
-            if (call.IsReadOnly && transaction.VaryingDefaults == defaults)
-                RollBack(); // what its activation did, which the next call will do alike
+            if (call.IsReadOnly && transaction.EnvironmentDefaults == defaults)
+                RollBack(); // the writes of its activation, which the next call will repeat
             else
                 grain.Save();
             return result;
@@ -96,11 +85,11 @@ internal sealed class CallStack(GrainTransaction transaction, GrainCount count, 
         catch (Exception problem)
         {
             RollBack();
-            var failure = ToAgreed(call.ToString(), problem);
-            trace?.Error = GrainFailure.Shorten(failure.Message, GrainOperation.MaxTracedChars);
+            var failure = ToDeterministic(call.ToString(), problem);
+            trace?.Error = GrainFailure.Shorten(failure.Message, GrainOperation.MaxTracedErrorChars);
             if (operation is not null && _running.Count > 1)
                 operation.NestedFailure ??= ($"{call.Path}.{call.Name}", failure.InnerException ?? failure);
-            count.Take(StepsOfFailure);
+            budget.Charge(StepsPerFailure);
             throw failure;
         }
         finally
@@ -108,23 +97,24 @@ internal sealed class CallStack(GrainTransaction transaction, GrainCount count, 
             _running.RemoveAt(_running.Count - 1);
             if (!isReentry && _active.Remove(call.Path, out var loaded))
                 loaded.Close();
-            trace?.Steps = count.Steps - steps;
-            (count.Depth, ReadOnlyMethod) = (methods, reader);
-            SynchronizationContext.SetSynchronizationContext(context); // a logger that threw may have left another one
+            trace?.Steps = budget.Steps - steps;
+            (budget.Depth, ReadOnlyMethod) = (depth, outerReadOnly);
+            SynchronizationContext.SetSynchronizationContext(context); // a logger that threw may have changed it
         }
 
         void RollBack()
         {
             transaction.State.RollbackTo(savepoint);
-            for (; _reentered.Count > reentries; _reentered.RemoveAt(_reentered.Count - 1))
-                _reentered[^1].IsDoomed = true;
+            foreach (var reentered in _reentered.Skip(reentries))
+                reentered.IsDoomed = true;
+            _reentered.RemoveRange(reentries, _reentered.Count - reentries);
         }
     }
 
     /// <summary>Notes that an exception has the same message at every replica.</summary>
-    public Exception Agree(Exception exception)
+    public Exception MarkDeterministic(Exception exception)
     {
-        _agreed.Add(exception);
+        _deterministic.Add(exception);
         return exception;
     }
 
@@ -134,11 +124,11 @@ internal sealed class CallStack(GrainTransaction transaction, GrainCount count, 
     {
         try
         {
-            count.End(ToAgreed("The call", problem));
+            budget.Abort(ToDeterministic("The call", problem));
         }
-        catch (Exception another) // the exception's own code has failed, or has reached a limit
+        catch (Exception another) // an overridden member of the exception has thrown, or exceeded a limit
         {
-            count.End(
+            budget.Abort(
                 ReplicatedState.IsOfThisMachine(another)
                     ? another
                     : new OperationRejectedException($"The call failed with {problem.GetType().Name}.", another)
@@ -148,26 +138,30 @@ internal sealed class CallStack(GrainTransaction transaction, GrainCount count, 
 
     private GrainActivation Activate(Invocation call)
     {
-        var (reader, reads) = (ReadOnlyMethod, transaction.VaryingReads);
+        var (outerReadOnly, reads) = (ReadOnlyMethod, transaction.EnvironmentReads);
         ReadOnlyMethod = null; // an activation may write, also in a read
         var grain = _active[call.Path] = new(transaction, call.Class, call.Path);
         if (grain.NeedsActivation)
             Await(call, ((IGrainBase)grain.Instance).OnActivateAsync(CancellationToken.None));
-        ReadOnlyMethod = reader;
+        ReadOnlyMethod = outerReadOnly;
         transaction.OnLoaded(reads);
         return grain;
     }
 
-    /// <summary>Orleans would let a cycle wait for ever, unless the grain or one of the two methods allows it.</summary>
-    private void Reenter(Invocation call, List<Invocation> waiting, GrainActivation grain)
+    /// <summary>Stops a cycle of calls on which Orleans would deadlock.</summary>
+    private void Reenter(Invocation call, List<Invocation> waiting, GrainActivation? grain)
     {
+        if (grain is null)
+            throw new OperationRejectedException(
+                $"{call} was called while the grain's constructor ran. Call other grains in OnActivateAsync."
+            );
         if (
             !call.Class.IsReentrant
             && !call.Interleaves
             && !waiting.TrueForAll(one => one.Interleaves || (one.IsReadOnly && call.IsReadOnly))
         )
         {
-            throw count.End(
+            throw budget.Abort(
                 $"The calls {string.Join(" > ", _running)} enter {call.Path} again before its first call has ended. Use [OneWay] for the last one, or mark {call.Class.Type.Name} [Reentrant]."
             );
         }
@@ -196,34 +190,36 @@ internal sealed class CallStack(GrainTransaction transaction, GrainCount count, 
     private Task Await(Invocation call, Task task)
     {
         if (!task.IsCompleted)
-            throw count.End(
+            throw budget.Abort(
                 $"{call} waits for something outside. A replicated grain may only wait for other replicated grains."
             );
         // One that was never thrown comes from the grain's own Task.FromException.
-        if (task.Exception?.InnerException is { } failure && (failure == count.Thrown || !HasBeenThrown(failure)))
-            _agreed.Add(failure);
+        if (task.Exception?.InnerException is { } failure && (failure == budget.Thrown || !HasBeenThrown(failure)))
+            _deterministic.Add(failure);
         task.GetAwaiter().GetResult(); // does not wait: it is complete, and this throws its exception
-        return count.Problem is null ? task : throw count.Problem; // the grain may have caught it
+        return budget.Failure is null ? task : throw budget.Failure; // the grain may have caught it
     }
 
     private static bool HasBeenThrown(Exception failure) => failure.TargetSite is not null;
 
-    /// <summary>A library may word its messages differently in each version, so only the type of its exceptions is kept.</summary>
-    private Exception ToAgreed(string what, Exception problem)
+    /// <summary>
+    /// Keeps only the type of a library's exception, because its message may differ between versions.
+    /// </summary>
+    private Exception ToDeterministic(string what, Exception problem)
     {
         while (problem is TargetInvocationException or AggregateException && problem.InnerException is { } inner)
             problem = inner;
         if (ReplicatedState.IsOfThisMachine(problem))
-            return count.End(problem);
-        if ((count.Problem ?? ExecutionScope.Current?.TakeRefusal()) is { } ended)
-            return count.End(ended);
+            return budget.Abort(problem);
+        if ((budget.Failure ?? ExecutionScope.Current?.TakeRefusal()) is { } ended)
+            return budget.Abort(ended);
         if (problem is OperationRejectedException)
             return problem;
-        var isAgreed =
-            problem == count.Thrown || _agreed.Contains(problem) || !TypeNames.IsOfPlatform(problem.GetType());
-        var message = isAgreed
+        var isDeterministic =
+            problem == budget.Thrown || _deterministic.Contains(problem) || !TypeNames.IsOfPlatform(problem.GetType());
+        var message = isDeterministic
             ? GrainFailure.Shorten(problem.Message).ReplaceLineEndings("\n")
             : $"{what} failed with {problem.GetType().Name}.";
-        return Agree(GrainFailure.Copy(problem, message, transaction.Reader));
+        return MarkDeterministic(GrainFailure.Copy(problem, message, transaction.Reader));
     }
 }

@@ -1,4 +1,3 @@
-using System.Text.Json;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -29,10 +28,7 @@ internal sealed class GrainActivation
         _injected = grain.Constructor.Resolve(this);
         Instance = Construct();
         if (Record.Find(GrainRecord.Fields) is { } json)
-            grain.Fields.Members.Assign(
-                Instance,
-                (object?[])transaction.Reader.ReadAll(grain.Fields, JsonElement.Parse(json.Span), What)!
-            );
+            grain.Fields.Members.Assign(Instance, (object?[])transaction.Reader.ReadAll(grain.Fields, json, What)!);
         else
             NeedsActivation = grain.HasActivation;
     }
@@ -53,7 +49,9 @@ internal sealed class GrainActivation
     /// <summary>True if its <c>OnActivateAsync</c> must run first.</summary>
     public bool NeedsActivation { get; }
 
-    /// <summary>True if a call that changed its objects was rolled back. Those changes cannot be, so it must fail too.</summary>
+    /// <summary>
+    /// True if a reentrant call failed. Its changes in memory remain, so the outer call must fail too.
+    /// </summary>
     public bool IsDoomed { get; set; }
 
     /// <summary>False for code that was left running after the call, or runs on another thread.</summary>
@@ -65,10 +63,10 @@ internal sealed class GrainActivation
 
     private bool HasFields => Class.HasActivation || Class.Fields.Members.Members.Length > 0;
 
-    /// <summary>Gives a new <see cref="ReplicatedGrain"/> its activation, so that its constructor can use that.</summary>
+    /// <summary>Hands a <see cref="ReplicatedGrain"/> its activation before its constructor runs.</summary>
     public static GrainActivation? TakeConstructing() => Interlocked.Exchange(ref _constructing, null);
 
-    public GrainActivation RequireOpen() => IsOpen ? this : throw GrainTransaction.IsOver();
+    public GrainActivation RequireOpen() => IsOpen ? this : throw GrainTransaction.CallEnded();
 
     /// <exception cref="OperationRejectedException">The constructor runs, or the call is over.</exception>
     public GrainActivation RequireLoaded() =>
@@ -131,18 +129,13 @@ internal sealed class GrainActivation
     /// <exception cref="OperationRejectedException">Something is too large, or would be lost.</exception>
     public void Save()
     {
-        if (
-            Array.Find(Class.ServiceFields, member =>
-                member.Field.GetValue(Instance) is { } held
-                && !_injected.Contains(held, ReferenceEqualityComparer.Instance)
-            ) is
-            { } other
-        )
-        {
+        var other = Array.Find(Class.ServiceFields, member =>
+            member.Field.GetValue(Instance) is { } held && !_injected.Contains(held, ReferenceEqualityComparer.Instance)
+        );
+        if (other is not null)
             throw new OperationRejectedException(
                 $"{What} cannot be kept: {Class.Type.Name}.{other.Name} has the type of an injected service, so it is not stored, but it holds another object. Keep that in a state, or mark the field [NonSerialized]."
             );
-        }
 
         var owners = new ObjectOwners();
         if (_isDeactivated)
@@ -157,8 +150,12 @@ internal sealed class GrainActivation
                 facet.Flush(owners);
         }
 
-        foreach (var name in _isDeleted ? new Reminders(Transaction.State).NamesOf(Path).ToArray() : [])
-            Transaction.ChangeReminders(name.Length).Cancel(Path, name);
+        if (_isDeleted)
+        {
+            foreach (var name in new Reminders(Transaction.State).NamesOf(Path).ToArray())
+                Transaction.ChangeReminders(name.Length).Cancel(Path, name);
+        }
+
         Record.Save(Transaction.State, Path);
     }
 

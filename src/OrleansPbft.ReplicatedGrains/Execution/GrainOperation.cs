@@ -7,8 +7,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>One ordered operation. It is one transaction, or several if it runs reminders.</summary>
 internal sealed class GrainOperation(OperationContext context)
 {
-    /// <summary>How much of an error a trace keeps.</summary>
-    public const int MaxTracedChars = 500;
+    public const int MaxTracedErrorChars = 500;
 
     private const int MaxTracedCalls = 100;
 
@@ -19,7 +18,7 @@ internal sealed class GrainOperation(OperationContext context)
     /// <summary>Shared by all grains of the operation.</summary>
     public Random Random => field ??= new OperationRandom(context);
 
-    /// <summary>True if something may be due sooner than before.</summary>
+    /// <summary>True if it has changed a reminder, or made a one-way call.</summary>
     public bool HasScheduled { get; set; }
 
     /// <summary>How many reminders and one-way calls it ran; null if it is an ordinary call.</summary>
@@ -31,7 +30,7 @@ internal sealed class GrainOperation(OperationContext context)
     /// <summary>The first call between grains that failed. Its caller may have ignored that.</summary>
     public (string Call, Exception Failure)? NestedFailure { get; set; }
 
-    /// <summary>Gives an event or a one-way call its place in the order.</summary>
+    /// <summary>Returns the position for the next event or one-way call.</summary>
     public EventPosition NextPosition() => new(context.Sequence.Value, context.Position, _positions++);
 
     /// <summary>Notes that a call begins; returns null if there are too many.</summary>

@@ -6,50 +6,47 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>One transaction at one replica: a call from outside, and the calls between grains that it leads to (ADR 0029).</summary>
+/// <summary>One transaction at one replica: a call from outside, and all its nested calls (ADR 0029).</summary>
 /// <remarks>
-/// Everything runs on one thread, and a call has ended when its proxy returns. <see cref="CallStack"/> gives each call a
-/// savepoint, so one that throws has changed nothing.
+/// Everything runs on one thread, and a call has ended when its proxy returns. <see cref="CallStack"/> gives each call
+/// a savepoint, so one that throws has changed nothing.
 /// </remarks>
 internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 {
-    /// <summary>What it costs to find one entry of the replicated state.</summary>
-    public const int StepsOfEntry = 50;
+    /// <summary>The charge for one look-up in the replicated state.</summary>
+    public const int StepsPerEntry = 50;
 
-    private const int BytesOfReference = 256;
-    private const int StepsOfCall = 200; // it takes some microseconds
-    private const int StepsOfRecord = 1000; // a reminder, an event or a one-way call changes several entries
+    private const int BytesPerReference = 256;
+    private const int StepsPerCall = 200; // it takes some microseconds
+    private const int StepsPerRecord = 1000; // a reminder, an event or a one-way call changes several entries
 
     [ThreadStatic]
     private static GrainTransaction? _current;
 
     private readonly GrainOperation? _operation;
     private readonly CallStack _calls;
-    private readonly GrainCount _count;
-    private readonly (GrainTransaction? Transaction, GrainCount? Count, SynchronizationContext? Context) _outer;
+    private readonly CallBudget _budget;
+    private readonly (GrainTransaction? Transaction, CallBudget? Count, SynchronizationContext? Context) _outer;
     private readonly int _thread = Environment.CurrentManagedThreadId;
     private IServiceScope? _scope;
     private bool _isOver;
 
     /// <summary>Begins a transaction on this thread.</summary>
-    /// <param name="classes">The grains that exist.</param>
-    /// <param name="state">The state of all grains, inside a transaction of its own.</param>
     /// <param name="operation">Null for a read that is not ordered.</param>
-    /// <param name="caller">Null if nobody signed the call.</param>
-    /// <param name="count">Counts the steps from here on; null if nothing is called.</param>
+    /// <param name="budget">Null if no grain is called.</param>
     public GrainTransaction(
         GrainClasses classes,
         ServiceState state,
         GrainOperation? operation,
         ClientId? caller,
-        GrainCount? count
+        CallBudget? budget
     )
     {
-        (Classes, State, _operation, Caller, _count) = (classes, state, operation, caller, count ?? new());
-        _calls = new(this, _count, operation);
-        _outer = (_current, GrainMeter.Use(count), SynchronizationContext.Current);
+        (Classes, State, _operation, Caller, _budget) = (classes, state, operation, caller, budget ?? new());
+        _calls = new(this, _budget, operation);
+        _outer = (_current, GrainMeter.Use(budget), SynchronizationContext.Current);
         _current = this;
-        SynchronizationContext.SetSynchronizationContext(new OneThread(this));
+        SynchronizationContext.SetSynchronizationContext(new InlineContext(this));
     }
 
     /// <summary>The transaction whose grains this thread runs; null if it runs anything else.</summary>
@@ -81,30 +78,28 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// <summary>False for code that was left running after the call, or runs on another thread.</summary>
     public bool IsOpen => !_isOver && Environment.CurrentManagedThreadId == _thread;
 
-    /// <summary>How often it has used what differs from call to call: the time, or random values.</summary>
-    public int VaryingReads { get; private set; }
+    /// <summary>How often the transaction has read the agreed time or random values.</summary>
+    public int EnvironmentReads { get; private set; }
 
-    /// <summary>How many grains and values got such a default when they were loaded. No later call could repeat it.</summary>
-    public int VaryingDefaults { get; private set; }
+    /// <summary>How many loaded grains and values have a default that depends on such a read.</summary>
+    public int EnvironmentDefaults { get; private set; }
 
-    // A client orders every read that is refused. The grain cannot catch this, and go on without the time.
+    // In an unordered read this stops the call, and the client then resubmits it as an ordered request.
     private GrainOperation Ordered
     {
         get
         {
-            VaryingReads++;
+            EnvironmentReads++;
             return _operation
-                ?? throw _count.End("The read needs an agreed time or random values, so it must be ordered.");
+                ?? throw _budget.Abort("The read needs an agreed time or random values, so it must be ordered.");
         }
     }
 
-    public static OperationRejectedException IsOver() =>
+    public static OperationRejectedException CallEnded() =>
         new("The call is over. A replicated grain must not go on in the background.");
 
-    /// <summary>Runs a call, and returns its result.</summary>
-    /// <param name="call">The call.</param>
     /// <param name="sender">The grain that made it; null for a client.</param>
-    /// <exception cref="Exception">It failed, and changed nothing. The message is the same at every replica.</exception>
+    /// <exception cref="Exception">It failed, and was rolled back. The message is equal at all replicas.</exception>
     public JsonElement Run(GrainCall call, GrainPath? sender = null)
     {
         var (grain, path) = Classes.Resolve(new(call.Grain, call.Key));
@@ -139,19 +134,19 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// <summary>A reference has the grain's whole interface, whichever one is asked for.</summary>
     public override object CreateReference(Type contract, GrainPath grain)
     {
-        GrainMeter.Allocate(BytesOfReference);
+        GrainMeter.Allocate(BytesPerReference);
         var (found, path) = Classes.Resolve(grain, contract);
         return GrainProxy.Create(this, found.Interface, path);
     }
 
-    /// <summary>A call from one grain to another. Arguments and result are copies, because both go through JSON.</summary>
+    /// <summary>Calls another grain. Arguments and result are copied, because both go through JSON.</summary>
     public override Task<object?> InvokeAsync(GrainPath grain, GrainMethod method, object?[] arguments, string? callId)
     {
         if (!IsOpen || _calls.Running is not { } sender)
-            throw IsOver();
+            throw CallEnded();
         try
         {
-            _count.Take(StepsOfCall);
+            _budget.Charge(StepsPerCall);
             if (callId is not null)
                 throw new OperationRejectedException(
                     "A call between replicated grains cannot have an id. Give the id to the call from outside."
@@ -164,19 +159,21 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
             RequireJoinable(call, method);
             return Task.FromResult(method.ReadResult(Run(call, sender), Reader));
         }
-        catch (Exception problem) // for whoever waits for the task
+        catch (Exception problem) // the calling grain gets it when it awaits
         {
             return Task.FromException<object?>(problem);
         }
     }
 
-    /// <summary>Notes that something was loaded. Returns true if it must be stored, because it has a varying default.</summary>
-    /// <param name="readsBefore">The <see cref="VaryingReads"/> before it was loaded.</param>
+    /// <summary>
+    /// Notes a load. Returns true if its default used the time or random values, so it must be stored.
+    /// </summary>
     public bool OnLoaded(int readsBefore)
     {
-        if (VaryingReads != readsBefore)
-            VaryingDefaults++;
-        return VaryingReads != readsBefore;
+        if (EnvironmentReads == readsBefore)
+            return false;
+        EnvironmentDefaults++;
+        return true;
     }
 
     /// <exception cref="OperationRejectedException">A read-only method is running.</exception>
@@ -188,11 +185,11 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
             );
     }
 
-    /// <summary>Counts a change of a reminder, whose key and name have this many characters.</summary>
+    /// <summary>Charges for a change of a reminder whose key and name have this many characters.</summary>
     public Reminders ChangeReminders(int chars)
     {
         RequireWriter("change a reminder");
-        _count.Take(StepsOfRecord + chars);
+        _budget.Charge(StepsPerRecord + chars);
         Ordered.HasScheduled = true;
         return new(State);
     }
@@ -200,7 +197,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public void Publish(GrainActivation publisher, object @event)
     {
         RequireWriter("publish an event");
-        _count.Take(StepsOfRecord);
+        _budget.Charge(StepsPerRecord);
         var type = @event.GetType();
         var data = ValueWriter.ToElement(publisher.Class.Codecs.Of(type), @event, "The event");
         new EventLog(State, publisher.Path.Name).Append(
@@ -236,40 +233,31 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         if (allowed is null)
             return;
         var caller = Caller is { } client ? $"the client {client}" : "a reminder";
-        throw _calls.Agree(
+        var origin = sender is null ? caller : $"{sender}, for {caller}";
+        throw _calls.MarkDeterministic(
             new UnauthorizedAccessException(
-                $"{grain.Name}.{method.Name} is only for {allowed}. The call came from {(sender is null ? "" : $"{sender}, for ")}{caller}."
+                $"{grain.Name}.{method.Name} is only for {allowed}. The call came from {origin}."
             )
         );
     }
 
     private Task<object?> Schedule(GrainCall call, GrainPath sender)
     {
-        // Its sender learns now what would certainly fail later.
+        // A call that would certainly fail later fails now, when its sender can still see that.
         var grain = Classes.Get(call.Grain);
         var (method, rule) = grain.Get(call.Call);
         Authorize(grain, method, rule, sender);
-        ChangeReminders(call.Key.Length)
-            .Add(
-                new(
-                    call.Grain,
-                    call.Key,
-                    call.Call,
-                    Timestamp.Microseconds,
-                    Ordered.NextPosition().ToSortable(),
-                    call.Args,
-                    sender.ToString(),
-                    Caller?.ToString()
-                )
-            );
+        var scheduled = ChangeReminders(call.Key.Length);
+        var (due, position) = (Timestamp.Microseconds, Ordered.NextPosition().ToSortable());
+        scheduled.Add(new(call.Grain, call.Key, call.Call, due, position, call.Args, $"{sender}", Caller?.ToString()));
         return Task.FromResult<object?>(null);
     }
 
     /// <summary>
-    /// Runs at once what the code leaves for later, as long as the transaction lasts. So an exception in an async void
+    /// Runs continuations inline while the transaction is open, and drops later ones. So an exception in an async void
     /// method ends the transaction, and not the process.
     /// </summary>
-    private sealed class OneThread(GrainTransaction transaction) : SynchronizationContext
+    private sealed class InlineContext(GrainTransaction transaction) : SynchronizationContext
     {
         public override void Post(SendOrPostCallback d, object? state)
         {

@@ -2,9 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>
-/// Knows when this process should ask the cluster to run a reminder. All replicas of the process share it.
-/// </summary>
+/// <summary>Tracks when this process should poll the cluster for reminders. Its replicas share it.</summary>
 internal sealed class ReminderClock
 {
     private readonly Lock _gate = new();
@@ -22,8 +20,7 @@ internal sealed class ReminderClock
     }
 
     /// <summary>
-    /// A replica has executed a call, after which this reminder is the first. Another replica may be further, so it
-    /// only counts if it is sooner.
+    /// Notes a replica's first due work. It only moves the time earlier, because that replica may lag behind others.
     /// </summary>
     public void OnScheduled(ScheduledWork? first)
     {
@@ -36,9 +33,8 @@ internal sealed class ReminderClock
         }
     }
 
-    /// <summary>The cluster was asked for reminders, and this one comes next.</summary>
-    /// <param name="next">The next one; null if there is none.</param>
-    /// <param name="hasRun">False if none was due yet by the agreed time. Then there is no hurry to ask again.</param>
+    /// <summary>Notes the work that is due next, after a replica has executed a poll.</summary>
+    /// <param name="hasRun">False if nothing was due by the agreed time. An unchanged time then wakes nobody.</param>
     public void OnPolled(ScheduledWork? next, bool hasRun)
     {
         var due = next is null ? Instant.Never : new Instant(next.Due);

@@ -9,7 +9,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Is told what the grains of a replica do, outside of their calls. It must not throw.</summary>
+/// <summary>Observes the grains of a replica, outside of their calls. It must not throw.</summary>
 internal interface IGrainServiceObserver
 {
     /// <summary>An ordered operation that called grains has ended.</summary>
@@ -23,8 +23,7 @@ internal interface IGrainServiceObserver
 }
 
 /// <summary>The service that runs replicated grains. Each call from outside is one transaction.</summary>
-/// <param name="classes">The grains that exist.</param>
-/// <param name="clock">Is told when reminders are due; null if nobody waits for them.</param>
+/// <param name="clock">Null if nobody polls for reminders.</param>
 internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock? clock = null)
     : IStateMachine,
         ICountedService,
@@ -45,16 +44,17 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
 
     public IGrainServiceObserver? Observer { get; init; }
 
-    /// <summary>
-    /// How many steps the calls of the current request took. The same at every replica, because each request begins
-    /// anew.
-    /// </summary>
+    /// <summary>The steps that the calls of the current request have taken. Equal at all replicas.</summary>
     public int Steps { get; private set; }
 
-    /// <summary>It applies the quota to each call and each reminder. One-way calls were accepted before, and always run.</summary>
+    /// <summary>
+    /// The quota applies to calls and reminders. One-way calls were accepted earlier, and always run.
+    /// </summary>
     bool IStateMachine.ChecksQuota => true;
 
-    /// <remarks>A grain changes with its record or its collections. The keys of everything else begin with a tilde.</remarks>
+    /// <remarks>
+    /// Keys of records are grain paths. All other keys, those of collections too, begin with a tilde.
+    /// </remarks>
     IEnumerable<ReadOnlyMemory<byte>> IHistorySource.LastChanged =>
         Values
             .ChangedKeys.Select(static key => key.StartsWith('~') ? EntryTable.OwnerOf(key)?.ToString() : key)
@@ -122,7 +122,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         }
     }
 
-    /// <summary>Reads keys, a state or events for this replica's operator, whom no access rule holds. Call it between requests.</summary>
+    /// <summary>
+    /// Reads keys, a state or events for the operator, without access checks. Call it between requests.
+    /// </summary>
     /// <exception cref="OperationRejectedException">The call is malformed.</exception>
     public JsonElement Inspect(GrainCall call)
     {
@@ -154,7 +156,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         }
         catch (OperationRejectedException)
         {
-            return false; // it is no call, so no class allows it
+            return false; // it is not a call, so no class allows it
         }
     }
 
@@ -164,8 +166,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     private static void Write(JsonElement answer, IBufferWriter<byte> result)
     {
         (result as OperationResultsBuilder)?.RequireRoom(JsonMarshal.GetRawUtf8Value(answer).Length);
-        using var writer = new Utf8JsonWriter(result);
-        JsonSerializer.Serialize(writer, answer, ServiceJson.Options);
+        ServiceJson.Encode(answer, result);
     }
 
     /// <summary>Tells the observer of an operation that was committed or rolled back.</summary>
@@ -188,7 +189,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
                     ? "The request had no room left for it."
                     : GrainFailure.Shorten(
                         GrainClient.SplitDetails(failure.Message).Message,
-                        GrainOperation.MaxTracedChars
+                        GrainOperation.MaxTracedErrorChars
                     );
         Observer?.OnEnded(
             new(
@@ -215,7 +216,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         var result =
             call.Id is null || IsReadOnly(call)
                 ? Execute(call, operation, context.Client)
-                : new IdempotencyStore(Values, context).Once(call, () => Execute(call, operation, context.Client));
+                : new IdempotencyStore(Values, context).GetOrRun(call, () => Execute(call, operation, context.Client));
         StateQuota.Require(context, size, Values.Size);
         return result;
     }
@@ -226,19 +227,25 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     private bool IsReadOnly(GrainCall call) =>
         call.Grain.Length == 0 || classes.Find(call.Grain)?.Find(call.Call)?.Method.IsReadOnly == true;
 
-    private JsonElement Execute(GrainCall call, GrainOperation? operation, ClientId caller) =>
-        Run(operation, caller, transaction => call.Id is not null && IsReadOnly(call)
-                ? throw new OperationRejectedException("A call id is for calls that change a grain. Call without one.")
-            : call.Grain.Length == 0
+    private JsonElement Execute(GrainCall call, GrainOperation? operation, ClientId caller)
+    {
+        if (call.Id is not null && IsReadOnly(call))
+            throw new OperationRejectedException("A call id is for calls that change a grain. Call without one.");
+        return Run(operation, caller, transaction =>
+            call.Grain.Length == 0
                 ? new BuiltInCalls(transaction, RoleAuthority).Run(call, isOrdered: operation is not null)
-            : transaction.Run(call));
+                : transaction.Run(call)
+        );
+    }
 
     /// <summary>Runs one transaction, with what the request has left of its steps.</summary>
-    /// <exception cref="OperationRejectedException">It failed. The message ends with the details of the exception.</exception>
+    /// <exception cref="OperationRejectedException">
+    /// It failed. The message ends with the exception's details.
+    /// </exception>
     private JsonElement Run(GrainOperation? operation, ClientId? caller, Func<GrainTransaction, JsonElement> run)
     {
-        var count = new GrainCount(Steps);
-        using var transaction = new GrainTransaction(classes, Values, operation, caller, count);
+        var budget = new CallBudget(Steps);
+        using var transaction = new GrainTransaction(classes, Values, operation, caller, budget);
         try
         {
             var result = run(transaction);
@@ -248,18 +255,18 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         catch (Exception failure)
             when (failure is not ResultTooLargeException && !ReplicatedState.IsOfThisMachine(failure))
         {
-            if (count.Problem is not null)
-                GrainMeter.Use(new()); // it can take no more steps, but its exception must still be written
+            if (budget.Failure is not null)
+                GrainMeter.Use(new()); // the budget is used up, but writing the exception takes steps
             throw GrainFailure.ToRejection(
                 failure,
-                note: count.Steps < GrainMeter.MaxSteps
+                suffix: budget.Steps < GrainMeter.MaxSteps
                     ? ""
-                    : $" {count.ValueSteps} of them went into reading and writing states, arguments and results."
+                    : $" {budget.JsonSteps} of them went into reading and writing states, arguments and results."
             );
         }
         finally
         {
-            Steps += count.Steps;
+            Steps += budget.Steps;
         }
     }
 
@@ -311,12 +318,8 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
             scheduled.Remove(work);
             if (work is Reminder reminder)
                 scheduled.Set(reminder.AfterFailure(now));
-            ExecutionScope.RunOutside(() =>
-                Observer?.OnFailed(
-                    $"The {(work is Reminder ? "reminder" : "one-way call")} {work.Path}.{work.Name}",
-                    failure
-                )
-            );
+            var kind = work is Reminder ? "reminder" : "one-way call";
+            ExecutionScope.RunOutside(() => Observer?.OnFailed($"The {kind} {work.Path}.{work.Name}", failure));
         }
     }
 }

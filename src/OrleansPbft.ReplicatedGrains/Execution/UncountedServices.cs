@@ -4,8 +4,7 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Gives grains what their constructors ask for. Making a service is no part of the call, because another replica may
-/// have made it already.
+/// Resolves injected services without charging the call, because another replica may have created them already.
 /// </summary>
 internal sealed class UncountedServices(IServiceProvider services) : IKeyedServiceProvider
 {

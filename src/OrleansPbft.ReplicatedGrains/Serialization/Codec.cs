@@ -4,30 +4,29 @@ using System.Text.Json;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Writes and reads the values of one declared type as JSON (ADR 0040). Equal contents have equal bytes at every replica,
-/// and a value is kept or refused, never changed.
+/// Writes and reads the values of one declared type as JSON (ADR 0040). Equal contents have equal bytes at every
+/// replica, and a value is kept or refused, never changed.
 /// </summary>
 internal abstract class Codec(Type type)
 {
     /// <summary>The memory that any value takes in a parsed JSON document.</summary>
     public const int TokenBytes = 16;
 
-    /// <summary>The declared type.</summary>
     public Type Type { get; } = type;
 
     /// <summary>The memory that reading a value takes, without its members, elements and characters.</summary>
     public long Bytes { get; } = type.IsValueType || type.ContainsGenericParameters ? 0 : MemorySize.OfObject(type);
 
-    /// <summary>Why no value of the type can be kept, as the end of a sentence about it; null if they can.</summary>
+    /// <summary>Why its values cannot be kept, as the predicate of a sentence; null if they can.</summary>
     public virtual string? Problem => null;
 
     /// <summary>The codecs of its members or elements, each with the step of the path that leads there.</summary>
     public virtual IEnumerable<(string Step, Codec Codec)> Children => [];
 
-    /// <summary>A line with all that decides how it is written; null if its name says that.</summary>
+    /// <summary>Describes its JSON layout in one line; null if the name of the type implies it.</summary>
     public virtual string? Shape => null;
 
-    /// <summary>The token that stands for each value, if that is a string or a number. Then it can name a member.</summary>
+    /// <summary>String or Number if every value is one, and so can be a property name; otherwise Undefined.</summary>
     public virtual JsonValueKind Token => JsonValueKind.Undefined;
 
     /// <summary>Writes a value that is not null.</summary>
@@ -35,10 +34,10 @@ internal abstract class Codec(Type type)
     public abstract void Write(ValueWriter writer, object value);
 
     /// <summary>Reads a value that is not null.</summary>
-    /// <exception cref="CodecException">It is no value of this type.</exception>
+    /// <exception cref="CodecException">It is not a value of this type.</exception>
     public abstract object Read(ValueReader reader, JsonElement json);
 
-    protected CodecException Mismatch() => new($"is no {TypeNames.Describe(Type)}.");
+    protected CodecException Mismatch() => new($"is not a valid {TypeNames.Describe(Type)}.");
 
     protected void Require(JsonElement json, JsonValueKind kind)
     {
@@ -58,13 +57,13 @@ internal sealed class UnsupportedCodec(Type type, string remedy) : Codec(type)
 }
 
 /// <summary>A value cannot be written or read. The text is the same at every replica.</summary>
-/// <param name="problem">The end of a sentence that begins with <see cref="Path"/>.</param>
+/// <param name="problem">The predicate of a sentence whose subject is <see cref="Path"/>.</param>
 internal sealed class CodecException(string problem) : Exception(problem)
 {
     /// <summary>Leads from the whole value to the part, such as <c>.orders[].price</c>.</summary>
     public string Path { get; private set; } = "";
 
-    /// <summary>Notes a step on the way out. It returns false, so that it can be an exception filter.</summary>
+    /// <summary>Prepends a step to the path. It returns false, so that it can be an exception filter.</summary>
     public bool Prepend(string step)
     {
         Path = step + Path;
@@ -75,7 +74,7 @@ internal sealed class CodecException(string problem) : Exception(problem)
 /// <summary>Names types for people and for other programs.</summary>
 internal static class TypeNames
 {
-    /// <summary>The type as people write it.</summary>
+    /// <summary>The name as in C#, without namespaces.</summary>
     public static string Describe(Type type)
     {
         if (Nullable.GetUnderlyingType(type) is { } value)

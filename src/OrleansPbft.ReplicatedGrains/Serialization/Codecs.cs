@@ -83,17 +83,14 @@ internal sealed class Codecs
     /// <summary>Lists a codec and all codecs below it, each once, with the path that first leads to it.</summary>
     public static IEnumerable<(string Path, Codec Codec)> Walk(string path, Codec root)
     {
-        const int MaxTypes = 10_000; // a generic type can have ever new ones as members
+        const int MaxTypes = 10_000; // a generic type can expand without end
         var seen = new HashSet<Codec> { root };
-        for (
-            var next = new Queue<(string, Codec)>([(path, root)]);
-            seen.Count < MaxTypes && next.TryDequeue(out var one);
-
-        )
+        var pending = new Queue<(string Path, Codec Codec)>([(path, root)]);
+        while (seen.Count < MaxTypes && pending.TryDequeue(out var parent))
         {
-            yield return one;
-            foreach (var (step, child) in one.Item2.Children.Where(child => seen.Add(child.Codec)))
-                next.Enqueue((one.Item1 + step, child));
+            yield return parent;
+            foreach (var (step, child) in parent.Codec.Children.Where(child => seen.Add(child.Codec)))
+                pending.Enqueue((parent.Path + step, child));
         }
     }
 
@@ -149,7 +146,7 @@ internal sealed class Codecs
     private static Codec Make(Type codec, Type[] arguments, params object[] parameters) =>
         (Codec)Activator.CreateInstance(codec.MakeGenericType(arguments), parameters)!;
 
-    /// <summary>Says what to use in place of a type whose fields are not its value; null if they are.</summary>
+    /// <summary>Advises what to use instead of an unsupported type; null if its fields can be stored.</summary>
     private static string? FindRemedy(Type type)
     {
         const string NotKept = "If it is a field that need not be kept, mark it [NonSerialized].";

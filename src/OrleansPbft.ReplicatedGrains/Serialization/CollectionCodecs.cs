@@ -7,7 +7,6 @@ using OrleansPbft.ReplicatedGrains.CompilerServices;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>A collection of .NET, which is nothing but its elements in their order.</summary>
-/// <param name="type">The declared type.</param>
 /// <param name="created">The type that it is read back as.</param>
 /// <typeparam name="TKey">What its comparer compares, if it has one.</typeparam>
 internal abstract class CollectionCodec<TKey>(Type type, Type created) : Codec(type)
@@ -44,11 +43,9 @@ internal abstract class CollectionCodec<TKey>(Type type, Type created) : Codec(t
             throw new CodecException(
                 "is a query or a view of another collection, and would be read back as a copy. Compute it in a property, or keep ToList()."
             );
-        // Whoever sends a message has not been through the build's check, and sorts by the culture.
-        if (
-            (actual == created ? _comparer : ComparerOf(actual))?.GetValue(value) is { } comparer
-            && !IsDefault(comparer, writer.IsStored)
-        )
+        // A client's code is not woven, so an argument may have the default, culture-dependent comparer.
+        var comparer = (actual == created ? _comparer : ComparerOf(actual))?.GetValue(value);
+        if (comparer is not null && !IsDefault(comparer, writer.IsStored))
             throw new CodecException(
                 "has a comparer, which is not kept. Use the default comparer, and normalize the keys."
             );
@@ -169,7 +166,7 @@ internal sealed class DictionaryCodec<TKey, TValue>(Type type, Type created, Cod
         foreach (var (key, element) in entries)
         {
             var name = NameOf(key);
-            writer.RequireRoom(name.Length);
+            writer.RequireSize(name.Length);
             writer.RequireMemory(_entryBytes + (key is string ? 0 : TokenBytes + Key.Bytes));
             writer.Json.WritePropertyName(name);
             writer.Write(Value, element, "[]");
@@ -222,23 +219,18 @@ internal sealed class DictionaryCodec<TKey, TValue>(Type type, Type created, Cod
             return text;
         try
         {
-            return (TKey)
-                reader.Read(
-                    Key,
-                    Key.Token == JsonValueKind.String
-                        ? JsonSerializer.SerializeToElement(name)
-                        : JsonElement.Parse(name),
-                    "[key]"
-                )!;
+            var isString = Key.Token == JsonValueKind.String;
+            var json = isString ? JsonSerializer.SerializeToElement(name) : JsonElement.Parse(name);
+            return (TKey)reader.Read(Key, json, "[key]")!;
         }
         catch (JsonException)
         {
-            throw new CodecException("has a key that is no number.");
+            throw new CodecException("has a key that is not a number.");
         }
     }
 }
 
-/// <summary>An array with several dimensions: <c>[[2,3],[1,2,3,4,5,6]]</c> has its lengths, and its elements by rows.</summary>
+/// <summary>An array with several dimensions: its lengths and its rows, as in <c>[[2,3],[1,2,3,4,5,6]]</c>.</summary>
 internal sealed class MultidimensionalArrayCodec<T>(Type type, Codecs codecs) : Codec(type)
 {
     private Codec Lengths => field ??= codecs.Of(typeof(List<int>));
@@ -251,7 +243,7 @@ internal sealed class MultidimensionalArrayCodec<T>(Type type, Codecs codecs) : 
     {
         var array = (Array)value;
         writer.Own(array);
-        writer.RequireRoom(array.Length);
+        writer.RequireSize(array.Length);
         writer.Json.WriteStartArray();
         writer.Write(Lengths, Enumerable.Range(0, array.Rank).Select(array.GetLength).ToList(), "");
         writer.Write(Elements, array.Cast<T>().ToList(), "");
@@ -279,12 +271,9 @@ internal sealed class MultidimensionalArrayCodec<T>(Type type, Codecs codecs) : 
         foreach (var element in elements)
         {
             array.SetValue(element, indices);
-            for (
-                var dimension = indices.Length - 1;
-                dimension >= 0 && ++indices[dimension] == lengths[dimension];
-                dimension--
-            )
-                indices[dimension] = 0;
+            // The last index varies fastest.
+            for (var i = indices.Length - 1; i >= 0 && ++indices[i] == lengths[i]; i--)
+                indices[i] = 0;
         }
 
         return array;

@@ -5,22 +5,19 @@ using System.Text.Json.Serialization;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>An instance field, with what its declaration says. A field that the compiler made speaks for its property.</summary>
-/// <param name="Field">The field.</param>
-/// <param name="Declared">The name of its property or parameter, in camel case and without underscores in front.</param>
-/// <param name="Name">Its name in messages.</param>
+/// <summary>An instance field. A backing field has the attributes of its property.</summary>
+/// <param name="Declared">The name of its property or parameter, in camel case, without leading underscores.</param>
+/// <param name="Name">Its name in arguments, results and events.</param>
 /// <param name="StoredName">Its name in states: its <c>[Id]</c>, or else its name.</param>
 /// <param name="IsIgnored">True if its declaration asks that it is not kept.</param>
 internal sealed record Member(FieldInfo Field, string Declared, string Name, string StoredName, bool IsIgnored)
 {
-    private const BindingFlags Own =
-        BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
+    public const BindingFlags AnyInstance = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
+    public const BindingFlags Own = AnyInstance | BindingFlags.DeclaredOnly;
 
-    /// <summary>The step to it in a path.</summary>
     public string Step { get; } = "." + Name;
 
     /// <summary>Lists the fields that a type and its base types declare, those of the first base type first.</summary>
-    /// <param name="type">The type.</param>
     /// <param name="isForeign">True for the base types whose fields are left out.</param>
     public static IEnumerable<Member> Of(Type type, Func<Type, bool> isForeign)
     {
@@ -80,7 +77,7 @@ internal sealed record Member(FieldInfo Field, string Declared, string Name, str
 /// <summary>Writes and reads fields as the members of a JSON object. No getter or setter runs.</summary>
 internal sealed class MemberSet
 {
-    /// <summary>The name of the member that tells a derived type.</summary>
+    /// <summary>The member that names a derived type.</summary>
     public const string Discriminator = "$type";
 
     private readonly Dictionary<string, int> _indexes = new(StringComparer.Ordinal);
@@ -93,12 +90,10 @@ internal sealed class MemberSet
         foreach (var (index, member) in Members.Index())
         {
             // A state from before the member had an id has its name.
-            if (
-                !_indexes.TryAdd(member.Name, index)
-                || (member.StoredName != member.Name && !_indexes.TryAdd(member.StoredName, index))
-            )
+            var clash = Register(member.Name, index) ?? Register(member.StoredName, index);
+            if (clash is not null)
                 Problem =
-                    $"has the members {Members[_indexes[member.Name] == index ? _indexes[member.StoredName] : _indexes[member.Name]].Field.Name} and {member.Field.Name} with the same name or id. Give one of them another [JsonPropertyName] or [Id].";
+                    $"has the members {clash.Field.Name} and {member.Field.Name} with the same name or id. Give one of them another [JsonPropertyName] or [Id].";
         }
     }
 
@@ -162,4 +157,8 @@ internal sealed class MemberSet
                 Members[i].Field.SetValue(target, values[i]);
         }
     }
+
+    /// <summary>Maps a name to a member. Returns the other member that has this name already, if any.</summary>
+    private Member? Register(string name, int index) =>
+        _indexes.TryAdd(name, index) || _indexes[name] == index ? null : Members[_indexes[name]];
 }

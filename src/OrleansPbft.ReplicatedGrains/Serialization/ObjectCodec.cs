@@ -5,11 +5,9 @@ using System.Text.Json.Serialization;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>A class, record, struct or tuple, by its fields. A value of a derived type also has that type's name.</summary>
+/// <summary>A class, record, struct or tuple, by its fields. A derived type also writes its name.</summary>
 internal sealed class ObjectCodec : Codec
 {
-    private const BindingFlags AnyInstance = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
-
     private readonly MemberSet _members;
     private readonly Lazy<(string Name, ObjectCodec Codec)[]> _derived;
     private readonly ConstructorInfo? _constructor;
@@ -27,7 +25,7 @@ internal sealed class ObjectCodec : Codec
         _isMutable = !type.IsValueType && _members.Members.Any(static member => !member.Field.IsInitOnly);
         _hasIdentity = !type.IsValueType && !TypeNames.IsOfPlatform(type) && !HasValueEquality(type);
         _isImmutable = type.IsDefined(typeof(ImmutableAttribute), inherit: false);
-        _constructor = type.GetConstructors(AnyInstance)
+        _constructor = type.GetConstructors(Member.AnyInstance)
             .Where(one => one.GetParameters().All(parameter => IndexOf(parameter) >= 0 || parameter.HasDefaultValue))
             .OrderBy(static one => one.GetParameters().Length)
             .ThenBy(static one => one.MetadataToken)
@@ -114,11 +112,13 @@ internal sealed class ObjectCodec : Codec
             return missing < 0 || Type.IsValueType
                 ? RuntimeHelpers.GetUninitializedObject(Type)
                 : throw Lacks(_members.Members[missing].Name);
-        var arguments = Array.ConvertAll(_constructor.GetParameters(), parameter => IndexOf(parameter) is >= 0 and var i
-            && values[i] is not Missing
-                ? values[i]
-            : parameter.HasDefaultValue ? parameter.DefaultValue
-            : throw Lacks(_members.Members[IndexOf(parameter)].Name));
+        var arguments = Array.ConvertAll(_constructor.GetParameters(), parameter =>
+        {
+            var index = IndexOf(parameter);
+            if (index >= 0 && values[index] is not Missing)
+                return values[index];
+            return parameter.HasDefaultValue ? parameter.DefaultValue : throw Lacks(_members.Members[index].Name);
+        });
         return _constructor.Invoke(BindingFlags.DoNotWrapExceptions, binder: null, arguments, culture: null);
     }
 

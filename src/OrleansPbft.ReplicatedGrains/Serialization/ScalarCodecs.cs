@@ -20,7 +20,7 @@ internal sealed class JsonCodec<T>(JsonValueKind token) : Codec(typeof(T))
     {
         if (value is byte[] { Length: > 0 } bytes)
         {
-            writer.RequireRoom(bytes.Length);
+            writer.RequireSize(bytes.Length);
             writer.Own(bytes);
         }
 
@@ -54,7 +54,7 @@ internal abstract class TextCodec(Type type) : Codec(type)
     public sealed override void Write(ValueWriter writer, object value)
     {
         var text = Format(value);
-        writer.RequireRoom(text.Length);
+        writer.RequireSize(text.Length);
         if (!ServiceState.IsUnicode(text))
             throw new CodecException("is not valid Unicode, perhaps because a surrogate pair was cut.");
         writer.Json.WriteStringValue(text);
@@ -75,7 +75,7 @@ internal abstract class TextCodec(Type type) : Codec(type)
 
     protected abstract string Format(object value);
 
-    /// <summary>Returns null if the text is no such value.</summary>
+    /// <summary>Returns null if the text is not a valid value.</summary>
     protected abstract object? Parse(ValueReader reader, string text);
 }
 
@@ -104,7 +104,7 @@ internal sealed class ClientIdCodec() : TextCodec(typeof(ClientId))
 /// <summary>Digits in a string, because most readers of JSON round large numbers.</summary>
 internal sealed class BigIntegerCodec() : TextCodec(typeof(BigInteger))
 {
-    private const int MaxBits = 4096; // the time to convert them grows faster than their number
+    private const int MaxBits = 4096; // conversion takes quadratic time
     private const int MaxChars = MaxBits / 3;
 
     protected override bool AcceptsNumbers(ValueReader reader) => true;
@@ -162,7 +162,7 @@ internal sealed class EnumCodec(Type type) : TextCodec(type)
     public override string Shape =>
         $"{Type.Name} {{ {string.Join(", ", _members.Select(static one => $"{one.Name} = {one.Value:D}"))} }}";
 
-    // A stored number would get the name that happens to have it.
+    // In a stored state, a number might mean another member in this version.
     protected override bool AcceptsNumbers(ValueReader reader) => !reader.IsExact;
 
     protected override string Format(object value) =>
@@ -193,7 +193,7 @@ internal sealed class ReferenceCodec(Type type) : TextCodec(type)
     protected override object Parse(ValueReader reader, string text) =>
         GrainPath.Parse(text) is { } grain
             ? reader.References.CreateReference(Type, grain)
-            : throw new CodecException($"is no reference to a grain, such as \"{GrainInterface.Of(Type).Name}/KEY\".");
+            : throw new CodecException($"is not a reference to a grain, such as \"{GrainInterface.Of(Type).Name}/KEY\".");
 }
 
 internal sealed class NullableCodec(Type type, Codec inner) : Codec(type)

@@ -3,7 +3,6 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Makes the references to grains that a value has.</summary>
 internal interface IGrainReferenceFactory
 {
     /// <summary>Makes a reference that implements <paramref name="contract"/>.</summary>
@@ -11,16 +10,13 @@ internal interface IGrainReferenceFactory
     object CreateReference(Type contract, GrainPath grain);
 }
 
-/// <summary>Reads values strictly: whatever the type has no place for is an error.</summary>
-/// <param name="References">Makes the references to grains.</param>
+/// <summary>Reads values strictly: a member that the type lacks is an error.</summary>
 /// <param name="IsExact">True to refuse a number that the type would round. That is slower.</param>
 internal sealed record ValueReader(IGrainReferenceFactory References, bool IsExact = false)
 {
     /// <summary>Reads a whole value.</summary>
-    /// <param name="codec">The codec of its declared type.</param>
-    /// <param name="json">What was written.</param>
     /// <param name="what">Begins the message of a refusal, such as "The result".</param>
-    /// <exception cref="OperationRejectedException">It is no value of that type. The message names the member.</exception>
+    /// <exception cref="OperationRejectedException">It is not a value of that type.</exception>
     public object? ReadAll(Codec codec, JsonElement json, string what)
     {
         try
@@ -32,6 +28,9 @@ internal sealed record ValueReader(IGrainReferenceFactory References, bool IsExa
             throw new OperationRejectedException($"{what} cannot be read: ${mismatch.Path} {mismatch.Message}");
         }
     }
+
+    public object? ReadAll(Codec codec, ReadOnlyMemory<byte> json, string what) =>
+        ReadAll(codec, JsonElement.Parse(json.Span), what);
 
     /// <summary>Reads a member or an element.</summary>
     public object? Read(Codec codec, JsonElement json, string step)

@@ -34,12 +34,10 @@ internal sealed class ValueWriter
     /// </summary>
     public bool ReadingRunsCode { get; set; }
 
-    /// <summary>Writes a value, and counts that for the current call.</summary>
-    /// <param name="codec">The codec of its declared type.</param>
-    /// <param name="value">The value.</param>
+    /// <summary>Writes a value, and charges the current call for it.</summary>
     /// <param name="what">Begins the message of a refusal, such as "The result".</param>
     /// <param name="owners">For a state: the objects that the grain's other states hold. Null for a message.</param>
-    /// <exception cref="OperationRejectedException">It is too large, or would be read back as something else.</exception>
+    /// <exception cref="OperationRejectedException">It is too large, or cannot be kept.</exception>
     public static ReadOnlyMemory<byte> ToBytes(Codec codec, object? value, string what, ObjectOwners? owners = null)
     {
         var bytes = new ArrayBufferWriter<byte>();
@@ -61,7 +59,7 @@ internal sealed class ValueWriter
         }
         finally
         {
-            GrainMeter.Convert((int)(json.BytesCommitted + json.BytesPending));
+            GrainMeter.ChargeJson((int)(json.BytesCommitted + json.BytesPending));
         }
     }
 
@@ -88,7 +86,7 @@ internal sealed class ValueWriter
                 Json.WriteNullValue();
             else
                 codec.Write(this, value);
-            RequireRoom(0);
+            RequireSize(0);
         }
         catch (CodecException loss) when (loss.Prepend(step))
         {
@@ -96,7 +94,7 @@ internal sealed class ValueWriter
         }
     }
 
-    /// <summary>Writes a value whose type has <c>[Immutable]</c>. It and its parts may be held in several places.</summary>
+    /// <summary>Writes a value whose type has <c>[Immutable]</c>. It and its parts may be shared.</summary>
     public void WriteImmutable(Action write)
     {
         _immutableDepth++;
@@ -105,7 +103,6 @@ internal sealed class ValueWriter
     }
 
     /// <summary>Notes that the state holds an object that can change, or is compared by reference.</summary>
-    /// <param name="value">The object.</param>
     /// <param name="isWritable">False if the member's type lets nobody change it.</param>
     public void Own(object value, bool isWritable = true)
     {
@@ -126,15 +123,15 @@ internal sealed class ValueWriter
             );
     }
 
-    /// <summary>Stops before this many more bytes would make the value too large.</summary>
-    public void RequireRoom(int bytes)
+    /// <summary>Throws if this many more bytes would make the value too large.</summary>
+    public void RequireSize(int bytes)
     {
         if (Json.BytesCommitted + Json.BytesPending + bytes > ServiceState.MaxBytes)
             throw new OperationRejectedException($"{_what} takes more than {ServiceState.MaxBytes} bytes.");
     }
 }
 
-/// <summary>The objects that must have only one place in the states of one grain.</summary>
+/// <summary>Detects mutable objects that are shared within one grain's states.</summary>
 internal sealed class ObjectOwners
 {
     private readonly Dictionary<object, bool> _isWritable = new(ReferenceEqualityComparer.Instance);

@@ -4,7 +4,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>The names and roles that the role authority has given to clients, which are part of the replicated state.</summary>
+/// <summary>The names and roles that the role authority has given to clients.</summary>
 internal sealed class ClientDirectory(ServiceState state)
 {
     private const string ById = "~client/";
@@ -15,12 +15,11 @@ internal sealed class ClientDirectory(ServiceState state)
 
     public ClientInfo? Find(ClientId client) => state.Get<ClientInfo>($"{ById}{client}");
 
-    /// <summary>Lists some clients in the order of their ids. The list is empty after the last one.</summary>
+    /// <summary>Lists the next page of clients, by id. It is empty after the last client.</summary>
     public ClientInfo[] List(string after) =>
         [.. state.Keys(ById, after + '\0').Take(PageSize).Select(id => state.Get<ClientInfo>(ById + id)!)];
 
-    /// <summary>Replaces the name and the roles of a client.</summary>
-    /// <exception cref="OperationRejectedException">A name or role is malformed, or another client has the name.</exception>
+    /// <exception cref="OperationRejectedException">A name or role is malformed, or the name is in use.</exception>
     public void Set(ClientId client, string name, string[] roles)
     {
         if (roles.Length > MaxRoles || !roles.Append(name).All(IsName))
@@ -39,7 +38,6 @@ internal sealed class ClientDirectory(ServiceState state)
         );
     }
 
-    /// <summary>Takes the name and all roles from a client.</summary>
     public void Remove(ClientId client)
     {
         if (Find(client) is not { } known)

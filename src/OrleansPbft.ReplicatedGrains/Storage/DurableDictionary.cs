@@ -4,7 +4,7 @@ using System.Text;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Each entry is a key with its value, under the key's <see cref="OrderedKey">spelling</see>.</summary>
+/// <summary>Stores each key with its value, under its <see cref="OrderedKey"/>.</summary>
 internal sealed class DurableDictionary<TKey, TValue>(GrainActivation activation, GrainFacet facet)
     : EntryTable(activation, facet),
         IDurableDictionary<TKey, TValue>
@@ -21,7 +21,7 @@ internal sealed class DurableDictionary<TKey, TValue>(GrainActivation activation
         get =>
             TryGetValue(key, out var value)
                 ? value
-                : throw Refuse(static name => new KeyNotFoundException($"{name} has no such key."));
+                : throw CreateException(static name => new KeyNotFoundException($"{name} has no such key."));
         set => Put(OrderedKey.Encode(key), KeyValuePair.Create(key, value));
     }
 
@@ -47,10 +47,10 @@ internal sealed class DurableDictionary<TKey, TValue>(GrainActivation activation
 
     public void Add(TKey key, TValue value) =>
         this[key] = ContainsKey(key)
-            ? throw Refuse(static name => new ArgumentException($"{name} has this key already."))
+            ? throw CreateException(static name => new ArgumentException($"{name} has this key already."))
             : value;
 
-    public bool Remove(TKey key) => Drop(OrderedKey.Encode(key));
+    public bool Remove(TKey key) => RemoveEntry(OrderedKey.Encode(key));
 
     public void Add(KeyValuePair<TKey, TValue> item) => Add(item.Key, item.Value);
 

@@ -2,7 +2,7 @@ using System.Collections;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Each entry is an element, under its index.</summary>
+/// <summary>Stores each element under its index.</summary>
 internal sealed class DurableList<T>(GrainActivation activation, GrainFacet facet)
     : EntryTable(activation, facet),
         IDurableList<T>
@@ -28,10 +28,10 @@ internal sealed class DurableList<T>(GrainActivation activation, GrainFacet face
 
     public void RemoveAt(int index)
     {
-        KeyOf(index, Count);
+        KeyOf(index, Count); // throws if it is out of range
         for (; index < Count - 1; index++)
             this[index] = this[index + 1];
-        Drop(OrderedKey.Encode(index));
+        RemoveEntry(OrderedKey.Encode(index));
     }
 
     public int IndexOf(T item) =>

@@ -7,8 +7,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// The entries of a durable collection, each a value of the replicated state. The grain's record has their number. What
-/// an entry costs does not depend on that number.
+/// The entries of a durable collection. Each is a value of the replicated state, so its cost does not depend on their
+/// count, which is in the grain's record.
 /// </summary>
 internal abstract class EntryTable(GrainActivation activation, GrainFacet facet) : IGrainStorage
 {
@@ -40,10 +40,10 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
 
     private ServiceState State => activation.RequireLoaded().Transaction.State;
 
-    /// <summary>Begins the keys of a collection's entries in the replicated state.</summary>
+    /// <summary>The prefix of a collection's keys in the replicated state.</summary>
     public static string PrefixOf(GrainPath grain, string collection) => $"{Entries}{grain.Prefix}{collection}/";
 
-    /// <summary>The grain whose collection has this key of the replicated state; null if it is no such key.</summary>
+    /// <summary>The grain that owns this key of the replicated state; null if no collection has the key.</summary>
     public static GrainPath? OwnerOf(string key) =>
         key.StartsWith(Entries, StringComparison.Ordinal) ? GrainPath.OfPrefix(key[Entries.Length..]) : null;
 
@@ -71,7 +71,7 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
     }
 
     /// <summary>Makes an exception whose message reaches the caller, as if the grain had thrown it.</summary>
-    protected Exception Refuse(Func<string, Exception> create) =>
+    protected Exception CreateException(Func<string, Exception> create) =>
         GrainMeter.Throw(create($"The collection '{facet.Name}' of {activation.Path}"))!;
 
     protected bool Has(string key) => State.Contains(Locate(key));
@@ -84,7 +84,7 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
             return entry;
         if (State.FindJson(location) is not { } json)
             return null;
-        GrainMeter.Convert(json.Length);
+        GrainMeter.ChargeJson(json.Length);
         return _loaded[key] = new TrackedValue(activation, facet.Codec).Load(json);
     }
 
@@ -99,7 +99,7 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
         _loaded[key] = entry;
     }
 
-    protected bool Drop(string key)
+    protected bool RemoveEntry(string key)
     {
         activation.RequireWriter("change a collection");
         if (!State.Delete(Locate(key)))
@@ -119,12 +119,14 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
         }
     }
 
-    /// <summary>Counts an access, and returns the entry's key in the replicated state.</summary>
+    /// <summary>Charges for an access, and returns the entry's key in the replicated state.</summary>
     private string Locate(string key)
     {
         if (key.Length > MaxKeyChars)
-            throw new OperationRejectedException($"The key of an entry has at most {MaxKeyChars} characters.");
-        GrainMeter.Charge(GrainTransaction.StepsOfEntry);
+            throw new OperationRejectedException(
+                $"The key of an entry has at most {MaxKeyChars} characters, not {key.Length}."
+            );
+        GrainMeter.Charge(GrainTransaction.StepsPerEntry);
         Costs.Text(_prefix.Length + key.Length);
         return _prefix + key;
     }

@@ -1,4 +1,3 @@
-using System.Text.Json;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
@@ -6,8 +5,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// The latest events of all grains of one class, which are part of the replicated state (ADR 0048). Replicas know nothing
-/// of subscribers, so none of them can hold anything back.
+/// The latest events of all grains of one class (ADR 0048). Replicas do not track subscribers, so a slow one cannot
+/// cause backpressure.
 /// </summary>
 internal sealed class EventLog(ServiceState state, string grain)
 {
@@ -31,7 +30,7 @@ internal sealed class EventLog(ServiceState state, string grain)
     /// <exception cref="OperationRejectedException">It is too large.</exception>
     public void Append(GrainEventDocument published)
     {
-        var json = JsonSerializer.SerializeToUtf8Bytes(published, GrainClient.Json);
+        var json = ServiceJson.Encode(published);
         if (json.Length > MaxEventBytes)
             throw new OperationRejectedException(
                 $"The event {published.Name} takes {json.Length} bytes, and the limit is {MaxEventBytes}. Publish what has changed, and let subscribers read the rest."
@@ -46,16 +45,13 @@ internal sealed class EventLog(ServiceState state, string grain)
             (bytes, dropped) = (bytes - oldest.Length - OverheadBytes, Split(key[_prefix.Length..]).Position);
         }
 
-        state.PutJson(
-            _header,
-            JsonSerializer.SerializeToUtf8Bytes(new Header(bytes, dropped, published.Position), GrainClient.Json)
-        );
+        state.Put(_header, new Header(bytes, dropped, published.Position));
     }
 
     /// <summary>Reads the next events, of one grain or of all.</summary>
     /// <param name="key">The grain's key; null for all.</param>
-    /// <param name="after">Where the subscriber is; null for the oldest event that is kept.</param>
-    /// <exception cref="OperationRejectedException">No event of any class is at that position yet, or after it.</exception>
+    /// <param name="after">The subscriber's position; null for the oldest event that is kept.</param>
+    /// <exception cref="OperationRejectedException">The position is beyond the newest event of every class.</exception>
     public EventPage Read(string? key, EventPosition? after)
     {
         var header = Load();
@@ -71,12 +67,12 @@ internal sealed class EventLog(ServiceState state, string grain)
         {
             if (bytes > MaxPageBytes)
                 break;
-            GrainMeter.Charge(GrainTransaction.StepsOfEntry);
+            GrainMeter.Charge(GrainTransaction.StepsPerEntry);
             (position, var publisher) = Split(entry);
             if (key is not null && publisher != key)
                 continue;
             var json = state.FindJson(_prefix + entry)!.Value;
-            events.Add(JsonSerializer.Deserialize<GrainEventDocument>(json.Span, GrainClient.Json)!);
+            events.Add(ServiceJson.Decode<GrainEventDocument>(json.Span));
             bytes += json.Length;
         }
 
@@ -86,18 +82,16 @@ internal sealed class EventLog(ServiceState state, string grain)
     private static (EventPosition Position, string Key) Split(string entry) =>
         entry.Split('/', 2) is [var position, var key]
             ? (EventPosition.Parse(position), key)
-            : throw new FormatException($"{entry} is no key of an event.");
+            : throw new FormatException($"{entry} is not the key of an event.");
 
     private bool HasReached(string other, EventPosition position)
     {
-        GrainMeter.Charge(GrainTransaction.StepsOfEntry);
+        GrainMeter.Charge(GrainTransaction.StepsPerEntry);
         return new EventLog(state, other).Latest >= position;
     }
 
     private Header Load() => state.Get<Header>(_header) ?? new(0, default, default);
 
-    /// <param name="Bytes">What the kept events take.</param>
     /// <param name="Dropped">The position of the newest event that is no longer kept.</param>
-    /// <param name="Latest">That of the newest event.</param>
     private sealed record Header(int Bytes, EventPosition Dropped, EventPosition Latest);
 }

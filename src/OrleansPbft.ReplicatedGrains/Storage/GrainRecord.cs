@@ -7,8 +7,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// What is stored for one grain, under its path: a JSON object with its fields, each of its states, and the size of each
-/// of its collections. A grain exists if it has one.
+/// What is stored under a grain's path: a JSON object with its fields, its states, and the sizes of its collections. A
+/// grain exists if it has a record.
 /// </summary>
 internal sealed class GrainRecord
 {
@@ -21,12 +21,11 @@ internal sealed class GrainRecord
     private readonly SortedDictionary<string, ReadOnlyMemory<byte>> _members = new(StringComparer.Ordinal);
     private bool _hasChanged;
 
-    /// <summary>Reads a record, or begins an empty one.</summary>
     public GrainRecord(ReadOnlyMemory<byte>? stored)
     {
         if (stored is not { } json)
             return;
-        GrainMeter.Convert(json.Length);
+        GrainMeter.ChargeJson(json.Length);
         var reader = new Utf8JsonReader(json.Span);
         reader.Read();
         while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
@@ -37,7 +36,6 @@ internal sealed class GrainRecord
         }
     }
 
-    /// <summary>The members, by name.</summary>
     public IReadOnlyDictionary<string, ReadOnlyMemory<byte>> Members => _members;
 
     /// <summary>Lists the grains of a class that exist.</summary>
@@ -45,18 +43,35 @@ internal sealed class GrainRecord
     public static KeyPage ListKeys(ServiceState state, GrainClass grain, string? after, int limit)
     {
         if (limit is < 1 or > MaxListedKeys)
-            throw new OperationRejectedException($"A page has 1 to {MaxListedKeys} keys.");
+            throw new OperationRejectedException($"A page has 1 to {MaxListedKeys} keys, not {limit}.");
         var (keys, chars) = (new List<string>(), 0);
         foreach (var key in state.Keys(grain.Name + "/", after is null ? "" : after + '\0'))
         {
             if (keys.Count == limit || chars > MaxListedChars)
                 return new(keys, Next: keys[^1]);
-            GrainMeter.Charge(GrainTransaction.StepsOfEntry + key.Length);
+            GrainMeter.Charge(GrainTransaction.StepsPerEntry + key.Length);
             keys.Add(key);
             chars += key.Length + 1;
         }
 
         return new(keys, Next: null);
+    }
+
+    /// <summary>Joins members that are JSON already into an object.</summary>
+    public static ReadOnlyMemory<byte> ToJson(IEnumerable<KeyValuePair<string, ReadOnlyMemory<byte>>> members)
+    {
+        var bytes = new ArrayBufferWriter<byte>();
+        using var writer = new Utf8JsonWriter(bytes);
+        writer.WriteStartObject();
+        foreach (var (name, json) in members)
+        {
+            writer.WritePropertyName(name);
+            writer.WriteRawValue(json.Span, skipInputValidation: true);
+        }
+
+        writer.WriteEndObject();
+        writer.Flush();
+        return bytes.WrittenMemory;
     }
 
     /// <summary>Gets a member as it is stored; null if there is none.</summary>
@@ -83,23 +98,11 @@ internal sealed class GrainRecord
             return;
         }
 
-        var bytes = new ArrayBufferWriter<byte>();
-        using (var writer = new Utf8JsonWriter(bytes))
-        {
-            writer.WriteStartObject();
-            foreach (var (name, json) in _members)
-            {
-                writer.WritePropertyName(name);
-                writer.WriteRawValue(json.Span, skipInputValidation: true);
-            }
-
-            writer.WriteEndObject();
-        }
-
-        if (bytes.WrittenCount > ServiceState.MaxBytes)
+        var json = ToJson(_members);
+        if (json.Length > ServiceState.MaxBytes)
             throw new OperationRejectedException(
                 $"The state of {path} takes more than {ServiceState.MaxBytes} bytes. Keep large collections in an IDurableDictionary or IDurableList."
             );
-        state.PutJson(path.ToString(), bytes.WrittenSpan);
+        state.PutJson(path.ToString(), json.Span);
     }
 }

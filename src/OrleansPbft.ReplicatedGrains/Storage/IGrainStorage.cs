@@ -10,6 +10,5 @@ internal interface IGrainStorage
     /// <summary>The objects that the grain has loaded.</summary>
     IEnumerable<TrackedValue> Loaded { get; }
 
-    /// <summary>Deletes all of it.</summary>
     void Delete();
 }

@@ -4,7 +4,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Spells the keys of a durable dictionary so that the order of the spellings is that of the keys.</summary>
+/// <summary>An order-preserving encoding of the keys of a durable dictionary.</summary>
 internal static class OrderedKey
 {
     private static readonly Type[] Scalars =
@@ -40,13 +40,13 @@ internal static class OrderedKey
             DateTimeOffset time => Encode(time.UtcTicks),
             DateOnly day => Encode(day.DayNumber),
             IAddressable grain => GrainPath.Of(grain).ToString(),
-            // The end of a part is below every character, so a shorter part comes first.
+            // The terminator sorts before every character, so a shorter part comes first.
             ITuple tuple => string.Concat(
                 Enumerable
                     .Range(0, tuple.Length)
                     .Select(i => Encode(tuple[i]).Replace("\0", "\0\u0001", StringComparison.Ordinal) + "\0\0")
             ),
-            // All integers alike, so that a new version can widen the type.
+            // One encoding for all integers, so that a new version can widen the type.
             _ => ((Int128)Convert.ToDecimal(key, CultureInfo.InvariantCulture) - long.MinValue).ToString(
                 "x17",
                 CultureInfo.InvariantCulture

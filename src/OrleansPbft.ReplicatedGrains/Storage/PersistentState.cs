@@ -4,10 +4,7 @@ using Orleans.Transactions.Abstractions;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>
-/// One state of a grain. It is loaded when it is first used, and stored at the end of
-/// the call if it has changed.
-/// </summary>
+/// <summary>One state of a grain. It is loaded on first use, and stored after the call if it has changed.</summary>
 internal class PersistentState<TState>(GrainActivation activation, GrainFacet facet)
     : IPersistentState<TState>,
         IGrainStorage
@@ -20,13 +17,14 @@ internal class PersistentState<TState>(GrainActivation activation, GrainFacet fa
         set => Tracked.Value = value;
     }
 
-    /// <summary>Nobody else can write between a read and a write, so there is nothing to compare.</summary>
+    /// <summary>Always null, because calls are serialized and no write can conflict.</summary>
     public string? Etag => null;
 
     public bool RecordExists => activation.RequireLoaded().Record.Find(facet.Name) is not null;
 
     public IEnumerable<TrackedValue> Loaded => _loaded is null ? [] : [_loaded];
 
+    // After the call, Load throws.
     private TrackedValue Tracked => _loaded is not null && activation.IsOpen ? _loaded : _loaded = Load();
 
     public Task ReadStateAsync()
@@ -67,11 +65,10 @@ internal class PersistentState<TState>(GrainActivation activation, GrainFacet fa
         return activation.Record.Find(facet.Name) is { } json ? value.Load(json) : value.LoadDefault(CreateDefault);
     }
 
-    /// <summary>As in Orleans, a class without a constructor that needs no arguments begins with empty fields.</summary>
+    /// <summary>As in Orleans, a class without a parameterless constructor begins with zeroed fields.</summary>
     private object? CreateDefault()
     {
-        const BindingFlags Any = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
-        if (typeof(TState).GetConstructor(Any, []) is { } constructor && !typeof(TState).IsAbstract)
+        if (typeof(TState).GetConstructor(Member.AnyInstance, []) is { } constructor && !typeof(TState).IsAbstract)
             return constructor.Invoke(BindingFlags.DoNotWrapExceptions, binder: null, [], culture: null);
         return facet.Codec is ObjectCodec { Type.IsAbstract: false }
             ? RuntimeHelpers.GetUninitializedObject(typeof(TState))

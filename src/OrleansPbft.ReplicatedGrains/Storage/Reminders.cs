@@ -8,7 +8,6 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>A transaction that runs at an agreed time, whether or not a client calls.</summary>
 /// <param name="Grain">The name of the grain's interface.</param>
-/// <param name="Key">The grain's key.</param>
 /// <param name="Name">The name of the reminder, or of the method.</param>
 /// <param name="Due">When it is due, in microseconds of agreed time.</param>
 [JsonDerivedType(typeof(Reminder), "reminder")]
@@ -19,12 +18,7 @@ internal abstract record ScheduledWork(string Grain, string Key, string Name, lo
     public GrainPath Path => new(Grain, Key);
 }
 
-/// <summary>A reminder of a grain.</summary>
-/// <param name="Grain">The name of the grain's interface.</param>
-/// <param name="Key">The grain's key.</param>
-/// <param name="Name">The reminder's name.</param>
-/// <param name="Due">When it is due next, in microseconds of agreed time.</param>
-/// <param name="First">When it was first due.</param>
+/// <param name="First">When it was first due, in microseconds of agreed time.</param>
 /// <param name="Period">After how many microseconds it is due again; 0 if it is not.</param>
 /// <param name="Failures">How often it has failed since it last succeeded.</param>
 internal sealed record Reminder(
@@ -47,24 +41,21 @@ internal sealed record Reminder(
     public static Reminder Create(GrainPath grain, string name, Instant now, TimeSpan dueTime, TimeSpan period)
     {
         var isOnce = period == Timeout.InfiniteTimeSpan;
-        if (
-            name.Length is 0 or > MaxNameChars
-            || dueTime < TimeSpan.Zero
-            || dueTime > MaxTime
-            || (period < MinPeriod && !isOnce)
-            || period > MaxTime
-        )
-        {
+        if (name.Length is 0 or > MaxNameChars)
             throw new OperationRejectedException(
-                $"A reminder has a name of 1 to {MaxNameChars} characters, is due within ten years, and has a period from a second to ten years, or Timeout.InfiniteTimeSpan."
+                $"A reminder has a name of 1 to {MaxNameChars} characters, not {name.Length}."
             );
-        }
-
+        if (dueTime < TimeSpan.Zero || dueTime > MaxTime)
+            throw new OperationRejectedException($"A reminder is due within ten years, not in {dueTime}.");
+        if (!isOnce && (period < MinPeriod || period > MaxTime))
+            throw new OperationRejectedException(
+                $"A reminder has a period from a second to ten years, or Timeout.InfiniteTimeSpan, not {period}."
+            );
         var due = now.Plus(dueTime).Microseconds;
         return new(grain.Name, grain.Key, name, due, due, isOnce ? 0 : period.Ticks / TimeSpan.TicksPerMicrosecond);
     }
 
-    /// <summary>The same reminder after it has run; null if it is not due again. What was missed is not made up for.</summary>
+    /// <summary>The next tick; null if there is no period. Missed ticks are skipped.</summary>
     public Reminder? AfterSuccess(Instant now) =>
         Period == 0
             ? null
@@ -74,11 +65,11 @@ internal sealed record Reminder(
                 Failures = 0,
             };
 
-    /// <summary>The same reminder after it has failed: due after a pause that doubles each time.</summary>
+    /// <summary>The retry after a failure, with exponential backoff from 1 s to 1 h.</summary>
     public Reminder AfterFailure(Instant now)
     {
-        var pause = TimeSpan.FromSeconds(Math.Min(1L << Math.Min(Failures, 30), (long)MaxBackoff.TotalSeconds));
-        return this with { Due = now.Plus(pause).Microseconds, Failures = Failures + 1 };
+        var backoff = TimeSpan.FromSeconds(Math.Min(1L << Math.Min(Failures, 30), (long)MaxBackoff.TotalSeconds));
+        return this with { Due = now.Plus(backoff).Microseconds, Failures = Failures + 1 };
     }
 
     public TickStatus StatusAt(Instant now) =>
@@ -90,12 +81,7 @@ internal sealed record Reminder(
 }
 
 /// <summary>A call of a <c>[OneWay]</c> method that a grain has made.</summary>
-/// <param name="Grain">The name of the called grain's interface.</param>
-/// <param name="Key">Its key.</param>
-/// <param name="Name">The method.</param>
-/// <param name="Due">When the call was made, in microseconds of agreed time.</param>
-/// <param name="Position">Where in the order it was made. Calls run in that order.</param>
-/// <param name="Args">The arguments.</param>
+/// <param name="Position">Its sortable position. Calls that are due at the same time run in this order.</param>
 /// <param name="Sender">The path of the grain that made it.</param>
 /// <param name="Caller">The client of that grain's transaction; null if it had none.</param>
 internal sealed record OneWayCall(
@@ -114,7 +100,6 @@ internal sealed class Reminders(ServiceState state)
 {
     private const string ByTime = "~due/";
 
-    /// <summary>What is due first.</summary>
     public ScheduledWork? First => All.FirstOrDefault();
 
     /// <summary>Everything, in the order in which it is due.</summary>
@@ -126,43 +111,42 @@ internal sealed class Reminders(ServiceState state)
         var id = IdOf(reminder.Path, reminder.Name);
         Cancel(reminder.Path, reminder.Name);
         state.Put(id, reminder.Due);
-        state.Put<ScheduledWork>(InOrder(reminder.Due, id), reminder);
+        state.Put<ScheduledWork>(DueKey(reminder.Due, id), reminder);
     }
 
-    public void Add(OneWayCall call) => state.Put<ScheduledWork>(InOrder(call.Due, call.Position), call);
+    public void Add(OneWayCall call) => state.Put<ScheduledWork>(DueKey(call.Due, call.Position), call);
 
     public void Remove(ScheduledWork work)
     {
         if (work is OneWayCall call)
-            state.Delete(InOrder(call.Due, call.Position));
+            state.Delete(DueKey(call.Due, call.Position));
         else
             Cancel(work.Path, work.Name);
     }
 
-    /// <summary>Forgets a reminder, if there is one with this name.</summary>
     public void Cancel(GrainPath grain, string name)
     {
         var id = IdOf(grain, name);
         if (!state.Contains(id))
             return;
-        state.Delete(InOrder(state.Get<long>(id), id));
+        state.Delete(DueKey(state.Get<long>(id), id));
         state.Delete(id);
     }
 
     public bool Has(GrainPath grain, string name) => state.Contains(IdOf(grain, name));
 
-    /// <summary>The names of a grain's reminders. Each counts for the current call.</summary>
+    /// <summary>The names of a grain's reminders. The current call is charged for each.</summary>
     public IEnumerable<string> NamesOf(GrainPath grain)
     {
         foreach (var name in state.Keys(IdOf(grain, "")))
         {
-            GrainMeter.Charge(GrainTransaction.StepsOfEntry);
+            GrainMeter.Charge(GrainTransaction.StepsPerEntry);
             yield return name;
         }
     }
 
     private static string IdOf(GrainPath grain, string name) => $"~reminder/{grain.Prefix}{name}";
 
-    private static string InOrder(long due, string id) =>
+    private static string DueKey(long due, string id) =>
         string.Create(CultureInfo.InvariantCulture, $"{ByTime}{due:D20}/{id}");
 }

@@ -1,22 +1,16 @@
-using System.Text.Json;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Compares what another version of the grains has stored with the classes of this one (ADR 0039).</summary>
-internal sealed class StoredStateCheck
+internal sealed class StoredStateCheck(GrainTransaction transaction)
 {
     private const string Remedy =
         "Keep each stored member with its type, and each stored enum value. Give a renamed member its old [Id] or [JsonPropertyName], "
         + "a renamed enum value [JsonStringEnumMemberName], and a new constructor parameter a default.";
 
-    private readonly GrainClasses _classes;
-    private readonly ServiceState _state;
-    private readonly ValueReader _reader;
-
-    private StoredStateCheck(GrainClasses classes, GrainTransaction transaction) =>
-        (_classes, _state, _reader) = (classes, transaction.State, new(transaction, IsExact: true));
+    private readonly ValueReader _reader = new(transaction, IsExact: true);
 
     /// <summary>Reads everything that is stored with these classes, without changing it.</summary>
     /// <returns>For each grain type that would lose something, a sentence about its first such grain.</returns>
@@ -26,16 +20,10 @@ internal sealed class StoredStateCheck
         if (!service.Restore(saved.Fork()))
             return ["The saved state is not one of replicated grains."];
         using var culture = CommonCulture.Enter();
-        using var transaction = new GrainTransaction(
-            classes,
-            service.Values,
-            operation: null,
-            caller: null,
-            count: null
-        );
-        var check = new StoredStateCheck(classes, transaction);
+        using var scan = new GrainTransaction(classes, service.Values, operation: null, caller: null, budget: null);
+        var check = new StoredStateCheck(scan);
         var losses = new SortedDictionary<string, string>(StringComparer.Ordinal);
-        // The others are the service's own entries.
+        // Keys with a tilde are not records.
         foreach (var (key, json) in service.Values.RangeJson("").Where(static one => !one.Key.StartsWith('~')))
         {
             var path = GrainPath.Parse(key)!.Value;
@@ -60,13 +48,13 @@ internal sealed class StoredStateCheck
 
     private string? FindLoss(GrainPath path, Func<GrainClass, string?> find)
     {
-        if (_classes.Find(path.Name) is not { } grain || grain.Name != path.Name)
+        if (transaction.Classes.Find(path.Name) is not { } grain || grain.Name != path.Name)
             return $"there is no grain {path.Name} any more. If its interface was renamed, give that [Alias(\"{path.Name}\")].";
         try
         {
             return grain.Interface.Normalize(path.Key) == path.Key
                 ? find(grain)
-                : "its key would be spelled otherwise. Keep the type of the key.";
+                : "its key would have another form. Keep the type of the key.";
         }
         // Constructors may throw anything.
         catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
@@ -80,7 +68,7 @@ internal sealed class StoredStateCheck
         if (work is not OneWayCall call)
             return grain.Type.IsAssignableTo(typeof(IRemindable))
                 ? null
-                : $"its class is no {nameof(IRemindable)} any more.";
+                : $"its class no longer implements {nameof(IRemindable)}.";
         grain.Get(call.Name).Method.ReadArguments(call.Args, _reader);
         return null;
     }
@@ -90,7 +78,7 @@ internal sealed class StoredStateCheck
         foreach (var (name, json) in record.Members)
         {
             var facet = Array.Find(grain.Facets, one => one.Name == name);
-            var entries = _state.RangeJson(EntryTable.PrefixOf(path, name));
+            var entries = transaction.State.RangeJson(EntryTable.PrefixOf(path, name));
             if (name != GrainRecord.Fields && (facet is null || facet.IsCollection != entries.Any()))
                 return $"its class no longer has the {(entries.Any() ? "collection" : "state")} '{name}'. Ask for it under that name.";
             if (facet?.IsCollection != true)
@@ -98,10 +86,8 @@ internal sealed class StoredStateCheck
             foreach (var (index, (key, entry)) in entries.Index())
             {
                 var value = Read(facet!.Codec, entry, name);
-                if (
-                    key
-                    != EntryTable.PrefixOf(path, name) + (facet.KeyOfEntry?.Invoke(value!) ?? OrderedKey.Encode(index))
-                )
+                var expected = facet.KeyOfEntry?.Invoke(value!) ?? OrderedKey.Encode(index);
+                if (key != EntryTable.PrefixOf(path, name) + expected)
                     return $"the entries of '{name}' would not be found. Keep the type of their keys.";
             }
         }
@@ -110,5 +96,5 @@ internal sealed class StoredStateCheck
     }
 
     private object? Read(Codec codec, ReadOnlyMemory<byte> json, string name) =>
-        _reader.ReadAll(codec, JsonElement.Parse(json.Span), $"its {name.TrimStart('$')}");
+        _reader.ReadAll(codec, json, $"its {name.TrimStart('$')}");
 }

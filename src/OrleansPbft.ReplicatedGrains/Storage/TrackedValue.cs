@@ -1,10 +1,7 @@
-using System.Text.Json;
 
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>An object that was loaded from its bytes, and that a grain may change in place.</summary>
-/// <param name="activation">The grain.</param>
-/// <param name="codec">The codec of the object's declared type.</param>
 internal sealed class TrackedValue(GrainActivation activation, Codec codec)
 {
     private ReadOnlyMemory<byte> _clean;
@@ -14,20 +11,19 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec)
 
     private string What => $"The state of {activation.Path}";
 
-    /// <summary>Sets the value to what these bytes say.</summary>
     public TrackedValue Load(ReadOnlyMemory<byte> json)
     {
-        var reads = activation.Transaction.VaryingReads;
+        var reads = activation.Transaction.EnvironmentReads;
         (Value, _clean) = (Read(json), json);
         if (activation.Transaction.OnLoaded(reads))
-            Mark(); // a member that a new version has added
+            Mark(); // a new member got its default from the time or from random values
         return this;
     }
 
-    /// <summary>Sets the value to a default. That counts as unchanged, unless the next call would get another one.</summary>
+    /// <summary>Sets a default. It counts as unchanged, unless it has used the time or random values.</summary>
     public TrackedValue LoadDefault(Func<object?> create)
     {
-        var reads = activation.Transaction.VaryingReads;
+        var reads = activation.Transaction.EnvironmentReads;
         Value = create();
         if (activation.Transaction.OnLoaded(reads))
             Mark();
@@ -46,14 +42,14 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec)
         return Write(owners).Span.SequenceEqual(before.Span) ? default(ReadOnlyMemory<byte>?) : _clean;
     }
 
-    /// <summary>Notes how the value is before a read-only method runs.</summary>
+    /// <summary>Takes a snapshot before a read-only method runs.</summary>
     public void Mark() => _marked = Snapshot(Value);
 
-    /// <summary>True if the value differs from how it was marked, or else loaded.</summary>
+    /// <summary>True if the value differs from the snapshot, or without one from what was loaded.</summary>
     public bool HasChanged()
     {
         var now = Snapshot(Value).Span;
-        // What an older version has stored is written otherwise, although nobody changed it.
+        // An older version's bytes may differ although the value is unchanged, so they are rewritten first.
         return !now.SequenceEqual((_marked ?? _clean).Span)
             && (_marked is not null || !now.SequenceEqual(Snapshot(Read(_clean)).Span));
     }
@@ -61,5 +57,5 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec)
     private ReadOnlyMemory<byte> Snapshot(object? value) => ValueWriter.ToBytes(codec, value, What, new());
 
     private object? Read(ReadOnlyMemory<byte> json) =>
-        activation.Transaction.Reader.ReadAll(codec, JsonElement.Parse(json.Span), What);
+        activation.Transaction.Reader.ReadAll(codec, json, What);
 }

@@ -7,8 +7,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Runs replicated grains in a unit test, without a cluster. It is a client, with the limits and exceptions of a cluster
-/// that has the default options. Two replicas execute each call.
+/// Runs replicated grains in a unit test, without a cluster. It is a client, with the limits and exceptions of a
+/// cluster that has the default options. Two replicas execute each call.
 /// </summary>
 /// <remarks>
 /// If they differ in result, state or steps, the call throws <see cref="ReplicasDisagreeException"/>. Thread-safe.
@@ -22,9 +22,9 @@ public sealed class ReplicatedGrainTester : IPbftClient
     private long _sequence;
 
     /// <summary>Runs grains whose constructors ask for services.</summary>
-    /// <param name="services">The services. States, collections, loggers, the time and the grain factory need not be among them.</param>
+    /// <param name="services">What the grains inject, except states, loggers, the time and the grain factory.</param>
     /// <param name="grains">The classes of the grains.</param>
-    /// <exception cref="NotSupportedException">A class cannot work. The message has a line for each problem.</exception>
+    /// <exception cref="NotSupportedException">A class is invalid. The message lists all problems.</exception>
     public ReplicatedGrainTester(IServiceProvider? services, params Type[] grains)
     {
         var classes = new GrainClasses(grains, services ?? new ServiceCollection().BuildServiceProvider());
@@ -36,13 +36,13 @@ public sealed class ReplicatedGrainTester : IPbftClient
     public ReplicatedGrainTester(params Type[] grains)
         : this(null, grains) { }
 
-    /// <summary>The time that the replicas agree on for the next call. It stands still unless the test moves it.</summary>
+    /// <summary>The agreed time of the next call. It changes only when the test sets it.</summary>
     public DateTimeOffset Time { get; set; } = new(2026, 1, 1, 12, 0, 0, TimeSpan.Zero);
 
     /// <summary>Who signs the next call. At first it is a client without a name.</summary>
     public ClientId Client { get; set; } = new(1);
 
-    /// <summary>What the grain threw in the last call, with its stack, which callers never get; null if it threw nothing.</summary>
+    /// <summary>What the grain threw in the last call, with its stack trace; null if it threw nothing.</summary>
     public Exception? LastFailure { get; private set; }
 
     private long Microseconds => (Time - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
@@ -52,16 +52,12 @@ public sealed class ReplicatedGrainTester : IPbftClient
     public ClientId SignInAs(string name, params string[] roles)
     {
         var client = ClientId.Of(Encoding.UTF8.GetBytes(name));
-        var result = Run(
-            GrainCall.SetRoles($"{client}", name, roles).Encode(),
-            TestReplica.Authority,
-            isOrdered: true
-        );
-        PbftOperationException.ThrowUnlessDone(result);
+        var call = GrainCall.SetRoles($"{client}", name, roles);
+        PbftOperationException.ThrowUnlessDone(Run(call.Encode(), TestReplica.Authority, isOrdered: true));
         return Client = client;
     }
 
-    /// <summary>Runs the reminders and one-way calls that are due at <see cref="Time"/>, and those that they cause.</summary>
+    /// <summary>Runs the reminders and one-way calls due at <see cref="Time"/>, and those that they cause.</summary>
     /// <exception cref="PbftOperationException">One of them failed. The others have run.</exception>
     public void RunReminders()
     {
@@ -70,11 +66,10 @@ public sealed class ReplicatedGrainTester : IPbftClient
         for (var round = 0; ; round++)
         {
             var answer = Run(GrainCall.Remind, isReadOnly: false).Deserialize<ReminderAnswer>(GrainClient.Json)!;
-            problem ??= (
-                _first.Failure is OperationRejectedException failure
-                    ? GrainClient.SplitDetails(failure.Message).Message
-                    : null
-            ) ?? (round == MaxRounds ? "Reminders or one-way calls cause each other without end." : null);
+            if (_first.Failure is OperationRejectedException failure)
+                problem ??= GrainClient.SplitDetails(failure.Message).Message;
+            if (round == MaxRounds)
+                problem ??= "Reminders or one-way calls cause each other without end.";
             if (answer.Next is null || answer.Next > Microseconds || round == MaxRounds)
                 break;
         }
@@ -90,7 +85,7 @@ public sealed class ReplicatedGrainTester : IPbftClient
     /// <param name="addServices">
     /// Registers what the grains inject in that process. It must be a static method, or a lambda that captures nothing.
     /// </param>
-    /// <returns>What ends the process.</returns>
+    /// <returns>A handle that kills the process when it is disposed.</returns>
     /// <exception cref="InvalidOperationException">A call was made already, or the process cannot start.</exception>
     public IDisposable UseSecondProcess(Action<IServiceCollection>? addServices = null)
     {
@@ -121,13 +116,14 @@ public sealed class ReplicatedGrainTester : IPbftClient
         CancellationToken cancellationToken
     ) => Answer(operations, isOrdered: false);
 
+    // The task is complete already, because the tester answers synchronously.
     internal JsonElement Run(GrainCall call, bool isReadOnly) =>
-        new GrainClient(this).AskAsync(call, isReadOnly, CancellationToken.None).GetAwaiter().GetResult().Value; // it is complete
+        new GrainClient(this).AskAsync(call, isReadOnly, CancellationToken.None).GetAwaiter().GetResult().Value;
 
     private Task<BundleOutcome> Answer(IReadOnlyList<ReadOnlyMemory<byte>> operations, bool isOrdered)
     {
         OperationResult[] results = [.. operations.Select(operation => Run(operation.ToArray(), Client, isOrdered))];
-        // As a client does with a read that the replicas refuse.
+        // Like a real client, it orders a read that the replicas refuse.
         return !isOrdered && results.Any(static one => one.Status == OperationStatus.Rejected)
             ? Answer(operations, isOrdered: true)
             : Task.FromResult(
@@ -148,19 +144,19 @@ public sealed class ReplicatedGrainTester : IPbftClient
         lock (_gate)
         {
             var operation = new TestOperation(call, client.Value, Microseconds, isOrdered ? ++_sequence : 0);
-            var (mine, its) = (_first.Run(operation), _second(operation));
+            var (first, second) = (_first.Run(operation), _second(operation));
             var difference =
-                !mine.Results.AsSpan().SequenceEqual(its.Results)
-                    ? $"One answers {mine.Read()}, and the other {its.Read()}."
-                : mine.State != its.State ? "Both answer the same, but their states differ."
-                : mine.Work != its.Work ? $"One takes {mine.Work} steps, and the other {its.Work}."
+                !first.Results.AsSpan().SequenceEqual(second.Results)
+                    ? $"One answers {first.Read()}, and the other {second.Read()}."
+                : first.State != second.State ? "Both answer the same, but their states differ."
+                : first.Work != second.Work ? $"One takes {first.Work} steps, and the other {second.Work}."
                 : null;
             if (difference is not null)
                 throw new ReplicasDisagreeException(
                     $"Two replicas would disagree on {GrainCall.NameIn(call)}. {difference} See docs/guides/determinism.md."
                 );
             LastFailure = _first.Failure?.InnerException ?? _first.Failure;
-            return mine.Read();
+            return first.Read();
         }
     }
 }

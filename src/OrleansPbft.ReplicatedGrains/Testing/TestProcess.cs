@@ -9,8 +9,8 @@ using Microsoft.Extensions.Logging;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// A <see cref="TestReplica"/> in a child process that differs from this one wherever machines do. The child is the test's
-/// own program, which a startup hook takes over. Each line of its input and output is one JSON value.
+/// A <see cref="TestReplica"/> in a child process that differs from this one wherever machines do. The child is the
+/// test's own program, which a startup hook takes over. Each line of its input and output is one JSON value.
 /// </summary>
 internal sealed class TestProcess : IDisposable
 {
@@ -21,24 +21,14 @@ internal sealed class TestProcess : IDisposable
 
     public TestProcess(Type[] grains, Action<IServiceCollection>? addServices)
     {
-        if (
-            addServices
-                ?.Target?.GetType()
-                .GetFields(BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic)
-                .Length > 0
-        )
+        if (addServices?.Target?.GetType().GetFields(Member.AnyInstance).Length > 0)
             throw new ArgumentException(
                 "Another process cannot run a lambda that captures something. Make it static.",
                 nameof(addServices)
             );
         var dependencies = ((string?)AppContext.GetData("APP_CONTEXT_DEPS_FILES") ?? "").Split(';')[0];
-        var host = Path.Combine(
-            RuntimeEnvironment.GetRuntimeDirectory(),
-            "..",
-            "..",
-            "..",
-            OperatingSystem.IsWindows() ? "dotnet.exe" : "dotnet"
-        );
+        var program = OperatingSystem.IsWindows() ? "dotnet.exe" : "dotnet";
+        var host = Path.Combine(RuntimeEnvironment.GetRuntimeDirectory(), "..", "..", "..", program);
         var setup = new Setup(
             Array.ConvertAll(grains, static one => one.AssemblyQualifiedName!),
             addServices?.Method.DeclaringType!.AssemblyQualifiedName,
@@ -62,7 +52,7 @@ internal sealed class TestProcess : IDisposable
         _errors = _process.StandardError.ReadToEndAsync();
     }
 
-    /// <summary>In the child, answers operations until its input ends. In any other process it does nothing.</summary>
+    /// <summary>In the child, answers operations until its input ends. Elsewhere it does nothing.</summary>
     public static void ServeIfChild()
     {
         if (Environment.GetEnvironmentVariable(Variable) is not { } text)
@@ -72,11 +62,9 @@ internal sealed class TestProcess : IDisposable
         Console.SetOut(TextWriter.Null);
         // Made by hand, because a machine may have no cultures installed.
         var culture = (CultureInfo)CultureInfo.InvariantCulture.Clone();
-        (
-            culture.NumberFormat.NumberDecimalSeparator,
-            culture.NumberFormat.NumberGroupSeparator,
-            culture.DateTimeFormat.ShortDatePattern
-        ) = (",", ".", "dd.MM.yyyy");
+        culture.NumberFormat.NumberDecimalSeparator = ",";
+        culture.NumberFormat.NumberGroupSeparator = ".";
+        culture.DateTimeFormat.ShortDatePattern = "dd.MM.yyyy";
         CultureInfo.DefaultThreadCurrentCulture = culture;
         var services = new ServiceCollection().AddLogging(static logging =>
             logging.SetMinimumLevel(LogLevel.Trace).AddProvider(new VerboseLogger())
@@ -86,18 +74,14 @@ internal sealed class TestProcess : IDisposable
             var owner = Type.GetType(setup.ServicesClass, throwOnError: true)!;
             var method = owner.GetMethod(
                 setup.ServicesMethod!,
-                BindingFlags.Static | BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic,
+                BindingFlags.Static | Member.AnyInstance,
                 [typeof(IServiceCollection)]
             )!;
             method.Invoke(method.IsStatic ? null : Activator.CreateInstance(owner, nonPublic: true), [services]);
         }
 
-        var replica = new TestReplica(
-            new(
-                setup.Grains.Select(static name => Type.GetType(name, throwOnError: true)!),
-                services.BuildServiceProvider()
-            )
-        );
+        var grains = setup.Grains.Select(static name => Type.GetType(name, throwOnError: true)!);
+        var replica = new TestReplica(new(grains, services.BuildServiceProvider()));
         while (Console.ReadLine() is { } line)
             output.WriteLine(JsonSerializer.Serialize(replica.Run(JsonSerializer.Deserialize<TestOperation>(line)!)));
         Environment.Exit(0);

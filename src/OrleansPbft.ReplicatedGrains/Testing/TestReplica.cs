@@ -4,14 +4,11 @@ using OrleansPbft.Core;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>An operation for the replicas of a tester.</summary>
-/// <param name="Operation">The encoded call.</param>
-/// <param name="Client">Who signs it.</param>
 /// <param name="Microseconds">The agreed time.</param>
 /// <param name="Sequence">Its sequence number; 0 for a read that is not ordered.</param>
 internal sealed record TestOperation(byte[] Operation, UInt128 Client, long Microseconds, long Sequence);
 
 /// <summary>Everything about an operation that replicas must agree on.</summary>
-/// <param name="Results">The encoded results.</param>
 /// <param name="Work">What it cost, mostly in steps.</param>
 /// <param name="State">The digest of the state after it.</param>
 internal sealed record TestOutcome(byte[] Results, long Work, string State)
@@ -49,7 +46,7 @@ internal sealed class TestReplica : IGrainServiceObserver
 
     public void OnEnded(GrainOperationTrace operation) { }
 
-    public void OnHalting(string call, in OperationContext context, Exception failure) { } // the test gets the exception
+    public void OnHalting(string call, in OperationContext context, Exception failure) { } // the test gets it
 
     public TestOutcome Run(TestOperation operation)
     {

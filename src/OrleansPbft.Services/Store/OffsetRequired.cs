@@ -12,7 +12,7 @@ internal sealed class OffsetRequired : JsonConverter<DateTimeOffset>
 {
     private const int DateChars = 10; // the date has hyphens, too
 
-    private static readonly JsonConverter<DateTimeOffset> Usual = JsonMetadataServices.DateTimeOffsetConverter;
+    private static readonly JsonConverter<DateTimeOffset> Inner = JsonMetadataServices.DateTimeOffsetConverter;
 
     public override DateTimeOffset Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
         HasOffset(reader.GetString()) ? reader.GetDateTimeOffset() : throw Refusal();
@@ -21,7 +21,7 @@ internal sealed class OffsetRequired : JsonConverter<DateTimeOffset>
         ref Utf8JsonReader reader,
         Type typeToConvert,
         JsonSerializerOptions options
-    ) => HasOffset(reader.GetString()) ? Usual.ReadAsPropertyName(ref reader, typeToConvert, options) : throw Refusal();
+    ) => HasOffset(reader.GetString()) ? Inner.ReadAsPropertyName(ref reader, typeToConvert, options) : throw Refusal();
 
     public override void Write(Utf8JsonWriter writer, DateTimeOffset value, JsonSerializerOptions options) =>
         writer.WriteStringValue(value);
@@ -30,7 +30,7 @@ internal sealed class OffsetRequired : JsonConverter<DateTimeOffset>
         Utf8JsonWriter writer,
         DateTimeOffset value,
         JsonSerializerOptions options
-    ) => Usual.WriteAsPropertyName(writer, value, options);
+    ) => Inner.WriteAsPropertyName(writer, value, options);
 
     private static bool HasOffset(string? time) =>
         time?.Length > DateChars && time.AsSpan(DateChars).ContainsAny("Z+-");

@@ -6,7 +6,7 @@ namespace OrleansPbft.Services;
 /// <summary>Adds versions and transactions to a <see cref="StateTree"/>. Not thread-safe.</summary>
 /// <remarks>
 /// Every write takes the next revision, which becomes the entry's version. Revisions are never reused, not even after
-/// deletions, so a version always names the same value. A transaction can be taken back as a whole.
+/// deletions, so a version always names the same value.
 /// </remarks>
 internal sealed class OrderedStore
 {
@@ -18,7 +18,6 @@ internal sealed class OrderedStore
     /// <summary>The revision of the last write; 0 in a new store.</summary>
     public long Revision { get; private set; }
 
-    /// <summary>How many entries there are.</summary>
     public long Count => _tree.LongCount;
 
     /// <inheritdoc cref="StateTree.Size"/>
@@ -46,26 +45,24 @@ internal sealed class OrderedStore
     /// <summary>The keys that the last transaction has written, some perhaps several times.</summary>
     public IEnumerable<ReadOnlyMemory<byte>> ChangedKeys => _undo.Select(static change => change.Entry.Key);
 
-    /// <summary>The entry at <paramref name="key"/>, or null.</summary>
     public PageEntry? Find(ReadOnlySpan<byte> key) => _tree.Get(key);
 
     /// <inheritdoc cref="StateTree.From"/>
     public IEnumerable<PageEntry> From(ReadOnlySpan<byte> key) => _tree.From(key);
 
-    /// <summary>Writes <paramref name="value"/> at <paramref name="key"/>, and returns the entry. Both are copied.</summary>
+    /// <summary>Writes a copy of the key and the value, and returns the entry.</summary>
     /// <exception cref="ArgumentException">It is larger than a <see cref="StateEntry"/> may be.</exception>
     public PageEntry Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         StateEntry.RequireFit(key, value);
         var entry = new PageEntry(key.ToArray(), Revision + 1, value.ToArray());
-        Make(new(entry));
+        Apply(new(entry));
         return entry;
     }
 
-    /// <summary>Deletes the entry at <paramref name="key"/>, and returns the version it had. Null if there is none.</summary>
-    public long? Delete(ReadOnlySpan<byte> key) => Make(Change.Removal(key.ToArray()))?.Version;
+    /// <summary>Deletes an entry, and returns the version that it had; null if there is none.</summary>
+    public long? Delete(ReadOnlySpan<byte> key) => Apply(Change.Removal(key.ToArray()))?.Version;
 
-    /// <summary>Starts a transaction. <see cref="Rollback"/> can take back everything that is written from here on.</summary>
     public void Begin()
     {
         _undo.Clear();
@@ -73,20 +70,17 @@ internal sealed class OrderedStore
         _inTransaction = true;
     }
 
-    /// <summary>Ends the transaction and keeps its changes.</summary>
     public void Commit() => _inTransaction = false;
 
-    /// <summary>Ends the transaction and takes back its changes.</summary>
     public void Rollback()
     {
         RollbackTo(new(0, _revisionBefore));
         _inTransaction = false;
     }
 
-    /// <summary>Marks the current point of the transaction.</summary>
     public Savepoint Save() => new(_undo.Count, Revision);
 
-    /// <summary>Takes back what the transaction has changed since a savepoint. The transaction goes on.</summary>
+    /// <summary>Undoes the changes since a savepoint. The transaction stays open.</summary>
     public void RollbackTo(Savepoint savepoint)
     {
         while (_undo.Count > savepoint.Changes)
@@ -94,7 +88,7 @@ internal sealed class OrderedStore
         Revision = savepoint.Revision;
     }
 
-    /// <summary>Replaces the contents with those of <paramref name="state"/>, which belongs to this store from then on.</summary>
+    /// <summary>Replaces the contents. The store owns <paramref name="state"/> from then on.</summary>
     /// <returns>False if it is not the state of a store. Then nothing changes.</returns>
     public bool Restore(StateTree state)
     {
@@ -103,12 +97,12 @@ internal sealed class OrderedStore
             return false;
         _undo.Clear();
         _inTransaction = false;
-        state.BytesVisited = BytesVisited; // an operation that is taken back has still cost its work
+        state.BytesVisited = BytesVisited; // an operation that is rolled back has still cost its work
         (_tree, Revision) = (state, BinaryPrimitives.ReadInt64LittleEndian(state.Header));
         return true;
     }
 
-    private PageEntry? Make(Change change)
+    private PageEntry? Apply(Change change)
     {
         var before = _tree.Make(change);
         if (before is null && change.IsRemoval)
@@ -121,6 +115,5 @@ internal sealed class OrderedStore
 }
 
 /// <summary>A point in a transaction of an <see cref="OrderedStore"/>.</summary>
-/// <param name="Changes">How many changes the transaction had made.</param>
-/// <param name="Revision">The store's revision.</param>
+/// <param name="Changes">The length of the undo log.</param>
 internal readonly record struct Savepoint(int Changes, long Revision);

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
@@ -18,6 +19,12 @@ internal static class ServiceJson
         new(Options) { NumberHandling = JsonNumberHandling.AllowNamedFloatingPointLiterals };
 
     public static byte[] Encode<T>(T value) => JsonSerializer.SerializeToUtf8Bytes(value, Options);
+
+    public static void Encode<T>(T value, IBufferWriter<byte> result)
+    {
+        using var writer = new Utf8JsonWriter(result);
+        JsonSerializer.Serialize(writer, value, Options);
+    }
 
     /// <summary>Reads what a correct replica has written: a result, or a stored record.</summary>
     public static T Decode<T>(ReadOnlySpan<byte> json) => JsonSerializer.Deserialize<T>(json, Options)!;

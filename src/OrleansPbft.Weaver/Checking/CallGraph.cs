@@ -14,7 +14,6 @@ internal sealed class CallGraph
     }
 
     /// <summary>All that a method calls, directly or not. It is among them only if it is recursive.</summary>
-    /// <param name="start">The method.</param>
     /// <param name="isFollowed">False for methods to leave out, with everything that only they lead to.</param>
     public HashSet<MethodDefinition> CalleesOf(MethodDefinition start, Func<MethodDefinition, bool>? isFollowed = null)
     {

@@ -7,10 +7,9 @@ namespace OrleansPbft.Weaver;
 /// <summary>Finds out whether a method changes a field of a grain, or something that the field holds.</summary>
 /// <remarks>
 /// It follows each loaded value through the stack, variables, parameters and results, until something stores into it.
-/// A change that it misses only makes the build ask what is meant.
+/// A change that it misses is safe: the build then asks for [Id] or [NonSerialized].
 /// </remarks>
-/// <param name="types">Knows the grain classes.</param>
-/// <param name="modules">Those with code that can name the fields.</param>
+/// <param name="modules">The modules whose code can refer to the fields.</param>
 internal sealed class FieldChanges(TypeHierarchy types, IEnumerable<ModuleDefinition> modules)
 {
     private static readonly string[] Mutators =
@@ -41,20 +40,20 @@ internal sealed class FieldChanges(TypeHierarchy types, IEnumerable<ModuleDefini
         "Where",
     ];
 
-    private readonly ILookup<string, Place> _uses = modules
+    private readonly ILookup<string, InstructionSite> _uses = modules
         .SelectMany(static module => module.UserTypes())
         .SelectMany(static type => type.Methods)
         .Where(static method => method.HasBody)
-        .SelectMany(static method => method.Body.Instructions.Select(one => new Place(method, one)))
+        .SelectMany(static method => method.Body.Instructions.Select(one => new InstructionSite(method, one)))
         .Where(static place => place.Instruction.Operand is FieldReference or MethodReference)
         .ToLookup(static place => ((MemberReference)place.Instruction.Operand).Name);
 
     /// <summary>The instructions that name a field or a method.</summary>
-    public IEnumerable<Place> UsesOf(IMemberDefinition member) =>
+    public IEnumerable<InstructionSite> UsesOf(IMemberDefinition member) =>
         UsesOf(member.Name).Where(use => ((MemberReference)use.Instruction.Operand).Resolve() == member);
 
     /// <summary>The instructions that name any field or method with this name.</summary>
-    public IEnumerable<Place> UsesOf(string name) => _uses[name];
+    public IEnumerable<InstructionSite> UsesOf(string name) => _uses[name];
 
     /// <summary>True for the constructor of a grain, and for its helpers and setters that nothing else calls.</summary>
     public bool IsConstruction(MethodDefinition method) => IsConstruction(method, []);
@@ -65,7 +64,8 @@ internal sealed class FieldChanges(TypeHierarchy types, IEnumerable<ModuleDefini
         if (uses.Exists(static use => use.Instruction.OpCode == OpCodes.Stfld))
             return true;
         var pending = new Stack<Value>(uses.Select(Value.ResultOf));
-        for (HashSet<Value> seen = []; pending.TryPop(out var value); )
+        HashSet<Value> seen = [];
+        while (pending.TryPop(out var value))
         {
             if (!seen.Add(value))
                 continue;
@@ -91,7 +91,7 @@ internal sealed class FieldChanges(TypeHierarchy types, IEnumerable<ModuleDefini
             )
         );
 
-    private IEnumerable<Place> UsesInCalls(IMemberDefinition member) =>
+    private IEnumerable<InstructionSite> UsesInCalls(IMemberDefinition member) =>
         UsesOf(member).Where(use => !IsConstruction(use.Method));
 
     private static bool StoresInto(Instruction instruction, int index) =>
@@ -121,12 +121,12 @@ internal sealed class FieldChanges(TypeHierarchy types, IEnumerable<ModuleDefini
     private static IEnumerable<Value> Skip(Value value)
     {
         var instruction = value.Next;
-        var goesOn =
+        var fallsThrough =
             instruction.OpCode.FlowControl is not (FlowControl.Branch or FlowControl.Return or FlowControl.Throw);
         var depth = value.Depth - Pops(instruction) + Pushes(instruction);
         return instruction
             .Targets()
-            .Concat(goesOn ? [instruction.Next] : [])
+            .Concat(fallsThrough ? [instruction.Next] : [])
             .Select(next => new Value(value.Method, next, depth));
     }
 
@@ -150,7 +150,7 @@ internal sealed class FieldChanges(TypeHierarchy types, IEnumerable<ModuleDefini
         };
     }
 
-    /// <summary>True if it loads the address of an enumerator, a pair or a span. Their copies still hold the elements.</summary>
+    /// <summary>True for the address of an enumerator, a pair or a span, whose copies share the elements.</summary>
     private static bool IsAddressOfCursor(Instruction load) =>
         load.OpCode.Code is Code.Ldloca or Code.Ldflda
         && load.Next.OpCode != OpCodes.Initobj // an async method clears its enumerator after the loop
@@ -220,12 +220,11 @@ internal sealed class FieldChanges(TypeHierarchy types, IEnumerable<ModuleDefini
             _ => 1,
         };
 
-    /// <summary>A value on the stack before an instruction, below so many others.</summary>
+    /// <summary>A value on the stack before an instruction, with <c>Depth</c> others above it.</summary>
     private sealed record Value(MethodDefinition Method, Instruction Next, int Depth)
     {
-        public static Value ResultOf(Place place) => new(place.Method, place.Instruction.Next, Depth: 0);
+        public static Value ResultOf(InstructionSite place) => new(place.Method, place.Instruction.Next, Depth: 0);
     }
 }
 
-/// <summary>An instruction in its method.</summary>
-internal sealed record Place(MethodDefinition Method, Instruction Instruction);
+internal sealed record InstructionSite(MethodDefinition Method, Instruction Instruction);

@@ -3,7 +3,7 @@ using Mono.Cecil.Cil;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>Finds fields that carry data from call to call, but are no part of the replicated state.</summary>
+/// <summary>Finds fields that carry data from call to call, but are not part of the replicated state.</summary>
 internal sealed class FieldRules(TypeHierarchy types)
 {
     private readonly HashSet<TypeDefinition> _services = [];
@@ -26,7 +26,7 @@ internal sealed class FieldRules(TypeHierarchy types)
 
     public bool IsService(TypeReference type) => type.Resolve() is { } definition && _services.Contains(definition);
 
-    /// <summary>Refuses what the host makes, and grains could use unchecked: a delegate, or a mutable object of .NET.</summary>
+    /// <summary>Refuses an injected delegate or mutable object of .NET, because the build cannot check it.</summary>
     public Violation? CheckInjected(ParameterDefinition parameter)
     {
         var type = ServiceOf(parameter.ParameterType);
@@ -40,7 +40,7 @@ internal sealed class FieldRules(TypeHierarchy types)
         var isUnchecked = HoldsCode(type) || (isUsable && !IsImmutable(type, []));
         return isUnchecked && !parameter.IsMarkedTrusted()
             ? new(
-                Rules.ServiceState,
+                Rules.InjectedState,
                 $"The build cannot check the {ListedMembers.NameOf(type)} that is injected as '{parameter.Name}', so it may differ between replicas. "
                     + "Inject an interface of your own, a TimeProvider or IOptions<T>, or mark the parameter [Trusted]."
             )
@@ -90,7 +90,7 @@ internal sealed class FieldRules(TypeHierarchy types)
             );
         return isAssigned || isMutableData
             ? new(
-                Rules.ServiceState,
+                Rules.InjectedState,
                 $"'{Rules.NameOf(field)}' of an injected service can change, but the replicas do not share it. "
                     + "Make it readonly and immutable, or keep the value in the grain's State."
             )
@@ -99,7 +99,7 @@ internal sealed class FieldRules(TypeHierarchy types)
 
     private static Violation RefuseCode(FieldDefinition field) =>
         new(
-            Rules.ServiceState,
+            Rules.InjectedState,
             $"'{Rules.NameOf(field)}' of an injected object holds code that the build cannot see, so it may differ between replicas. "
                 + $"Use a method or an interface of your own, or mark {field.DeclaringType.PlainName()} [Trusted]."
         );
@@ -131,8 +131,7 @@ internal sealed class FieldRules(TypeHierarchy types)
             || field.DeclaringType.Has("GeneratedCodeAttribute")
         );
 
-    /// <param name="type">The type.</param>
-    /// <param name="assumed">The types around it, which count as immutable if nothing else speaks against them.</param>
+    /// <param name="assumed">The enclosing types, which are assumed immutable so that recursion ends.</param>
     private bool IsImmutable(TypeReference type, HashSet<TypeDefinition> assumed)
     {
         if (type is GenericParameter)

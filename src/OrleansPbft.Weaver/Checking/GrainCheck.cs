@@ -4,56 +4,40 @@ using Mono.Cecil.Cil;
 namespace OrleansPbft.Weaver;
 
 /// <summary>Reads all code that the grains of a project can run, and finds what breaks a rule (ADR 0047).</summary>
-internal sealed class GrainCheck
+internal sealed class GrainCheck(
+    ModuleDefinition project,
+    IReadOnlyList<TypeDefinition> grains,
+    TypeHierarchy types,
+    RuntimeLibrary runtime,
+    SourceMap sources
+)
 {
-    private readonly ModuleDefinition _project;
-    private readonly IReadOnlyList<TypeDefinition> _grains;
-    private readonly TypeHierarchy _types;
-    private readonly SourceMap _sources;
-    private readonly ReachableCode _code;
+    private readonly ReachableCode _code = new(types);
     private readonly CallGraph _calls = new();
-    private readonly PlatformRules _platform;
-    private readonly UserCallRules _userCalls;
-    private readonly FieldRules _fields;
-    private readonly StoredFieldRules _storedFields;
-    private readonly StaticConstructorRules _staticConstructors;
-    private readonly UnwovenCode _unwoven;
+    private readonly PlatformRules _platform = new(runtime);
+    private readonly UserCallRules _userCalls = new(types);
+    private readonly FieldRules _fields = new(types);
+    private readonly StoredFieldRules _storedFields = new(types, grains);
+    private readonly StaticConstructorRules _staticConstructors = new();
+    private readonly UnwovenCode _unwoven = new(project, types, runtime);
     private readonly Dictionary<(SourceLocation, string), BuildError> _errors = [];
-
-    public GrainCheck(
-        ModuleDefinition project,
-        IReadOnlyList<TypeDefinition> grains,
-        TypeHierarchy types,
-        RuntimeLibrary runtime,
-        SourceMap sources
-    )
-    {
-        (_project, _grains, _types, _sources) = (project, grains, types, sources);
-        _storedFields = new(types, grains);
-        _code = new(types);
-        _platform = new(runtime);
-        _userCalls = new(types);
-        _fields = new(types);
-        _staticConstructors = new(_calls);
-        _unwoven = new(project, types, runtime);
-    }
 
     public bool Reaches(MethodDefinition method) => _code.Methods.ContainsKey(method);
 
     public IEnumerable<BuildError> Run()
     {
-        foreach (var grain in _grains)
+        foreach (var grain in grains)
             _fields.AddServicesOf(grain);
-        foreach (var grain in _grains.Where(static grain => !grain.IsAbstract))
+        foreach (var grain in grains.Where(static grain => !grain.IsAbstract))
             CheckClass(grain);
-        foreach (var grain in _grains.Where(static grain => !grain.IsTrusted()))
+        foreach (var grain in grains.Where(static grain => !grain.IsTrusted()))
             AddGrain(grain);
         foreach (var method in _code.Drain().Where(static method => method.HasBody))
             Read(method);
         foreach (var method in _code.Methods.Keys)
         {
             Report(method, OriginOf(method), _unwoven.Check(method, _calls));
-            Report(method, OriginOf(method), _staticConstructors.Check(method));
+            Report(method, OriginOf(method), _staticConstructors.Check(method, _calls));
         }
 
         return _errors.Values;
@@ -61,9 +45,9 @@ internal sealed class GrainCheck
 
     private void CheckClass(TypeDefinition grain)
     {
-        var origin = new Origin(grain, _sources.Find(grain));
+        var origin = new Origin(grain, sources.Find(grain));
         foreach (var ((method, instruction), violation) in _storedFields.Check(grain))
-            Report(method, origin with { Location = _sources.Find(method, instruction) ?? origin.Location }, violation);
+            Report(method, origin with { Location = sources.Find(method, instruction) ?? origin.Location }, violation);
         foreach (var parameter in grain.InjectedParameters())
         {
             if (parameter.Method is MethodDefinition constructor && !constructor.IsTrusted())
@@ -73,8 +57,8 @@ internal sealed class GrainCheck
 
     private void AddGrain(TypeDefinition grain)
     {
-        var origin = new Origin(grain, _sources.Find(grain));
-        foreach (var type in _types.AncestorsOf(grain).Where(static type => !type.Module.IsPlatform()))
+        var origin = new Origin(grain, sources.Find(grain));
+        foreach (var type in types.AncestorsOf(grain).Where(static type => !type.Module.IsPlatform()))
         {
             // Lambdas and local functions are checked with the method that has them, which may be trusted.
             foreach (var method in type.Methods.Where(static method => !method.Name.StartsWith('<')))
@@ -143,7 +127,7 @@ internal sealed class GrainCheck
         if (violation?.Rule == Rules.Orleans)
             return violation;
         var isDispatched = called.IsVirtual && (call.OpCode != OpCodes.Call || called.IsStatic);
-        foreach (var target in isDispatched ? _types.ImplementationsOf(called) : [called])
+        foreach (var target in isDispatched ? types.ImplementationsOf(called) : [called])
             Follow(user, target, origin);
         return violation;
     }
@@ -203,14 +187,14 @@ internal sealed class GrainCheck
     private Origin OriginOf(MethodDefinition method, Instruction? instruction = null)
     {
         var origin = _code.Methods[method];
-        return _sources.Find(method, instruction) is { } location ? origin with { Location = location } : origin;
+        return sources.Find(method, instruction) is { } location ? origin with { Location = location } : origin;
     }
 
     private void Report(MethodDefinition method, Origin origin, Violation? violation)
     {
         if (violation is null)
             return;
-        var isForeign = method.Module != _project;
+        var isForeign = method.Module != project;
         var context =
             isForeign
                 ? $" (in '{Rules.NameOf(method)}' of {method.Module.Assembly.Name.Name}, used by {origin.Grain.PlainName()})"

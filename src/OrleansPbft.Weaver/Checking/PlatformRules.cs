@@ -21,7 +21,7 @@ internal sealed class PlatformRules(RuntimeLibrary runtime)
                 ?? (entry.Has("use") ? null : Rules.Refuse(Rules.HashOrder, name, Advice));
         }
 
-        if (!entry.AllowsGrains)
+        if (!entry.IsAllowed)
         {
             // Our base class may offer its own version of something that Orleans has.
             var isOurs = name.Module.Assembly.Name.Name == RuntimeLibrary.Name && entry.Types is ["*"];
@@ -60,7 +60,7 @@ internal sealed class PlatformRules(RuntimeLibrary runtime)
         var called = (MethodReference)call.Operand;
         if (MethodGroups.IsMethodGroup(call) && !MethodGroups.CanWrap(call, plan))
             return Rules.Refuse(Rules.Uncounted, called, "Call it in a lambda, instead of passing the method itself.");
-        // Whoever reads the overriding Message gets the replacement.
+        // base.Message is safe, because every read of the overriding Message is replaced.
         if (plan.Replacement is null || !call.CallsBaseClass() || called.Name == "get_Message")
             return null;
         return called.Name == ".ctor"
@@ -68,7 +68,7 @@ internal sealed class PlatformRules(RuntimeLibrary runtime)
             : Rules.Refuse(Rules.Unknown, called, "The build cannot replace a call through 'base'. Call it without.");
     }
 
-    /// <summary>Refuses an <c>Equals</c> whose class keeps the hash code of .NET, so that look-ups find it by chance.</summary>
+    /// <summary>Refuses an <c>Equals</c> without a <c>GetHashCode</c>, with which look-ups succeed by chance.</summary>
     public static Violation? CheckEquality(MethodDefinition method)
     {
         if (!method.IsVirtual || method.Parameters.Count != 1 || method.Name.Split('.')[^1] != nameof(Equals))

@@ -66,17 +66,13 @@ internal sealed class ReachableCode(TypeHierarchy types)
             if (types.IsGrain(type) || !_deserialized.Add(type))
                 continue;
             AddInstance(type, origin);
-            if (
-                type.Methods.FirstOrDefault(static one => one is { Name: ".ctor", HasParameters: false }) is
-                { } constructor
-            )
+            var constructor = type.Methods.FirstOrDefault(static one => one is { Name: ".ctor", HasParameters: false });
+            if (constructor is not null)
                 Add(constructor, origin);
             foreach (var ancestor in types.AncestorsOf(type).Where(static one => !one.Module.IsPlatform()))
             {
-                var inherited = ancestor.BaseType?.TypeArguments() ?? [];
-                foreach (
-                    var part in ancestor.InstanceFields().Select(static field => field.FieldType).Concat(inherited)
-                )
+                var fields = ancestor.InstanceFields().Select(static field => field.FieldType);
+                foreach (var part in fields.Concat(ancestor.BaseType?.TypeArguments() ?? []))
                     AddData(part, origin);
             }
         }

@@ -9,7 +9,7 @@ internal static class Rules
     public const string Machine = "PBFT005";
     public const string HashOrder = "PBFT007";
     public const string StaticState = "PBFT009";
-    public const string ServiceState = "PBFT010";
+    public const string InjectedState = "PBFT010";
     public const string Unknown = "PBFT011";
     public const string Uncounted = "PBFT012";
     public const string GrainClass = "PBFT013";
@@ -21,7 +21,7 @@ internal static class Rules
     private static readonly Dictionary<string, (string Reason, string Advice)> Texts = new()
     {
         ["PBFT001"] = ("reads the machine's clock", "Use Now, or DateTime.UtcNow: both give the agreed time."),
-        [Random] = ("is random in another way at each replica", "Use Random.Shared or Guid.NewGuid()."),
+        [Random] = ("gives each replica different random values", "Use Random.Shared or Guid.NewGuid()."),
         ["PBFT003"] = ("depends on threads or timers", "Use await and Task.WhenAll, or a reminder for later work."),
         ["PBFT004"] = (
             "would do input or output at every replica",

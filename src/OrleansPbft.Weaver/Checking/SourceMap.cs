@@ -21,7 +21,7 @@ internal sealed class SourceMap(ModuleDefinition module, IReadOnlyList<string> f
     }
 
     /// <summary>The declaration of a type.</summary>
-    /// <remarks>Symbols have lines only for statements, so this searches the source, first the file with those.</remarks>
+    /// <remarks>Symbols have lines only for statements, so this searches the source text.</remarks>
     public SourceLocation Find(TypeDefinition type)
     {
         var statement = type.Methods.Select(method => Find(method)).FirstOrDefault(static found => found is not null);

@@ -3,7 +3,7 @@ using Mono.Cecil;
 namespace OrleansPbft.Weaver;
 
 /// <summary>Finds static constructors whose result depends on when they run.</summary>
-internal sealed class StaticConstructorRules(CallGraph calls)
+internal sealed class StaticConstructorRules
 {
     private readonly Dictionary<MethodDefinition, MethodReference> _environmentReads = [];
 
@@ -11,7 +11,7 @@ internal sealed class StaticConstructorRules(CallGraph calls)
         _environmentReads.TryAdd(reader, read);
 
     /// <summary>Call this when the call graph is complete.</summary>
-    public Violation? Check(MethodDefinition method)
+    public Violation? Check(MethodDefinition method, CallGraph calls)
     {
         if (!method.IsStaticConstructor())
             return null;

@@ -24,7 +24,7 @@ internal sealed class StoredFieldRules
         type.PlainName() is "IPersistentState" or "ITransactionalState" or "IDurableList" or "IDurableDictionary";
 
     /// <summary>Checks a class that is not abstract.</summary>
-    public IEnumerable<(Place Place, Violation Violation)> Check(TypeDefinition grain)
+    public IEnumerable<(InstructionSite Site, Violation Violation)> Check(TypeDefinition grain)
     {
         var fields = StoredFieldsOf(grain).ToList();
         foreach (var field in fields.Where(static field => !HasId(field)))
@@ -33,13 +33,15 @@ internal sealed class StoredFieldRules
                 .UsesOf(field)
                 .FirstOrDefault(use => use.Instruction.OpCode == OpCodes.Stfld && IsRunByConstructor(use.Method));
             if (assignment is not null && !_changes.IsChanged(field))
-                yield return (assignment, AskWhatIsMeant(field));
+                yield return (assignment, RefuseAmbiguous(field));
         }
 
+        if (fields.Count == 0)
+            yield break;
         var deactivations = _changes
             .UsesOf("DeactivateOnIdle")
             .Where(use => _types.ClassesOf(grain).Contains(Rules.Speakable(use.Method.DeclaringType)));
-        foreach (var use in fields.Count == 0 ? [] : deactivations)
+        foreach (var use in deactivations)
         {
             var message =
                 $"DeactivateOnIdle() would delete the stored field '{Rules.NameOf(fields[0])}', and saves no memory. "
@@ -124,7 +126,7 @@ internal sealed class StoredFieldRules
         return declarations.SelectMany(static one => one.CustomAttributes).Where(one => one.AttributeType.Name == name);
     }
 
-    private static Violation AskWhatIsMeant(FieldDefinition field) =>
+    private static Violation RefuseAmbiguous(FieldDefinition field) =>
         new(
             Rules.LostValue,
             $"The constructor assigns '{Rules.NameOf(field)}', and the build sees no method that changes it. Say which is meant"

@@ -44,11 +44,12 @@ internal sealed class TypeHierarchy(ModuleDefinition project)
         ];
     }
 
-    /// <summary>The user's types that values of these types can hold, at any depth. Other grains are not held.</summary>
+    /// <summary>The user's types, except grains, that values of these types can hold at any depth.</summary>
     public HashSet<TypeDefinition> HeldBy(IEnumerable<TypeReference> roots)
     {
         HashSet<TypeDefinition> held = [];
-        for (var pending = new Stack<TypeReference>(roots); pending.TryPop(out var next); )
+        var pending = new Stack<TypeReference>(roots);
+        while (pending.TryPop(out var next))
         {
             foreach (var type in next.UserParts().Where(part => !IsGrain(part)).SelectMany(DescendantsOf))
             {
@@ -57,9 +58,8 @@ internal sealed class TypeHierarchy(ModuleDefinition project)
                 foreach (var owner in ClassesOf(type))
                 {
                     var fields = owner.InstanceFields().Where(static field => !field.IsNotSerialized);
-                    foreach (
-                        var part in fields.Select(static one => one.FieldType).Concat(owner.BaseType.TypeArguments())
-                    )
+                    var parts = fields.Select(static field => field.FieldType);
+                    foreach (var part in parts.Concat(owner.BaseType.TypeArguments()))
                         pending.Push(part);
                 }
             }

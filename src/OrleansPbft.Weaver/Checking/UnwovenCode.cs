@@ -4,8 +4,8 @@ using Mono.Cecil.Cil;
 namespace OrleansPbft.Weaver;
 
 /// <summary>
-/// Decides whether grains may call a library that was not woven. They may if its code is a straight line, so that
-/// there would be nothing to count or to replace in it.
+/// Decides whether grains may call a library that was not woven. They may if it is straight-line code, with nothing to
+/// meter or to replace.
 /// </summary>
 internal sealed class UnwovenCode(ModuleDefinition project, TypeHierarchy types, RuntimeLibrary runtime)
 {

@@ -49,22 +49,16 @@ internal sealed class CallPlan
             || instruction.OpCode == OpCodes.Ldtoken
         )
             return null;
-        var constraint = instruction.Previous?.OpCode == OpCodes.Constrained ? instruction.Previous.Operand : null;
-        return Of(call, (TypeReference?)constraint, runtime);
-    }
-
-    /// <inheritdoc cref="Of(Instruction, RuntimeLibrary)"/>
-    public static CallPlan? Of(MethodReference call, TypeReference? constraint, RuntimeLibrary runtime)
-    {
         if (!AllowList.IsKnown(ListedMembers.TypeOf(call.DeclaringType)) || call.Resolve() is not { } method)
             return null;
         if (
             !method.Module.IsPlatform()
-            || ListedMembers.Find(method) is not { AllowsGrains: true } entry
+            || ListedMembers.Find(method) is not { IsAllowed: true } entry
             || !ListedMembers.IsReviewed(method)
         )
             return null;
-        return Of(call, method, entry, constraint, runtime);
+        var constraint = instruction.Previous?.OpCode == OpCodes.Constrained ? instruction.Previous.Operand : null;
+        return Of(call, method, entry, (TypeReference?)constraint, runtime);
     }
 
     /// <summary>The plan that an entry gives for a call; null if the call needs no change.</summary>

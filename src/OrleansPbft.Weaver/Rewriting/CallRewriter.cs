@@ -9,7 +9,7 @@ namespace OrleansPbft.Weaver;
 /// </summary>
 internal sealed class CallRewriter(MethodBody body, CallPlan plan, RuntimeLibrary runtime)
 {
-    private const long BytesOfChar = 4; // as in Costs
+    private const long BytesPerChar = 4; // as in Costs
 
     private readonly ModuleDefinition _module = body.Method.Module;
     private readonly List<Instruction> _code = [];
@@ -84,7 +84,7 @@ internal sealed class CallRewriter(MethodBody body, CallPlan plan, RuntimeLibrar
 
     private void LoadElementBytes(IReadOnlyList<TypeReference> types)
     {
-        _code.Add(Instruction.Create(OpCodes.Ldc_I8, types.Count == 0 ? BytesOfChar : 0));
+        _code.Add(Instruction.Create(OpCodes.Ldc_I8, types.Count == 0 ? BytesPerChar : 0));
         foreach (var type in types)
         {
             Call(runtime.Method("ElementBytes"), [type]);

@@ -3,7 +3,7 @@ using Mono.Cecil.Cil;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>Has one method count its own work: its call, its loops, its memory and its exceptions.</summary>
+/// <summary>Instruments one method to meter its call, its loops, its allocations and its exceptions.</summary>
 internal sealed class CountedMethod(MethodDefinition method, RuntimeLibrary runtime)
 {
     private readonly MethodBody _body = method.Body;
@@ -19,12 +19,12 @@ internal sealed class CountedMethod(MethodDefinition method, RuntimeLibrary runt
     {
         var depth = AddVariable(method.Module.TypeSystem.Int32);
         var original = _body.Instructions.ToArray();
-        var places = original.Index().ToDictionary(static one => one.Item, static one => one.Index);
+        var indexes = original.Index().ToDictionary(static one => one.Item, static one => one.Index);
         var loops = original
-            .SelectMany(one => one.Targets().Select(target => (From: places[target], To: places[one])))
+            .SelectMany(one => one.Targets().Select(target => (From: indexes[target], To: indexes[one])))
             .Where(static loop => loop.From <= loop.To)
             .ToArray();
-        foreach (var (place, instruction) in original.Index())
+        foreach (var (index, instruction) in original.Index())
         {
             switch (instruction.OpCode.Code)
             {
@@ -47,7 +47,7 @@ internal sealed class CountedMethod(MethodDefinition method, RuntimeLibrary runt
                     _il.Prepend(instruction, Call("NewBox", (TypeReference)instruction.Operand));
                     break;
                 case Code.Localloc:
-                    var isInLoop = loops.Any(loop => loop.From <= place && place < loop.To);
+                    var isInLoop = loops.Any(loop => loop.From <= index && index < loop.To);
                     _il.Prepend(instruction, Call(isInLoop ? "StackInLoop" : "Stack"));
                     break;
                 case Code.Tail: // Leave must come after the call
@@ -56,8 +56,9 @@ internal sealed class CountedMethod(MethodDefinition method, RuntimeLibrary runt
                 case Code.Throw:
                     _il.Prepend(instruction, Call("Throw"));
                     break;
-                case var _ when instruction.Targets().Any(target => places[target] <= place):
-                    _il.Prepend(instruction, Call("Loop"));
+                default:
+                    if (instruction.Targets().Any(target => indexes[target] <= index))
+                        _il.Prepend(instruction, Call("Loop"));
                     break;
             }
         }
@@ -71,7 +72,7 @@ internal sealed class CountedMethod(MethodDefinition method, RuntimeLibrary runt
         Begin(Call("Enter"), depth);
     }
 
-    /// <summary>Keeps a static constructor out of the count of the call that happens to trigger it.</summary>
+    /// <summary>Keeps a static constructor from charging the call that happens to trigger it.</summary>
     /// <param name="isReplicated">True if it must also run as replicated code when the host triggers it.</param>
     public void Isolate(bool isReplicated)
     {
@@ -81,10 +82,10 @@ internal sealed class CountedMethod(MethodDefinition method, RuntimeLibrary runt
             (instruction.OpCode, instruction.Operand) = (OpCodes.Leave, end);
         foreach (var handler in _body.ExceptionHandlers)
             handler.HandlerEnd ??= restore;
-        foreach (
-            var added in new[] { restore, Call(isReplicated ? "End" : "Resume"), _il.Create(OpCodes.Endfinally), end }
-        )
-            _il.Append(added);
+        _il.Append(restore);
+        _il.Append(Call(isReplicated ? "End" : "Resume"));
+        _il.Emit(OpCodes.Endfinally);
+        _il.Append(end);
         Begin(Call(isReplicated ? "Begin" : "Pause"), outer);
         _body.ExceptionHandlers.Add(
             new(ExceptionHandlerType.Finally)
@@ -119,13 +120,13 @@ internal sealed class CountedMethod(MethodDefinition method, RuntimeLibrary runt
         ];
     }
 
-    /// <summary>The type of the object that a call makes, or may make in code that is not woven; null for none.</summary>
+    /// <summary>The type that a call allocates, or may allocate in unwoven code; null for none.</summary>
     private TypeReference? FindNewObject(Instruction call)
     {
         var called = (MethodReference)call.Operand;
         if (call.OpCode == OpCodes.Newobj)
         {
-            var isCached = call.Next.OpCode == OpCodes.Dup && IsKeptForever(call.Next.Next);
+            var isCached = call.Next.OpCode == OpCodes.Dup && StoresInCompilerCache(call.Next.Next);
             return isCached || called.DeclaringType.ForSignature().IsValueType ? null : called.DeclaringType;
         }
 
@@ -167,13 +168,13 @@ internal sealed class CountedMethod(MethodDefinition method, RuntimeLibrary runt
 
     private Instruction Load(VariableDefinition variable) => _il.Create(OpCodes.Ldloc, variable);
 
-    /// <summary>True if generic code only compares the box with null, or tests its type. Then .NET makes none.</summary>
+    /// <summary>True if generic code only tests the box for null or for its type. The JIT then elides it.</summary>
     private static bool IsOnlyTested(Instruction box) =>
         box.Next.OpCode.Code is Code.Brtrue or Code.Brfalse or Code.Isinst or Code.Unbox_Any or Code.Ldnull
         && box.Operand is GenericParameter;
 
     /// <summary>True if the compiler stores a lambda or an array that it makes once in a process.</summary>
-    private static bool IsKeptForever(Instruction store) =>
+    private static bool StoresInCompilerCache(Instruction store) =>
         store.OpCode == OpCodes.Stsfld && ((FieldReference)store.Operand).DeclaringType.IsUnspeakable();
 
     private static bool IsCachedArray(Instruction array)
@@ -181,7 +182,7 @@ internal sealed class CountedMethod(MethodDefinition method, RuntimeLibrary runt
         for (var next = array.Next; next is not null; next = next.Next)
         {
             if (next.OpCode == OpCodes.Stsfld)
-                return IsKeptForever(next);
+                return StoresInCompilerCache(next);
             if (next.OpCode.FlowControl is FlowControl.Branch or FlowControl.Cond_Branch or FlowControl.Return)
                 break;
         }

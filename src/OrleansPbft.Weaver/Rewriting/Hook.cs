@@ -2,9 +2,8 @@ using Mono.Cecil;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>A call of one of our methods before a call of .NET: a term of the allow-list, bound to arguments.</summary>
+/// <summary>A call of one of our methods before a call of .NET: an allow-list term, bound to arguments.</summary>
 /// <param name="Method">Our method. If it has a result, that replaces the first input.</param>
-/// <param name="Inputs">What it gets, one for each parameter.</param>
 internal sealed record Hook(MethodDefinition Method, IReadOnlyList<HookInput> Inputs)
 {
     /// <summary>The hooks of a term: none if the call has no fitting arguments, and several for "*".</summary>
@@ -72,7 +71,6 @@ internal sealed record Hook(MethodDefinition Method, IReadOnlyList<HookInput> In
     }
 }
 
-/// <summary>One value for a hook.</summary>
 /// <param name="Argument">The argument of the call; null for the size 0.</param>
 /// <param name="Measure">The method that turns the argument into its size, if the hook takes that.</param>
 internal sealed record HookInput(Argument? Argument, MethodDefinition? Measure = null);

@@ -6,15 +6,15 @@ namespace OrleansPbft.Weaver;
 /// <summary>Weaves all code of an assembly: it counts its steps, and calls .NET as the allow-list prescribes.</summary>
 internal sealed class ModuleRewriter(ModuleDefinition module, RuntimeLibrary runtime)
 {
-    private const string Mark = "OrleansPbft.Counted"; // the silo looks for it
+    private const string Marker = "OrleansPbft.Counted"; // the silo looks for it
 
     public static bool IsRewritten(ModuleDefinition module) =>
         module.Assembly.CustomAttributes.Any(static attribute =>
             attribute.AttributeType.Name == "AssemblyMetadataAttribute"
-            && attribute.ConstructorArguments is [{ Value: Mark }, _]
+            && attribute.ConstructorArguments is [{ Value: Marker }, _]
         );
 
-    /// <param name="isUsedByGrains">True for a static constructor that must run alike inside and outside of calls.</param>
+    /// <param name="isUsedByGrains">True for a static constructor that must run alike in and outside of calls.</param>
     public void Rewrite(Func<MethodDefinition, bool> isUsedByGrains)
     {
         var methods = module
@@ -23,7 +23,7 @@ internal sealed class ModuleRewriter(ModuleDefinition module, RuntimeLibrary run
             .SelectMany(static type => type.Methods);
         foreach (var method in methods.Where(static method => method.HasBody).ToList())
             Rewrite(method, isUsedByGrains);
-        module.Assembly.CustomAttributes.Add(CreateMark());
+        module.Assembly.CustomAttributes.Add(CreateMarker());
     }
 
     private void Rewrite(MethodDefinition method, Func<MethodDefinition, bool> isUsedByGrains)
@@ -48,13 +48,13 @@ internal sealed class ModuleRewriter(ModuleDefinition module, RuntimeLibrary run
         method.Body.OptimizeMacros();
     }
 
-    /// <summary>True for regular expressions and JSON contracts. They work differently the first time.</summary>
+    /// <summary>True for generated regular expressions and JSON contracts, whose first use takes more steps.</summary>
     private static bool IsGenerated(TypeDefinition type) =>
         type.Outermost()
             is TypeDefinition { Namespace: "System.Text.RegularExpressions.Generated" }
                 or TypeDefinition { BaseType.Name: "JsonSerializerContext" };
 
-    private CustomAttribute CreateMark()
+    private CustomAttribute CreateMarker()
     {
         var types = module.TypeSystem;
         var type = new TypeReference("System.Reflection", "AssemblyMetadataAttribute", module, types.CoreLibrary);
@@ -63,6 +63,6 @@ internal sealed class ModuleRewriter(ModuleDefinition module, RuntimeLibrary run
             HasThis = true,
             Parameters = { new(types.String), new(types.String) },
         };
-        return new(constructor) { ConstructorArguments = { new(types.String, Mark), new(types.String, "") } };
+        return new(constructor) { ConstructorArguments = { new(types.String, Marker), new(types.String, "") } };
     }
 }

@@ -65,7 +65,7 @@ public sealed class ClientRegisterTests
         for (var i = 0; i < ClientRegister.MaxClients / 2; i++)
             Change(new AllowClient($"{new ClientId((UInt128)(1000 + i))}", "x"), other, register);
         Assert.Equal(
-            "You have allowed 32768 clients, which is the most.",
+            "You have allowed 32768 clients, which is the limit.",
             Assert
                 .Throws<OperationRejectedException>(() =>
                     Change(new AllowClient($"{new ClientId(3)}", "x"), other, register)

@@ -119,12 +119,12 @@ public sealed class KeyValueStoreTests
         Assert.Equal(KeyValueOutcome.Written, _service.KeyValue(KeyValueOperation.Put(longest, largest)).Outcome);
         Assert.Equal(largest.Length, Get(longest).Value.Length);
         Assert.Contains(
-            "1024 is the most",
+            "the limit is 1024",
             Rejection(KeyValueOperation.Put(longest + "k", [])),
             StringComparison.Ordinal
         );
         Assert.Contains(
-            "65536 is the most",
+            "the limit is 65536",
             Rejection(KeyValueOperation.Put("k", new byte[largest.Length + 1])),
             StringComparison.Ordinal
         );

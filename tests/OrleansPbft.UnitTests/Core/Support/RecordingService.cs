@@ -88,7 +88,7 @@ internal sealed class RecordingService : IStateMachine
     }
 
     /// <summary>
-    /// Writes a JSON text as <see cref="Services.StateMachine{TCommand, TResult}"/> does: its writer asks for three
+    /// Writes a JSON text as the service of replicated grains does: its writer asks for three
     /// times the room that letters take.
     /// </summary>
     private static void Say(string text, IBufferWriter<byte> result)
