@@ -255,7 +255,7 @@ public sealed class OwnHostTests : IAsyncDisposable
         var addresses = LinkedCluster.FreeAddresses(8);
         var root = Path.Combine(_folder.FullName, "cluster");
         var made = await ConsoleRun.OfAsync([
-            .. "keys init --access open --authentication signatures".Split(' '),
+            .. $"keys init --service {nameof(KeyValueStore)} --access open --authentication signatures".Split(' '),
             .. addresses[..4].SelectMany(static one => new[] { "--address", $"{one}" }),
             "--out",
             root,
