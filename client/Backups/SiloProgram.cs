@@ -1,4 +1,5 @@
 using System.CommandLine;
+using OrleansPbft.ClientConsole.Commands;
 using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Backups;

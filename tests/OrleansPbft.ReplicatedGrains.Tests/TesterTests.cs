@@ -58,7 +58,7 @@ public sealed class TesterTests
         var services = new ServiceCollection().AddSingleton(new Fees(1)).BuildServiceProvider();
         var monitor = new GrainMonitor(
             services,
-            new(TimeProvider.System, NullLogger<Silo.Hosts.FailureLog>.Instance),
+            new(TimeProvider.System, NullLogger<Server.FailureLog>.Instance),
             factory.CreateLogger<GrainMonitor>()
         );
         var service = new ReplicatedGrainService(new([typeof(Careless)], services)) { Observer = monitor };

@@ -222,7 +222,7 @@ public sealed class TransactionTests
                 await GrainFactory.GetGrain<ITill>("b").WithCallId("a").Add(1);
             if (how == "uses a client")
                 await services
-                    .GetRequiredKeyedService<Silo.Clients.SiloClient>(GrainCall.Service)
+                    .GetRequiredKeyedService<Server.SiloClient>(GrainCall.Service)
                     .GetGrain<IKettle>("kitchen")
                     .Fill(2);
             var call = services.GetRequiredService<IGrainFactory>().GetGrain<IKettle>("kitchen").Fill(2);

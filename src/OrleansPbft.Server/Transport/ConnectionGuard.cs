@@ -25,9 +25,9 @@ internal sealed class ConnectionGuard
 
     private readonly IServiceProvider _services;
     private readonly TimeProvider _time;
-    private readonly ConnectionPlaces _handshakes;
-    private readonly ConnectionPlaces _others;
-    private readonly ConnectionPlaces[] _ofPeers;
+    private readonly ConnectionLimiter _handshakes;
+    private readonly ConnectionLimiter _others;
+    private readonly ConnectionLimiter[] _ofPeers;
 
     // The last address of each peer.
     private readonly IPAddress?[] _peerAddresses = new IPAddress[ClusterSize.MaxReplicas];
@@ -53,7 +53,7 @@ internal sealed class ConnectionGuard
         [
             .. Enumerable
                 .Range(0, ClusterSize.MaxReplicas)
-                .Select(_ => new ConnectionPlaces(MaxPerPeer, long.MaxValue, _time)),
+                .Select(_ => new ConnectionLimiter(MaxPerPeer, long.MaxValue, _time)),
         ];
     }
 
@@ -102,7 +102,7 @@ internal sealed class ConnectionGuard
         };
 
     private static async Task ServeAsync(
-        ConnectionPlaces places,
+        ConnectionLimiter places,
         ConnectionIdentity connected,
         bool isProven,
         ConnectionContext connection,

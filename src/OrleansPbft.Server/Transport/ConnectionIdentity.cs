@@ -34,7 +34,7 @@ internal sealed class ConnectionIdentity
     public object Owner { get; private init; } = IPAddress.None;
 
     /// <summary>The place it takes; null where places are not counted.</summary>
-    public ConnectionPlaces.Place? Place { get; set; }
+    public ConnectionLimiter.Place? Place { get; set; }
 
     /// <summary>Describes a connection before any TLS handshake.</summary>
     public static ConnectionIdentity Of(ConnectionContext connection)

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 namespace OrleansPbft.Server;
 
 /// <summary>All log messages of links. The 3100s are about clients, the 3200s about replicas.</summary>
-internal static partial class Log
+internal static partial class TransportLog
 {
     [LoggerMessage(3101, LogLevel.Debug, "Client connection {Connection} opened; {Open} are open")]
     public static partial void ConnectionOpened(this ILogger log, string connection, int open);

@@ -69,7 +69,7 @@ public sealed class OwnHostTests : IAsyncDisposable
     public async Task A_silo_with_another_service_takes_operations_but_has_no_key_value_api()
     {
         var app = await StartAsync(static silo =>
-            silo.UseOneProcess().AddPbft().AddService<Dice>().AddPbftEndpoints("http://127.0.0.1:0")
+            silo.UseOneProcess().AddPbftLocalCluster().AddService<Dice>().AddPbftEndpoints("http://127.0.0.1:0")
         );
         _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
         await using var client = await PbftClient.ConnectAsync(Ours(app), cancellationToken: Cancelled);

@@ -38,10 +38,21 @@ internal sealed class ModuleRewriter(ModuleDefinition module, TypeDefinition sub
         }
     }
 
-    // Coyote's rewriter fails on the silo as a whole, and the scenarios need only one of its classes.
+    // Coyote's rewriter fails on the server as a whole, and the scenarios need only these of its classes.
+    private static readonly string[] ServerClasses =
+    [
+        "MachineHost",
+        "ClientPortConnection",
+        "ClientPortMetrics",
+        "ConnectionLimiter",
+        "AskedRequests",
+        "RecentSignatures",
+        "TokenBuckets",
+    ];
+
     private bool IsLeftOut(TypeDefinition type) =>
         module.Name == "OrleansPbft.Server.dll"
-        && !type.FullName.StartsWith("OrleansPbft.Server.MachineHost", StringComparison.Ordinal);
+        && !ServerClasses.Any(name => type.FullName.StartsWith($"OrleansPbft.Server.{name}", StringComparison.Ordinal));
 
     private void Rewrite(MethodDefinition method)
     {

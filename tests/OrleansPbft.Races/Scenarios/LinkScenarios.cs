@@ -103,7 +103,7 @@ internal static class LinkScenarios
 
         public Port(byte[] message, bool isFinished = true)
         {
-            new ConnectionPlaces(max: 1, long.MaxValue, Time).TryTake("owner", true, static _ => { }, out var place);
+            new ConnectionLimiter(max: 1, long.MaxValue, Time).TryTake("owner", true, static _ => { }, out var place);
             var context = new DefaultHttpContext { RequestServices = Services };
             context.Features.Set(new ConnectionIdentity { Place = place });
             (Place, Socket) = (place, new(message, isFinished));
@@ -125,7 +125,7 @@ internal static class LinkScenarios
 
         public ScriptedSocket Socket { get; }
 
-        public ConnectionPlaces.Place Place { get; }
+        public ConnectionLimiter.Place Place { get; }
 
         public ClientPortConnection Connection { get; }
 

@@ -222,7 +222,7 @@ public sealed class DamageTests
             storage.CrashAt = storage.Operations + operation;
             isDone = Record.Exception(() => journal.Save(large)) is not SimulatedCrashException;
             storage = storage.AfterCrash(new((ulong)operation), Enum.Parse<CrashOutcome>(outcome));
-            if (storage.List().Contains(Second) && !Reading.SegmentFile.Read(storage, 1).IsSealed)
+            if (storage.List().Contains(Second) && !SegmentFile.Read(storage, 1).IsSealed)
                 unsealed++;
 
             var recovered = Disk.Open(storage);
@@ -390,7 +390,7 @@ public sealed class DamageTests
         storage.Damage(First, bytes =>
         {
             bytes[8] = version;
-            BitConverter.TryWriteBytes(bytes.AsSpan(4092), Format.Crc32C.Of(bytes.AsSpan(0, 4092)));
+            BitConverter.TryWriteBytes(bytes.AsSpan(4092), Crc32C.Of(bytes.AsSpan(0, 4092)));
             return bytes;
         });
         return storage.AfterKill();

@@ -53,7 +53,7 @@ public sealed class FormatPageTests
         var storage = new SimulatedStorage();
         storage.Create("0000000001.segment").Write(0, Parse(Block("0000000001.segment"), length: 8192));
         Example.Value.CreateEngine().CopyTo(storage);
-        var inspector = new Inspection.JournalInspector(storage);
+        var inspector = new JournalInspector(storage);
         var report = inspector.Inspect();
         var lines = inspector
             .Records()
@@ -65,7 +65,7 @@ public sealed class FormatPageTests
                     .TrimEnd()
             );
 
-        Assert.Equal((Inspection.JournalHealth.Sound, null), (report.Health, report.Problem));
+        Assert.Equal((JournalHealth.Sound, null), (report.Health, report.Problem));
         Assert.True(lines.SequenceEqual(Block("records")), string.Join('\n', lines));
         Assert.Equal(
             // The state covers the other records.
@@ -77,8 +77,8 @@ public sealed class FormatPageTests
     [Fact]
     public void The_checksum_is_the_standard_CRC_32C()
     {
-        Assert.Equal(0xE3069283, Format.Crc32C.Of("123456789"u8)); // the check value of the CRC catalogues
-        Assert.Equal(0x8A9136AAu, Format.Crc32C.Of(new byte[32])); // RFC 3720, B.4
+        Assert.Equal(0xE3069283, Crc32C.Of("123456789"u8)); // the check value of the CRC catalogues
+        Assert.Equal(0x8A9136AAu, Crc32C.Of(new byte[32])); // RFC 3720, B.4
     }
 
     [Fact]

@@ -74,7 +74,7 @@ internal static class EventFormatter
             EventKind.DonorDropped => $"no longer asks replica {what.About} for the state at n {what.Sequence}",
             EventKind.StateDiverged =>
                 $"has a different state at n {what.Sequence} than a quorum certified, and neither votes nor replies until it is repaired",
-            EventKind.Suspected => $"suspects view {what.View}: {Say(what.SuspicionCause)}",
+            EventKind.Suspected => $"suspects view {what.View}: {Say((SuspicionCause)what.Amount)}",
             EventKind.ViewGivenUp => $"has given up view {what.View}, and leaves it once a quorum has",
             EventKind.ViewChangeStarted => $"left its view and changes to view {what.View}",
             EventKind.ViewEntered => $"entered view {what.View}, led by replica {what.About}",

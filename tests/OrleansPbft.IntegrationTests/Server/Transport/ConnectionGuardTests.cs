@@ -134,7 +134,7 @@ public sealed class ConnectionGuardTests : IDisposable
         using var one = await ClientAsync(self, keyOf: 2);
         using var two = await ClientAsync(self, keyOf: 3);
         await port.Counted.Reach("connections", 2);
-        time.Advance(ConnectionPlaces.BusyTime);
+        time.Advance(ConnectionLimiter.BusyTime);
         await HearAsync(one, keyOf: 2);
         await HearAsync(two, keyOf: 3);
 

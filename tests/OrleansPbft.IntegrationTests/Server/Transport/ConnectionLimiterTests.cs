@@ -3,16 +3,16 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.Server.Tests.Transport;
 
 /// <summary>Owners share the places, and the least useful connection makes room for a new one.</summary>
-public sealed class ConnectionPlacesTests
+public sealed class ConnectionLimiterTests
 {
     private const int Max = 8;
 
     private readonly ManualTime _time = new();
     private readonly List<string> _gone = [];
     private readonly Dictionary<string, int> _named = [];
-    private readonly ConnectionPlaces _places;
+    private readonly ConnectionLimiter _places;
 
-    public ConnectionPlacesTests() => _places = new(Max, maxBytes: 8000, _time);
+    public ConnectionLimiterTests() => _places = new(Max, maxBytes: 8000, _time);
 
     [Fact]
     public void The_owner_with_the_most_places_loses_one()
@@ -52,7 +52,7 @@ public sealed class ConnectionPlacesTests
         Take("new client", 1, isProven: true);
         Assert.Equal(["stranger", "office0"], _gone);
 
-        _time.Advance(ConnectionPlaces.BusyTime);
+        _time.Advance(ConnectionLimiter.BusyTime);
         Take("stranger", 1);
         Assert.Equal(["stranger", "office0", "client0"], _gone);
     }
@@ -63,7 +63,7 @@ public sealed class ConnectionPlacesTests
         Take("client", 1, isProven: true);
         for (var i = 1; i < Max; i++)
             Take($"stranger {i} ", 1);
-        _time.Advance(ConnectionPlaces.BusyTime);
+        _time.Advance(ConnectionLimiter.BusyTime);
 
         Take("stranger 8 ", 1);
 
@@ -123,9 +123,9 @@ public sealed class ConnectionPlacesTests
         Assert.Empty(_gone);
     }
 
-    private List<ConnectionPlaces.Place> Take(string owner, int count, bool isProven = false)
+    private List<ConnectionLimiter.Place> Take(string owner, int count, bool isProven = false)
     {
-        var taken = new List<ConnectionPlaces.Place>();
+        var taken = new List<ConnectionLimiter.Place>();
         for (var i = 0; i < count; i++)
         {
             var name = $"{owner}{_named.GetValueOrDefault(owner)}";

@@ -18,7 +18,7 @@ namespace OrleansPbft.Server;
 /// may take an eighth of it.
 /// </param>
 /// <param name="time">The clock.</param>
-internal sealed class ConnectionPlaces(int max, long maxBytes, TimeProvider time)
+internal sealed class ConnectionLimiter(int max, long maxBytes, TimeProvider time)
 {
     /// <summary>A connection counts as busy for this long after it was used.</summary>
     public static readonly TimeSpan BusyTime = TimeSpan.FromSeconds(10);
@@ -146,7 +146,7 @@ internal sealed class ConnectionPlaces(int max, long maxBytes, TimeProvider time
         public long Bytes { get; set; }
     }
 
-    internal sealed class Place(ConnectionPlaces places, Share share, Action<string> disconnect) : IDisposable
+    internal sealed class Place(ConnectionLimiter places, Share share, Action<string> disconnect) : IDisposable
     {
         private long _usedAt;
 
