@@ -25,7 +25,12 @@ internal static class Failures
                 ExitCode.Failure,
                 failure.Code,
                 failure.Message,
-                new { mayHaveExecuted = false, exception = thrown.ClassName, thrown.Fields }
+                new
+                {
+                    mayHaveExecuted = false,
+                    exception = thrown.ClassName,
+                    thrown.Fields,
+                }
             ),
             PbftException other => Of(ExitCode.Failure, other),
             StartFailedException failure => CommandOutput.Error(ExitCode.Failure, "not-started", failure.Lines),

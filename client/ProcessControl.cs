@@ -4,7 +4,10 @@ using System.Runtime.InteropServices;
 
 namespace OrleansPbft.ClientConsole;
 
-/// <summary>Starts and stops other programs. .NET can neither detach a process nor stop one gracefully, so that differs between systems.</summary>
+/// <summary>
+/// Starts and stops other programs. .NET can neither detach a process nor stop one gracefully, so that differs between
+/// systems.
+/// </summary>
 internal static partial class ProcessControl
 {
     private const int Sigterm = 15;
@@ -34,7 +37,9 @@ internal static partial class ProcessControl
         }
     }
 
-    /// <summary>Starts a process that has none of this one's input and output. It must call <see cref="LeaveTerminal"/>.</summary>
+    /// <summary>
+    /// Starts a process that has none of this one's input and output. It must call <see cref="LeaveTerminal"/>.
+    /// </summary>
     /// <exception cref="IOException">It cannot be started.</exception>
     public static Process StartDetached(ProcessStartInfo start)
     {
@@ -55,14 +60,18 @@ internal static partial class ProcessControl
         return process;
     }
 
-    /// <summary>Begins a new session, so that neither Ctrl-C nor the end of the terminal reaches this process.</summary>
+    /// <summary>
+    /// Begins a new session, so that neither Ctrl-C nor the end of the terminal reaches this process.
+    /// </summary>
     public static void LeaveTerminal()
     {
         if (!OperatingSystem.IsWindows() && SetSid() < 0)
             throw new Win32Exception();
     }
 
-    /// <summary>Asks a child to stop. On Windows this process gets the request too, as SIGQUIT, and must ignore it.</summary>
+    /// <summary>
+    /// Asks a child to stop. On Windows this process gets the request too, as SIGQUIT, and must ignore it.
+    /// </summary>
     public static void Terminate(Process child)
     {
         if (child.HasExited)

@@ -29,7 +29,10 @@ internal static class BackupFiles
 
     /// <summary>Fetches a backup from a member's own silo into a new file, which only its owner can read.</summary>
     /// <remarks>States can be large, so there is no time limit. It probes the silo every 10 s instead.</remarks>
-    /// <returns>How many of the cluster's batches it lacks; null if the silo cannot tell. Without <paramref name="allowsStale"/>, 0.</returns>
+    /// <returns>
+    /// How many of the cluster's batches it lacks; null if the silo cannot tell. Without
+    /// <paramref name="allowsStale"/>, 0.
+    /// </returns>
     /// <exception cref="PbftException">The silo refuses, or does not answer.</exception>
     /// <exception cref="IOException">The file exists, or cannot be written.</exception>
     public static async Task<long?> FetchAsync(

@@ -47,7 +47,9 @@ internal sealed class ClusterFolder(DirectoryInfo directory)
             : [.. all.Where(silo => names is [] || names.Contains(silo.Name))];
     }
 
-    /// <summary>Finds the name of a folder with which a client of a federation can connect. A member's will do.</summary>
+    /// <summary>
+    /// Finds the name of a folder with which a client of a federation can connect. A member's will do.
+    /// </summary>
     public string? FindClient() =>
         Path.GetFileName(
             FoldersWith(ConfigFolder.ClientKey)
@@ -55,7 +57,9 @@ internal sealed class ClusterFolder(DirectoryInfo directory)
                 .MinBy(static path => File.Exists(Path.Combine(path, ConfigFolder.Member)))
         );
 
-    /// <summary>Reads the newest configuration that a member knows. It has those that were added or removed since the founding.</summary>
+    /// <summary>
+    /// Reads the newest configuration that a member knows. It has those that were added or removed since the founding.
+    /// </summary>
     /// <exception cref="UsageException">No member has a cluster file yet.</exception>
     /// <exception cref="InvalidDataException">A file is damaged, or of another cluster.</exception>
     public ClusterConfiguration ReadConfiguration()

@@ -1,7 +1,9 @@
 namespace OrleansPbft.ClientConsole.Clusters;
 
 /// <summary>How the silos of a folder are started. The folder keeps this for the next start.</summary>
-/// <param name="Command">The command of the user's own silo. Empty for the standard one, whose path changes with each version of the console.</param>
+/// <param name="Command">
+/// The command of the user's own silo. Empty for the standard one, whose path changes with each version of the console.
+/// </param>
 /// <param name="WorkingDirectory">Where the command runs. Empty for the standard silo.</param>
 /// <param name="Settings">The settings of every silo, each as name=value.</param>
 internal sealed record LaunchSettings(

@@ -20,7 +20,10 @@ internal sealed record ProjectDefaults(bool Orleans = false, string? RoleAuthori
         if (folder is null || SettingsFile.Load<ProjectDefaults>(Path.Combine(folder, FileName)) is not { } defaults)
             return new();
         return defaults.RoleAuthorityKey is { } key
-            ? defaults with { RoleAuthorityKey = Path.GetFullPath(key, folder) }
+            ? defaults with
+            {
+                RoleAuthorityKey = Path.GetFullPath(key, folder),
+            }
             : defaults;
     }
 }

@@ -3,7 +3,9 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole.Clusters;
 
-/// <summary>A member's folder, with the files through which the console and a <see cref="SiloSupervisor"/> communicate.</summary>
+/// <summary>
+/// A member's folder, with the files through which the console and a <see cref="SiloSupervisor"/> communicate.
+/// </summary>
 /// <param name="FullName">The absolute path of the folder.</param>
 internal sealed record SiloFolder(string FullName)
 {
@@ -37,14 +39,18 @@ internal sealed record SiloFolder(string FullName)
 
     public IEnumerable<string> ReadLog() => ReadLines(LogFile);
 
-    /// <summary>Keeps the log of the last run under another name, so that it is not taken for that of the next.</summary>
+    /// <summary>
+    /// Keeps the log of the last run under another name, so that it is not taken for that of the next.
+    /// </summary>
     public void RotateLog()
     {
         if (File.Exists(LogFile))
             File.Move(LogFile, LogFile + ".old", overwrite: true);
     }
 
-    /// <summary>Asks the supervisor to stop the silo. One that has not yet written the pid file must be asked again.</summary>
+    /// <summary>
+    /// Asks the supervisor to stop the silo. One that has not yet written the pid file must be asked again.
+    /// </summary>
     public void RequestStop() => File.Delete(PidFile);
 
     /// <summary>Opens a file so that another process may write or delete it meanwhile, also on Windows.</summary>

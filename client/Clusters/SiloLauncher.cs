@@ -14,7 +14,9 @@ internal sealed partial class SiloLauncher(ConsoleIo io)
     private static readonly TimeSpan ReadyTimeout = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Starts silos, and waits until all serve. If one does not, or the user gives up, it stops all of them.</summary>
+    /// <summary>
+    /// Starts silos, and waits until all serve. If one does not, or the user gives up, it stops all of them.
+    /// </summary>
     /// <exception cref="StartFailedException">A silo did not start.</exception>
     public async Task StartAsync(SiloFolder[] silos, LaunchSettings launch, CancellationToken cancelled)
     {
@@ -39,7 +41,9 @@ internal sealed partial class SiloLauncher(ConsoleIo io)
     }
 
     /// <summary>Gives silos that serve some time to find their quorum.</summary>
-    /// <returns>Those whose readiness probe still fails. A user's silo may have no such probe, and is not waited for then.</returns>
+    /// <returns>
+    /// Those whose readiness probe still fails. A user's silo may have no such probe, and is not waited for then.
+    /// </returns>
     public async Task<List<SiloStatus>> WaitUntilReadyAsync(List<SiloStatus> silos, CancellationToken cancelled)
     {
         using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { Timeout = ReadyTimeout };

@@ -56,7 +56,9 @@ internal sealed class StartOptions
             ),
         };
 
-    /// <summary>Combines the command line with what the folder remembers. It builds the project, if one is given.</summary>
+    /// <summary>
+    /// Combines the command line with what the folder remembers. It builds the project, if one is given.
+    /// </summary>
     /// <exception cref="UsageException">The options contradict each other or the folder.</exception>
     /// <exception cref="StartFailedException">The build failed.</exception>
     public async Task<LaunchSettings> LaunchOfAsync(
@@ -67,9 +69,11 @@ internal sealed class StartOptions
     )
     {
         var isOrleans = parse.Has(_orleans) ? parse.GetValue(_orleans) : !cluster.HasKeys && DefaultsOf(parse).Orleans;
-        var launch =
-            SettingsFile.Load<LaunchSettings>(cluster.LaunchFile)
-            ?? LaunchSettings.Default with { IsOrleansCluster = isOrleans };
+        var launch = SettingsFile.Load<LaunchSettings>(cluster.LaunchFile)
+            ?? LaunchSettings.Default with
+            {
+                IsOrleansCluster = isOrleans,
+            };
         if (parse.GetValue(_orleans) && !launch.IsOrleansCluster)
             throw new UsageException($"{cluster.Root} is a federation. Name another folder for an Orleans cluster.");
         if (parse.GetValue(_settings) is [_, ..] settings)

@@ -84,12 +84,22 @@ internal sealed class AuditCommand(PbftClient client, DirectoryInfo root, bool a
         if (folder.Pinned is not { } pinned)
             return CommandOutput.Done(["The ledger is empty."], new { size = 0 });
         var (epoch, replicas) = pinned.Verify(folder.Cluster);
-        var (size, hash, signers) = (pinned.Note.Size, NoteEncoding.ToBase64(pinned.Note.Root), epoch.NamesOf(replicas));
+        var (size, hash, signers) = (
+            pinned.Note.Size,
+            NoteEncoding.ToBase64(pinned.Note.Root),
+            epoch.NamesOf(replicas)
+        );
         return CommandOutput.Done(
             [
                 $"The ledger has {size} entries, and has only grown since this audit began. Its root is {hash}, signed by {string.Join(", ", signers)}.",
             ],
-            new { size, root = hash, epoch.Epoch, signers }
+            new
+            {
+                size,
+                root = hash,
+                epoch.Epoch,
+                signers,
+            }
         );
     }
 }

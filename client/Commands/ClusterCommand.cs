@@ -75,8 +75,7 @@ internal static class ClusterCommand
         CommandContext context,
         Command command,
         Func<ParseResult, CancellationToken, Task<CommandOutput>> run
-    ) =>
-        context.WithAction(command, async (parse, cancelled) =>
+    ) => context.WithAction(command, async (parse, cancelled) =>
         {
             try
             {

@@ -79,13 +79,15 @@ internal sealed class CommandContext(ConsoleSession session, ConsoleIo io)
     /// <summary>Sets the action of a command, and returns it. The output or exception gives the exit code.</summary>
     public Command WithAction(Command command, Func<ParseResult, CancellationToken, Task<CommandOutput>> run)
     {
-        command.SetAction(async (parse, cancellationToken) =>
-        {
-            var output = await RunAsync(run, parse, cancellationToken);
-            output = await Receipt.CompleteAsync(output, parse, cancellationToken);
-            await output.WriteAsync(io, Options.IsJson(parse));
-            return output.ExitCode;
-        });
+        command.SetAction(
+            async (parse, cancellationToken) =>
+            {
+                var output = await RunAsync(run, parse, cancellationToken);
+                output = await Receipt.CompleteAsync(output, parse, cancellationToken);
+                await output.WriteAsync(io, Options.IsJson(parse));
+                return output.ExitCode;
+            }
+        );
         return command;
     }
 

@@ -51,6 +51,14 @@ internal static class DemoCommand
                 "All but four-steps need a silo with fault injection (Pbft:FaultInjection:Enabled).",
                 $"To play one: {LaunchCommands.Console} demo four-steps",
             ],
-            new { demos = DemoCatalog.Demos.Select(static demo => new { demo.Name, demo.Summary, demo.Point }) }
+            new
+            {
+                demos = DemoCatalog.Demos.Select(static demo => new
+                {
+                    demo.Name,
+                    demo.Summary,
+                    demo.Point,
+                }),
+            }
         );
 }

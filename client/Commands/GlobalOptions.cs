@@ -91,7 +91,12 @@ internal sealed class GlobalOptions
             : throw new UsageException($"'{text}' is not the address of a silo. Write it as http://127.0.0.1:5080.");
 
     private static Option<T> Create<T>(string name, string? valueName, string description) =>
-        new(name) { Description = description, HelpName = valueName, Recursive = true };
+        new(name)
+        {
+            Description = description,
+            HelpName = valueName,
+            Recursive = true,
+        };
 
     /// <summary>Reads an option from this line, or else from the prompt's command line.</summary>
     private T? ValueOf<T>(ParseResult parse, Option<T> option)

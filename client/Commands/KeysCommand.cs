@@ -178,7 +178,12 @@ internal static class KeysCommand
         {
             var path = parse.GetRequiredValue(file);
             using var key = KeyFile.LoadOrCreate(path);
-            var json = new { file = Path.GetFullPath(path), client = key.ClientId, publicKey = $"{key.PublicKey}" };
+            var json = new
+            {
+                file = Path.GetFullPath(path),
+                client = key.ClientId,
+                publicKey = $"{key.PublicKey}",
+            };
             return CommandOutput.Done([$"{key.ClientId}"], json);
         });
     }
@@ -231,10 +236,7 @@ internal static class KeysCommand
                     : $"{one.Client}  {one.Name}, allowed by {clients.Find(other => other.Client == one.By)?.Name}";
         });
 
-    private static async Task<List<ListedEntry>> ReadAllAsync(
-        ClientListClient list,
-        CancellationToken cancelled
-    )
+    private static async Task<List<ListedEntry>> ReadAllAsync(ClientListClient list, CancellationToken cancelled)
     {
         var all = new List<ListedEntry>();
         ListedEntry[] more;

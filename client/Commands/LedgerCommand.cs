@@ -85,7 +85,12 @@ internal static class LedgerCommand
                 return CommandOutput.Done(
                     ["The receipt is valid.", .. proven.ToString().Split('\n')],
                     LedgerEntryDocument.Of(proven.Entry),
-                    new { cluster = $"{proven.Cluster}", proven.Epoch, proven.Signers }
+                    new
+                    {
+                        cluster = $"{proven.Cluster}",
+                        proven.Epoch,
+                        proven.Signers,
+                    }
                 );
             }
             catch (InvalidDataException wrong)
@@ -193,7 +198,15 @@ internal static class LedgerCommand
                 epoch = (await ReadCheckpointAsync(receipt, epoch, cancelled)).Verify(epoch).Epoch;
             var keys = epoch.Membership.Replicas.Select(key => LedgerCheckpoint.FormatVerifierKey(epoch.Id, key));
             var text = Encoding.UTF8.GetBytes(string.Join('\n', keys) + '\n');
-            return CommandOutput.Bytes(text, new { epoch.Epoch, epoch.Cluster.Quorum, keys });
+            return CommandOutput.Bytes(
+                text,
+                new
+                {
+                    epoch.Epoch,
+                    epoch.Cluster.Quorum,
+                    keys,
+                }
+            );
         });
     }
 

@@ -74,7 +74,9 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
         return current.Find(name) ?? throw new UsageException($"{name} is no member in epoch {current.Epoch}.");
     }
 
-    /// <summary>Gets the HTTP API of the member's own silo: that of --endpoint, or else the one in the folder's settings.</summary>
+    /// <summary>
+    /// Gets the HTTP API of the member's own silo: that of --endpoint, or else the one in the folder's settings.
+    /// </summary>
     public Uri SiloOf(ParseResult parse) =>
         context.Options.TargetOf(parse).Endpoint
         ?? EndpointIn(FolderOf(parse))
@@ -82,7 +84,9 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
             $"{Path.GetFullPath(Path.Combine(FolderOf(parse), ConfigFolder.Settings))} does not say where the silo listens. Give its address with --endpoint."
         );
 
-    /// <summary>Reads the address of the HTTP API from the settings in a member's folder; null if they have none.</summary>
+    /// <summary>
+    /// Reads the address of the HTTP API from the settings in a member's folder; null if they have none.
+    /// </summary>
     public static Uri? EndpointIn(string folder) =>
         SettingsIn(folder)["Urls"]?.Split(';')[0] is { } url
             ? GlobalOptions.AddressOf(url.Replace("0.0.0.0", "127.0.0.1", StringComparison.Ordinal))
@@ -129,7 +133,9 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
         context.WithAction(command, (parse, cancelled) => ProposeAsync(parse, change, cancelled));
 
     /// <summary>Opens a proposal, which its proposer thereby approves.</summary>
-    /// <param name="change">Changes the settings of the current configuration, and adds a proof for each new key.</param>
+    /// <param name="change">
+    /// Changes the settings of the current configuration, and adds a proof for each new key.
+    /// </param>
     public async Task<CommandOutput> ProposeAsync(
         ParseResult parse,
         Action<ProposalDraft, ParseResult> change,
@@ -195,7 +201,13 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
     {
         var open = record.Open?.Id == id ? ProposalDocument.Of(current, record.Open) : null;
         var changes = proposed.Describe(current.Settings);
-        var json = new { id, changes, open?.Needs, outcome = open is null ? record.Outcome : null };
+        var json = new
+        {
+            id,
+            changes,
+            open?.Needs,
+            outcome = open is null ? record.Outcome : null,
+        };
         if (open is null)
             return CommandOutput.Done(
                 [$"proposal {id}", .. changes.Select(static line => $"  {line}"), $"  it {record.Outcome}"],
@@ -250,7 +262,9 @@ internal sealed class ProposalDraft(ClusterConfiguration current, Member propose
             Settings[name] = value;
     }
 
-    /// <summary>Puts the proposer's next key in place of one. The key is made beside the old one, unless it is there.</summary>
+    /// <summary>
+    /// Puts the proposer's next key in place of one. The key is made beside the old one, unless it is there.
+    /// </summary>
     public void Rotate(string setting, string keyFile)
     {
         // First, because the next key may be the current one by now.

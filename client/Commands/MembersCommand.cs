@@ -46,7 +46,14 @@ internal static class MembersCommand
                     .. current.Members.SelectMany(KeyDescription.LinesOf),
                     .. document.Settings.Select(static one => $"{one.Key} = {one.Value}"),
                 ],
-                new { document.ClusterId, document.Epoch, document.Quorum, document.Members, document.Settings }
+                new
+                {
+                    document.ClusterId,
+                    document.Epoch,
+                    document.Quorum,
+                    document.Members,
+                    document.Settings,
+                }
             );
         });
     }
@@ -71,11 +78,13 @@ internal static class MembersCommand
     {
         var command = new Command("replace", "Propose a new member in place of one.");
         var (name, file) = (AddName(command), AddFile(command));
-        return new MemberOptions(context, command).WithProposal((draft, parse) =>
-        {
-            draft.Add(MemberFile.Load(parse.GetRequiredValue(file).FullName));
-            draft.Remove(parse.GetRequiredValue(name));
-        });
+        return new MemberOptions(context, command).WithProposal(
+            (draft, parse) =>
+            {
+                draft.Add(MemberFile.Load(parse.GetRequiredValue(file).FullName));
+                draft.Remove(parse.GetRequiredValue(name));
+            }
+        );
     }
 
     private static Command CreateMove(CommandContext context)
@@ -83,11 +92,13 @@ internal static class MembersCommand
         var command = new Command("move", "Propose another address for a member.");
         var name = AddName(command);
         var address = command.AddArgument<string>("address", "Its new address, as host:port.");
-        return new MemberOptions(context, command).WithProposal((draft, parse) =>
-        {
-            var member = draft.Require(parse.GetRequiredValue(name));
-            draft.Set((member with { Address = KeysCommand.AddressOf(parse.GetRequiredValue(address)) }).Settings);
-        });
+        return new MemberOptions(context, command).WithProposal(
+            (draft, parse) =>
+            {
+                var member = draft.Require(parse.GetRequiredValue(name));
+                draft.Set((member with { Address = KeysCommand.AddressOf(parse.GetRequiredValue(address)) }).Settings);
+            }
+        );
     }
 
     private static Argument<string> AddName(Command command) =>

@@ -38,7 +38,11 @@ internal static class PhasesCommand
     /// milliseconds.
     /// </summary>
     internal static CommandOutput Describe(LiveDocument live, ConsoleIo io) =>
-        CommandOutput.Drawn(io, Parts(live, io), JsonSerializer.SerializeToElement(live, TraceJson.Default.LiveDocument));
+        CommandOutput.Drawn(
+            io,
+            Parts(live, io),
+            JsonSerializer.SerializeToElement(live, TraceJson.Default.LiveDocument)
+        );
 
     private static IEnumerable<IRenderable> Parts(LiveDocument live, ConsoleIo io)
     {

@@ -47,22 +47,24 @@ internal static class ProposalCommands
             "name",
             "The name of such a client. Those that it has allowed go with it."
         );
-        return new MemberOptions(context, command).WithProposal((draft, parse) =>
-        {
-            var changed = FoundingOptions.Apply(draft.Current.Options, parse.GetValue(options));
-            draft.Set(ClusterConfiguration.SettingsOf(changed));
-            draft.Set(FoundingOptions.RoleAuthorityOf(parse.GetValue(authority)));
-            foreach (var name in parse.GetValue(removed) ?? [])
+        return new MemberOptions(context, command).WithProposal(
+            (draft, parse) =>
             {
-                if (!draft.Settings.Remove(Setting.Client + name))
-                    throw new UsageException(
-                        $"The configuration has no client {name}. 'keys remove' takes off one that was only allowed."
-                    );
-            }
+                var changed = FoundingOptions.Apply(draft.Current.Options, parse.GetValue(options));
+                draft.Set(ClusterConfiguration.SettingsOf(changed));
+                draft.Set(FoundingOptions.RoleAuthorityOf(parse.GetValue(authority)));
+                foreach (var name in parse.GetValue(removed) ?? [])
+                {
+                    if (!draft.Settings.Remove(Setting.Client + name))
+                        throw new UsageException(
+                            $"The configuration has no client {name}. 'keys remove' takes off one that was only allowed."
+                        );
+                }
 
-            foreach (var client in KeysCommand.ClientsOf(parse, added))
-                draft.Settings[Setting.Client + client.Name] = client.Key.ToString();
-        });
+                foreach (var client in KeysCommand.ClientsOf(parse, added))
+                    draft.Settings[Setting.Client + client.Name] = client.Key.ToString();
+            }
+        );
     }
 
     private static Command WithResponse(CommandContext context, Command command, ProposalResponse response)

@@ -72,7 +72,12 @@ internal static class RecoverCommand
                     $"This is a new cluster. Each client needs the signed {ConfigFolder.Cluster}, and must not repeat a call whose outcome it does not know.",
                 ],
                 KeyDescription.JsonOf(file),
-                new { from = old.Id, state.Sequence, report }
+                new
+                {
+                    from = old.Id,
+                    state.Sequence,
+                    report,
+                }
             );
         });
     }
@@ -136,7 +141,9 @@ internal static class RecoverCommand
         ];
     }
 
-    /// <summary>Chooses the new cluster's time. A reset names one, so that all founders can get the same state.</summary>
+    /// <summary>
+    /// Chooses the new cluster's time. A reset names one, so that all founders can get the same state.
+    /// </summary>
     private static Instant TimeOf(StateSnapshot state, DateTimeOffset now, DateTimeOffset? reset)
     {
         var time = reset ?? state.Header.Timestamp.ToDateTimeOffset();
@@ -147,7 +154,10 @@ internal static class RecoverCommand
         return reset is null ? state.Header.Timestamp : new(time.ToUnixTimeMilliseconds() * 1000);
     }
 
-    /// <summary>Makes the founding document, and the state that it names: without sessions and ledger, and with the new members' clients.</summary>
+    /// <summary>
+    /// Makes the founding document, and the state that it names: without sessions and ledger, and with the new members'
+    /// clients.
+    /// </summary>
     private static (ClusterFile File, StateSnapshot Start) Found(
         ClusterFile old,
         StateSnapshot state,

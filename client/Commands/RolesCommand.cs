@@ -52,8 +52,7 @@ internal static class RolesCommand
         Command command,
         Func<ParseResult, GrainCall> callOf,
         bool isReadOnly
-    ) =>
-        context.WithAction(command, async (parse, cancelled) =>
+    ) => context.WithAction(command, async (parse, cancelled) =>
         {
             var grains = await context.ConnectToGrainsAsync(parse, cancelled);
             var answer = await grains.AskAsync(callOf(parse), isReadOnly, cancelled);

@@ -2,7 +2,6 @@ using System.CommandLine;
 using System.Text.Json;
 using OrleansPbft.Admin;
 using OrleansPbft.ClientConsole.Traces;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

@@ -33,7 +33,12 @@ internal static class UpgradeCommand
             var task = new OfflineTask(new(path, [], [], null), IsRecovery: false);
             var program = (await silo.RunAsync(parse.GetRequiredValue(build), task, context.Io, cancelled)).Program;
             var difference = current.DescribeDifference(program);
-            var json = new { difference, data.Id.Sequence, program };
+            var json = new
+            {
+                difference,
+                data.Id.Sequence,
+                program,
+            };
             if (difference is null)
                 return CommandOutput.Done(
                     [
@@ -60,13 +65,15 @@ internal static class UpgradeCommand
             "Propose the build that you have checked. Before it takes effect, each member must have checked it or started it."
         );
         var member = new MemberOptions(context, command);
-        return member.WithProposal((draft, parse) =>
-        {
-            var program = NextProgram.Load(member.FolderOf(parse))
-                ?? throw new UsageException("Run 'cluster upgrade check' with the new build first.");
-            foreach (var name in draft.Current.Program.Keys)
-                draft.Settings.Remove(name);
-            draft.Set(program);
-        });
+        return member.WithProposal(
+            (draft, parse) =>
+            {
+                var program = NextProgram.Load(member.FolderOf(parse))
+                    ?? throw new UsageException("Run 'cluster upgrade check' with the new build first.");
+                foreach (var name in draft.Current.Program.Keys)
+                    draft.Settings.Remove(name);
+                draft.Set(program);
+            }
+        );
     }
 }

@@ -1,6 +1,8 @@
 namespace OrleansPbft.ClientConsole.Demos;
 
-/// <summary>A guided scenario on a running cluster. Each step announces, acts, shows the result, and checks it.</summary>
+/// <summary>
+/// A guided scenario on a running cluster. Each step announces, acts, shows the result, and checks it.
+/// </summary>
 internal abstract class Demo
 {
     /// <summary>Its name on the command line.</summary>

@@ -1,6 +1,5 @@
 using OrleansPbft.Admin;
 using OrleansPbft.Client;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.ClientConsole.Demos;
 
@@ -97,7 +96,12 @@ internal sealed class DemoStage(
         await narrator.ObserveAsync(Wording.Of(status), Wording.JsonOf(status));
         foreach (var (replica, sentence) in LearnEvidence(status))
         {
-            var json = new { kind = "evidence", replica, says = sentence };
+            var json = new
+            {
+                kind = "evidence",
+                replica,
+                says = sentence,
+            };
             await narrator.ObserveAsync([$"replica {replica} has evidence: {sentence}"], json);
         }
 
@@ -144,7 +148,14 @@ internal sealed class DemoStage(
                 $"replica {replica} is now faulty: {answer.Mode} ({answer.Faulty} faulty, {answer.Tolerated} tolerated)",
                 .. warning,
             ],
-            new { kind = "fault", replica, answer.Mode, answer.Faulty, answer.Tolerated }
+            new
+            {
+                kind = "fault",
+                replica,
+                answer.Mode,
+                answer.Faulty,
+                answer.Tolerated,
+            }
         );
     }
 
@@ -160,7 +171,12 @@ internal sealed class DemoStage(
             _faulty.Remove(replica);
             await narrator.ObserveAsync(
                 [$"replica {replica} is healed. It did something wrong {acts[replica]} times"],
-                new { kind = "healed", replica, acts = acts[replica] }
+                new
+                {
+                    kind = "healed",
+                    replica,
+                    acts = acts[replica],
+                }
             );
         }
 

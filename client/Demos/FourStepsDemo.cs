@@ -45,7 +45,12 @@ internal sealed class FourStepsDemo : Demo
             [
                 $"request: the client sent request {asked.Exchange.Request.Number} to replica {Wording.Of(wentTo)}. The primary of view {before.View} is replica {before.Primary}",
             ],
-            new { kind = "request-step", to = wentTo, before.Primary }
+            new
+            {
+                kind = "request-step",
+                to = wentTo,
+                before.Primary,
+            }
         );
         await narrator.ObserveAsync(
             [$"order: the request got sequence number {outcome.Sequence.Value} in view {outcome.View.Number}"],
@@ -65,7 +70,12 @@ internal sealed class FourStepsDemo : Demo
                 $"execute and reply: replicas {string.Join(", ", equal)} gave equal answers. The client accepted the answer of {Wording.Of(outcome.Replicas)} "
                     + $"after {Wording.Of(asked.Elapsed)}. The last reply came after {Wording.Of(replies[^1].At)}",
             ],
-            new { kind = "reply-step", equal, agreed = outcome.Replicas }
+            new
+            {
+                kind = "reply-step",
+                equal,
+                agreed = outcome.Replicas,
+            }
         );
         // A planned rotation may have followed the first request.
         var known = size.PrimaryOf(first.Outcome?.View ?? outcome.View).Index;

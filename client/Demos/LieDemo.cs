@@ -33,7 +33,12 @@ internal sealed class LieDemo : WrongDemo
             || !another.Exchange.TryGetReplyOf(faulty, out var toAnother, out _)
         )
             return;
-        var lies = new { kind = "lies", toOne = Wording.Of(toOne), toAnother = Wording.Of(toAnother) };
+        var lies = new
+        {
+            kind = "lies",
+            toOne = Wording.Of(toOne),
+            toAnother = Wording.Of(toAnother),
+        };
         await stage.Narrator.ObserveAsync(
             [$"replica {faulty} told one client '{lies.toOne}' and another '{lies.toAnother}'"],
             lies

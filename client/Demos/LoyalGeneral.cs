@@ -26,7 +26,13 @@ internal sealed record LoyalGeneral(int General, string Order, string? Decision,
         {
             kind = "decisions",
             traitors = traitors.Order(),
-            loyal = loyal.Select(static one => new { one.General, proposed = one.Order, decides = one.Decision, one.Heard }),
+            loyal = loyal.Select(static one => new
+            {
+                one.General,
+                proposed = one.Order,
+                decides = one.Decision,
+                one.Heard,
+            }),
         };
 
     /// <summary>True if all loyal generals made the same decision, and it is one of the two orders.</summary>

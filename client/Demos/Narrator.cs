@@ -62,7 +62,14 @@ internal sealed class Narrator(ConsoleIo io, bool isJson, bool pauses)
             );
         }
 
-        var json = new { demo = demo.Name, demo.Point, asExpected = failure is null, checks = _checks, steps = _steps };
+        var json = new
+        {
+            demo = demo.Name,
+            demo.Point,
+            asExpected = failure is null,
+            checks = _checks,
+            steps = _steps,
+        };
         if (failure is null)
             return CommandOutput.Done(["", .. Screen.Wrap($"The point: {demo.Point}", io.Columns).Split('\n')], json);
         return failure with { Json = ConsoleJson.Merge(json, failure.Json) };

@@ -50,8 +50,16 @@ internal sealed class TooManyDemo : Demo
         var number = patient.Current!.Request.Number;
         var (sent, replies) = (patient.Current.Sent.Length, patient.Current.Replies.Length);
         await narrator.ObserveAsync(
-            [$"the patient client is still waiting: request {number} was sent {sent} times, and {replies} replies came"],
-            new { kind = "waiting", number, sent, replies }
+            [
+                $"the patient client is still waiting: request {number} was sent {sent} times, and {replies} replies came",
+            ],
+            new
+            {
+                kind = "waiting",
+                number,
+                sent,
+                replies,
+            }
         );
         var during = await stage.ShowStatusAsync(await stage.StatusAsync(cancellationToken));
         await narrator.CheckAsync(

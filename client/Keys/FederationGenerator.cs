@@ -4,10 +4,14 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Keys;
 
-/// <summary>Makes the folders of members and clients, and founding documents. Each private key is in only one folder.</summary>
+/// <summary>
+/// Makes the folders of members and clients, and founding documents. Each private key is in only one folder.
+/// </summary>
 internal static class FederationGenerator
 {
-    /// <summary>Makes a whole federation at once, for a trial: all keys, the signed founding document, and a first client.</summary>
+    /// <summary>
+    /// Makes a whole federation at once, for a trial: all keys, the signed founding document, and a first client.
+    /// </summary>
     /// <param name="httpPort">The port of the first silo's HTTP API. The others get the next ports.</param>
     /// <exception cref="UsageException">There are not enough ports.</exception>
     /// <exception cref="IOException">The folder is not empty, or cannot be written.</exception>
@@ -89,13 +93,24 @@ internal static class FederationGenerator
                     ? "Anybody can then put the founders' files together with 'keys assemble'."
                     : "A member can then propose this one with 'members add' or 'members replace'.",
             ],
-            new { folder = folder.FullName, file = Path.GetFullPath(path), member = KeyDescription.JsonOf(member) }
+            new
+            {
+                folder = folder.FullName,
+                file = Path.GetFullPath(path),
+                member = KeyDescription.JsonOf(member),
+            }
         );
     }
 
-    /// <summary>Checks and signs a founding document. Once all founders have, it goes into the member's folder.</summary>
-    /// <param name="copies">The document, and copies that others have signed. The first one gets all signatures.</param>
-    /// <exception cref="InvalidDataException">The document does not have the member as its own file describes it.</exception>
+    /// <summary>
+    /// Checks and signs a founding document. Once all founders have, it goes into the member's folder.
+    /// </summary>
+    /// <param name="copies">
+    /// The document, and copies that others have signed. The first one gets all signatures.
+    /// </param>
+    /// <exception cref="InvalidDataException">
+    /// The document does not have the member as its own file describes it.
+    /// </exception>
     public static CommandOutput Sign(FileInfo[] copies, string folder, string adminKey)
     {
         var own = MemberFile.Load(Path.Combine(folder, ConfigFolder.Member));
@@ -152,7 +167,14 @@ internal static class FederationGenerator
                 line,
                 .. needed,
             ],
-            new { folder = folder.FullName, name, publicKey, client, line }
+            new
+            {
+                folder = folder.FullName,
+                name,
+                publicKey,
+                client,
+                line,
+            }
         );
     }
 

@@ -7,10 +7,13 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Ledger;
 
-/// <summary>An auditor's copy of a ledger, as the files of c2sp.org/tlog-tiles (docs/reference/ledger-format.md).</summary>
+/// <summary>
+/// An auditor's copy of a ledger, as the files of c2sp.org/tlog-tiles (docs/reference/ledger-format.md).
+/// </summary>
 /// <remarks>
-/// What is appended stays in memory until a quorum has signed its root. The checkpoint is written last, so after a crash
-/// the folder is as it was. Damage is an <see cref="IOException"/>, so that nobody takes it for a false receipt or ledger.
+/// What is appended stays in memory until a quorum has signed its root. The checkpoint is written last, so after a
+/// crash the folder is as it was. Damage is an <see cref="IOException"/>, so that nobody takes it for a false receipt
+/// or ledger.
 /// </remarks>
 internal sealed class AuditFolder : MerkleLog
 {
@@ -31,7 +34,9 @@ internal sealed class AuditFolder : MerkleLog
     /// <summary>The cluster as it was when the audit began. Later epochs are trusted by their certificates.</summary>
     public ClusterInfo Cluster { get; }
 
-    /// <summary>The epoch of the pinned checkpoint. Keys that were retired before it may have been stolen since.</summary>
+    /// <summary>
+    /// The epoch of the pinned checkpoint. Keys that were retired before it may have been stolen since.
+    /// </summary>
     public ClusterInfo PinnedEpoch => Pinned?.Verify(Cluster).Epoch ?? Cluster;
 
     /// <summary>The newest checkpoint that was verified; null before the first one.</summary>
@@ -149,7 +154,9 @@ internal sealed class AuditFolder : MerkleLog
         }
     }
 
-    /// <summary>Archives the body of an entry, as a file that only its owner can read and that may be deleted at any time.</summary>
+    /// <summary>
+    /// Archives the body of an entry, as a file that only its owner can read and that may be deleted at any time.
+    /// </summary>
     public void SaveBody(long index, ReadOnlySpan<byte> body)
     {
         var path = BodyPathOf(index);
@@ -174,7 +181,9 @@ internal sealed class AuditFolder : MerkleLog
     public void SaveArchivedCount(long count) => WriteNumber(ArchivedCountPath, count);
 
     /// <summary>Checks every entry, hash and archived body against the pinned root.</summary>
-    /// <remarks>Opening has checked the tiles at the right edge. Each other tile is checked against the one above it.</remarks>
+    /// <remarks>
+    /// Opening has checked the tiles at the right edge. Each other tile is checked against the one above it.
+    /// </remarks>
     /// <exception cref="IOException">Something is damaged or missing.</exception>
     public void CheckAll(CancellationToken cancelled)
     {
@@ -199,7 +208,9 @@ internal sealed class AuditFolder : MerkleLog
         }
     }
 
-    /// <summary>Makes the receipt of an entry under the pinned checkpoint. Its body is there if it was archived.</summary>
+    /// <summary>
+    /// Makes the receipt of an entry under the pinned checkpoint. Its body is there if it was archived.
+    /// </summary>
     /// <exception cref="InvalidDataException">The folder does not have the entry.</exception>
     /// <exception cref="IOException">It is damaged.</exception>
     public Receipt GetReceipt(long index)
@@ -212,7 +223,9 @@ internal sealed class AuditFolder : MerkleLog
         return receipt.WithBody(ReadBody(index, receipt.Leaf));
     }
 
-    /// <summary>Verifies a receipt by the pinned checkpoint, or a later one from its epoch on. No older key is trusted.</summary>
+    /// <summary>
+    /// Verifies a receipt by the pinned checkpoint, or a later one from its epoch on. No older key is trusted.
+    /// </summary>
     /// <exception cref="InvalidDataException">It proves nothing.</exception>
     /// <exception cref="UsageException">The folder cannot tell.</exception>
     /// <exception cref="IOException">The folder is damaged.</exception>

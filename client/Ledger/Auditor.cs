@@ -6,7 +6,9 @@ namespace OrleansPbft.ClientConsole.Ledger;
 internal sealed class AuditFailedException(string message) : Exception(message);
 
 /// <summary>Brings an auditor's folder up to date, and checks that the cluster's ledger has only grown.</summary>
-/// <remarks>It computes each root itself, from the pinned tiles and the new leaves. So it needs no consistency proof.</remarks>
+/// <remarks>
+/// It computes each root itself, from the pinned tiles and the new leaves. So it needs no consistency proof.
+/// </remarks>
 internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo io)
 {
     /// <summary>How many entries are verified and saved at a time.</summary>
@@ -14,7 +16,9 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
 
     private readonly LedgerClient _ledger = new(client);
 
-    /// <summary>Says who has signed two checkpoints of one size with different roots; null if they are not such a pair.</summary>
+    /// <summary>
+    /// Says who has signed two checkpoints of one size with different roots; null if they are not such a pair.
+    /// </summary>
     /// <exception cref="InvalidDataException">No quorum of the cluster has signed one of them.</exception>
     public static string? DescribeFork(CertifiedCheckpoint first, CertifiedCheckpoint second, ClusterInfo trusted)
     {
@@ -38,7 +42,9 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
     }
 
     /// <exception cref="AuditFailedException">The ledger is not the pinned one with more entries.</exception>
-    /// <exception cref="InvalidDataException">The entries that follow the pinned ones are no longer retained.</exception>
+    /// <exception cref="InvalidDataException">
+    /// The entries that follow the pinned ones are no longer retained.
+    /// </exception>
     public async Task CatchUpAsync(CancellationToken cancelled)
     {
         var range = await _ledger.GetRangeAsync(cancelled);
@@ -69,7 +75,9 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
         }
     }
 
-    /// <summary>Saves the bodies of all copied entries that are not archived yet. It says which ones are gone.</summary>
+    /// <summary>
+    /// Saves the bodies of all copied entries that are not archived yet. It says which ones are gone.
+    /// </summary>
     public async Task ArchiveBodiesAsync(CancellationToken cancelled)
     {
         for (var next = folder.ReadArchivedCount(); next < folder.Size; folder.SaveArchivedCount(next))

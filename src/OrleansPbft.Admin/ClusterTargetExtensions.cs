@@ -5,11 +5,17 @@ namespace OrleansPbft.Admin;
 /// <summary>Gets the status that the replicas of a cluster report.</summary>
 internal static class ClusterTargetExtensions
 {
-    public static Task<StatusDocument> FetchStatusAsync(this ClusterTarget target, CancellationToken cancellationToken) =>
-        target.FetchStatusAsync(keys: null, cancellationToken);
+    public static Task<StatusDocument> FetchStatusAsync(
+        this ClusterTarget target,
+        CancellationToken cancellationToken
+    ) => target.FetchStatusAsync(keys: null, cancellationToken);
 
     /// <summary>Also proves <paramref name="keys"/> to the replicas of a federation, which tell members more.</summary>
-    public static async Task<StatusDocument> FetchStatusAsync(this ClusterTarget target, KeyPair? keys, CancellationToken cancellationToken)
+    public static async Task<StatusDocument> FetchStatusAsync(
+        this ClusterTarget target,
+        KeyPair? keys,
+        CancellationToken cancellationToken
+    )
     {
         if (target.Endpoint is not null)
             return await target.AskAnyAsync(StatusDocument.FetchAsync, cancellationToken);

@@ -31,7 +31,9 @@ internal static class Doctor
     /// <summary>How long a flush may last before its replica is not ready.</summary>
     public static readonly TimeSpan HungFlush = TimeSpan.FromSeconds(5);
 
-    /// <summary>Examines all replicas, or the one of a federation that was asked, with what it has heard of the others.</summary>
+    /// <summary>
+    /// Examines all replicas, or the one of a federation that was asked, with what it has heard of the others.
+    /// </summary>
     /// <returns>The errors, and then the warnings. None if all is well.</returns>
     public static List<Finding> Examine(StatusDocument status)
     {
@@ -289,7 +291,9 @@ internal static class Doctor
         };
     }
 
-    /// <summary>Finds what only the peers of a replica show: broken links, and faults of those that were not asked.</summary>
+    /// <summary>
+    /// Finds what only the peers of a replica show: broken links, and faults of those that were not asked.
+    /// </summary>
     private static IEnumerable<Finding> ExaminePeers(StatusDocument status, ReplicaStatusDocument replica)
     {
         if (!IsSending(replica))

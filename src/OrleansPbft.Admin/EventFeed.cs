@@ -60,7 +60,10 @@ internal static class EventFeed
         }
         catch (TaskCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {
-            throw SiloHttp.Failure($"{endpoint} did not answer within {ConnectTimeout.TotalSeconds:0} s. Is it the silo's address?", e);
+            throw SiloHttp.Failure(
+                $"{endpoint} did not answer within {ConnectTimeout.TotalSeconds:0} s. Is it the silo's address?",
+                e
+            );
         }
     }
 
@@ -76,7 +79,10 @@ internal static class EventFeed
         }
         catch (InvalidDataException e)
         {
-            throw SiloHttp.Failure($"{endpoint} sent a longer event than a silo does: over {EventStreamReader.MaxBytes} bytes.", e);
+            throw SiloHttp.Failure(
+                $"{endpoint} sent a longer event than a silo does: over {EventStreamReader.MaxBytes} bytes.",
+                e
+            );
         }
         catch (Exception e) when (e is IOException or HttpRequestException)
         {

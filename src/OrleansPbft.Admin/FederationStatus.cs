@@ -17,7 +17,9 @@ internal static class FederationStatus
 
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>Asks all. With <paramref name="keys"/> of a member's client, the answers also have what only members may know.</summary>
+    /// <summary>
+    /// Asks all. With <paramref name="keys"/> of a member's client, the answers also have what only members may know.
+    /// </summary>
     public static async Task<StatusDocument> FetchAsync(
         ClusterConfiguration configuration,
         KeyPair? keys,

@@ -19,7 +19,8 @@ internal static class TraceMerge
         var start = reports.Min(static one => one.Start);
         var latest = reports.MaxBy(static one => one.View)!;
         var hosted = reports.SelectMany(static one => one.Hosted).Distinct().Order().ToArray();
-        var messages = reports.SelectMany(one =>
+        var messages = reports
+            .SelectMany(one =>
                 one.Messages.Select(message => (Report: one, Message: Shift(message, OffsetOf(one, start))))
             )
             .GroupBy(static one => (one.Message.Kind, one.Message.From, one.Message.To))
@@ -42,26 +43,30 @@ internal static class TraceMerge
             Messages = [.. messages],
             Phases =
             [
-                .. reports.SelectMany(one => one.Phases.Select(phase => Shift(phase, OffsetOf(one, start))))
+                .. reports
+                    .SelectMany(one => one.Phases.Select(phase => Shift(phase, OffsetOf(one, start))))
                     .OrderBy(static one => one.Replica)
                     .ThenBy(static one => one.BeganUs),
             ],
             Events =
             [
-                .. reports.SelectMany(one =>
-                        one.Events.Select(what => what with { AtUs = what.AtUs + OffsetOf(one, start) })
-                    )
+                .. reports
+                    .SelectMany(one => one.Events.Select(what => what with { AtUs = what.AtUs + OffsetOf(one, start) }))
                     .OrderBy(static one => one.AtUs),
             ],
         };
     }
 
-    private static TraceMessageDocument Join((TraceDocument Report, TraceMessageDocument Message)[] reports, int[] hosted)
+    private static TraceMessageDocument Join(
+        (TraceDocument Report, TraceMessageDocument Message)[] reports,
+        int[] hosted
+    )
     {
         var first = reports[0].Message;
         var sent = reports.FirstOrDefault(one => one.Report.Hosted.Contains(first.From)).Message?.SentUs;
         var arrived = reports.FirstOrDefault(one => one.Report.Hosted.Contains(first.To)).Message?.ArrivedUs;
-        var worst = reports.Select(static one => one.Message)
+        var worst = reports
+            .Select(static one => one.Message)
             .FirstOrDefault(static one => one.Mark is not null and not TraceMessageDocument.Unseen);
         var isSeen = IsKnown(first.From) && IsKnown(first.To);
         var (mark, note) =
@@ -79,9 +84,8 @@ internal static class TraceMerge
             Note = note,
             ToldBy =
             [
-                .. reports.SelectMany(one =>
-                        one.Report.Hosted.Where(replica => replica == first.From || replica == first.To)
-                    )
+                .. reports
+                    .SelectMany(one => one.Report.Hosted.Where(replica => replica == first.From || replica == first.To))
                     .Distinct()
                     .Order(),
             ],
@@ -92,7 +96,8 @@ internal static class TraceMerge
 
     private static string? FindDisagreement(IReadOnlyList<TraceDocument> reports)
     {
-        var digests = reports.Where(static one => one.Digest is not null)
+        var digests = reports
+            .Where(static one => one.Digest is not null)
             .GroupBy(static one => one.Digest!, StringComparer.Ordinal)
             .ToArray();
         return digests.Length < 2

@@ -68,7 +68,9 @@ public sealed class ClusterInfo
     /// <summary>The cluster's id. It stays the same in all epochs.</summary>
     public ClusterId Id => Membership.ClusterId;
 
-    /// <summary>The epoch that this describes, from 0. Each change of members, keys, options or code begins one.</summary>
+    /// <summary>
+    /// The epoch that this describes, from 0. Each change of members, keys, options or code begins one.
+    /// </summary>
     public long Epoch => Membership.Epoch;
 
     /// <summary>n and its thresholds.</summary>
@@ -106,7 +108,9 @@ public sealed class ClusterInfo
         : this;
 
     /// <summary>Describes the epoch that follows the certificates of all epochs before it.</summary>
-    /// <exception cref="InvalidDataException">One of them is false, or the epoch is older than what this knows.</exception>
+    /// <exception cref="InvalidDataException">
+    /// One of them is false, or the epoch is older than what this knows.
+    /// </exception>
     internal ClusterInfo GetEpoch(EpochCertificate[] certificates)
     {
         if (certificates.Length == Epoch)
@@ -216,7 +220,9 @@ public sealed class ClusterInfo
     private static ClusterInfo ReadLocal(ClusterDocument document)
     {
         if (document.N != document.Replicas.Length)
-            throw new InvalidDataException($"It says that n is {document.N}, but names {document.Replicas.Length} replicas.");
+            throw new InvalidDataException(
+                $"It says that n is {document.N}, but names {document.Replicas.Length} replicas."
+            );
         var keys = document.Replicas.Select(ReadKey).ToArray();
         if (Membership.FindProblem(keys) is { } problem)
             throw new InvalidDataException(problem);
@@ -245,7 +251,9 @@ public sealed class ClusterInfo
     private static PublicKey ReadKey(ReplicaDocument? replica, int id) =>
         replica?.Id == id && PublicKey.TryParse(replica.PublicKey, out var key)
             ? key
-            : throw new InvalidDataException($"Replica {id} is missing, out of order, or its key is not 64 bytes in base64.");
+            : throw new InvalidDataException(
+                $"Replica {id} is missing, out of order, or its key is not 64 bytes in base64."
+            );
 
     private static ClusterInfo ReadEpoch(ClusterDocument document)
     {
@@ -261,6 +269,8 @@ public sealed class ClusterInfo
     private static void RequireId(ClusterDocument document, ClusterId actual, string subject)
     {
         if (actual.ToString() != document.ClusterId)
-            throw new InvalidDataException($"It claims to describe the cluster {document.ClusterId}, but its {subject} to {actual}.");
+            throw new InvalidDataException(
+                $"It claims to describe the cluster {document.ClusterId}, but its {subject} to {actual}."
+            );
     }
 }

@@ -6,7 +6,9 @@ namespace OrleansPbft.Client;
 /// </summary>
 internal static class LaunchCommands
 {
-    /// <summary>The root of the repository in which this program was built; null if it is installed elsewhere.</summary>
+    /// <summary>
+    /// The root of the repository in which this program was built; null if it is installed elsewhere.
+    /// </summary>
     public static string? Repository { get; } = FindSolution(new(AppContext.BaseDirectory));
 
     /// <summary>Starts the console. Its arguments can follow.</summary>

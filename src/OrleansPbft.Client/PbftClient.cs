@@ -49,7 +49,9 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     )
         : this(new(cluster, (_, _) => transport, verifier, time), keyPair, options, time) { }
 
-    /// <summary>Makes a client that follows the epochs, and shares its mailbox with other clients of the same key.</summary>
+    /// <summary>
+    /// Makes a client that follows the epochs, and shares its mailbox with other clients of the same key.
+    /// </summary>
     internal PbftClient(EpochFollower follower, KeyPair keyPair, PbftClientOptions? options, TimeProvider? time)
     {
         ArgumentNullException.ThrowIfNull(keyPair);
@@ -247,11 +249,13 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// <param name="ledgerIndex">Its <see cref="OperationResult.LedgerIndex"/>, or an index from a history.</param>
     /// <param name="cancellationToken">Stops waiting.</param>
     /// <returns>
-    /// A verified receipt. It has the call and its result if this client's key made the call or may read it, unless they
-    /// were erased.
+    /// A verified receipt. It has the call and its result if this client's key made the call or may read it, unless
+    /// they were erased.
     /// </returns>
     /// <exception cref="NotSupportedException">The cluster keeps no ledger.</exception>
-    /// <exception cref="PbftOperationException">There is no such entry, or the replicas no longer retain it.</exception>
+    /// <exception cref="PbftOperationException">
+    /// There is no such entry, or the replicas no longer retain it.
+    /// </exception>
     /// <exception cref="PbftTimeoutException">
     /// No quorum signed within <see cref="PbftClientOptions.RequestTimeout"/>. It is safe to ask again.
     /// </exception>

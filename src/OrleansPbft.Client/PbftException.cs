@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft;
 
 /// <summary>A request to the cluster ended without an accepted answer. The derived types say why.</summary>
@@ -149,7 +147,9 @@ public sealed class PbftRefusedException(int status, string code, string message
     public int Status { get; } = status;
 }
 
-/// <summary>A call was executed, but its receipt could not be had. Ask for that again, and do not repeat the call.</summary>
+/// <summary>
+/// A call was executed, but its receipt could not be had. Ask for that again, and do not repeat the call.
+/// </summary>
 /// <param name="ledgerIndex">See <see cref="LedgerIndex"/>.</param>
 /// <param name="message">Says why.</param>
 /// <param name="inner">The cause.</param>

@@ -28,7 +28,7 @@ public sealed class GrainEvent
     public JsonElement Data => _event.Data;
 
     /// <summary>Reads the event if it has the name of this class.</summary>
-    /// <exception cref="Core.OperationRejectedException">The name matches, but the class lacks a member.</exception>
+    /// <exception cref="OperationRejectedException">The name matches, but the class lacks a member.</exception>
     public bool TryGet<T>([NotNullWhen(true)] out T? value)
     {
         value = default;

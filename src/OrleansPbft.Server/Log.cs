@@ -4,7 +4,8 @@ using OrleansPbft.Node;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// The log messages of this project, except those of its transports. 1000s: start and stop. 2000s: protocol, most of them in ProtocolLog. 3000s:
+/// The log messages of this project, except those of its transports. 1000s: start and stop. 2000s: protocol, most of
+/// them in ProtocolLog. 3000s:
 /// machines and their activations.
 /// </summary>
 internal static partial class Log

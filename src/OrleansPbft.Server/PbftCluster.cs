@@ -7,8 +7,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// One epoch of the cluster that this process takes part in: its members and options, the keys of this process's replicas,
-/// and the verifiers. <see cref="CurrentEpoch"/> has the current one.
+/// One epoch of the cluster that this process takes part in: its members and options, the keys of this process's
+/// replicas, and the verifiers. <see cref="CurrentEpoch"/> has the current one.
 /// </summary>
 internal sealed class PbftCluster
 {
@@ -31,7 +31,10 @@ internal sealed class PbftCluster
         (Info, File, Hosted, _keys, Options) = (info, file, hosted, keys, options);
         Callable = isOneOrleansCluster ? [.. Membership.Cluster.All] : Hosted;
         Elsewhere = [.. Callable.Except(Hosted)];
-        _allMembersEver = [.. file?.ValuesOf(Setting.Members).SelectMany(static one => one.Split(',')).Distinct() ?? []];
+        _allMembersEver =
+        [
+            .. file?.ValuesOf(Setting.Members).SelectMany(static one => one.Split(',')).Distinct() ?? [],
+        ];
         _access = Configuration is { Access: AccessMode.Listed }
             ? ClientAccess.Listed(Configuration.Clients.Select(static client => client.Key.ClientId))
             : ClientAccess.Open;
@@ -61,7 +64,9 @@ internal sealed class PbftCluster
     /// <summary>The names of all replicated services, with commas.</summary>
     public string Service => Info.Service;
 
-    /// <summary>The clients that alone may give clients names and roles, in ascending order. Empty if nobody can have roles.</summary>
+    /// <summary>
+    /// The clients that alone may give clients names and roles, in ascending order. Empty if nobody can have roles.
+    /// </summary>
     public ImmutableArray<ClientId> RoleAuthority { get; private init; }
 
     /// <summary>
@@ -117,10 +122,14 @@ internal sealed class PbftCluster
 
     /// <summary>Makes an epoch as one member sees it, in an Orleans cluster or a federation.</summary>
     /// <param name="own">The silo's own options. The agreed ones replace those of the same names.</param>
-    /// <param name="isOneOrleansCluster">True if the other members' silos are in the same Orleans cluster as this one.</param>
+    /// <param name="isOneOrleansCluster">
+    /// True if the other members' silos are in the same Orleans cluster as this one.
+    /// </param>
     /// <param name="votingKey">The key of its replica, which the caller disposes; null if none runs.</param>
     /// <param name="inactive">Why none runs; null if one does.</param>
-    /// <param name="proposed">A configuration to try in place of the file's. Nothing may run with the result then.</param>
+    /// <param name="proposed">
+    /// A configuration to try in place of the file's. Nothing may run with the result then.
+    /// </param>
     public static PbftCluster CreateMember(
         ClusterFile file,
         string member,
@@ -159,8 +168,11 @@ internal sealed class PbftCluster
     /// <summary>The name of a replica's member; null in a local cluster.</summary>
     public string? NameOf(ReplicaId replica) => Configuration?.Members[replica.Index].Name;
 
-    /// <summary>The key of a replica's grains. It stays with its member, also when an epoch gives the replica another id.</summary>
-    public long GrainKeyOf(ReplicaId replica) => NameOf(replica) is { } name ? _allMembersEver.IndexOf(name) : replica.Index;
+    /// <summary>
+    /// The key of a replica's grains. It stays with its member, also when an epoch gives the replica another id.
+    /// </summary>
+    public long GrainKeyOf(ReplicaId replica) =>
+        NameOf(replica) is { } name ? _allMembersEver.IndexOf(name) : replica.Index;
 
     /// <summary>The replica whose grains have this key; null if it is none of this epoch.</summary>
     public ReplicaId? ReplicaOf(long grainKey)

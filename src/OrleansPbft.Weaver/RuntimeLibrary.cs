@@ -13,7 +13,10 @@ internal sealed class RuntimeLibrary(References references)
         .Resolve(Name)!
         .MainModule.Types.Where(static type =>
             type.IsPublic
-            && (type.Namespace == $"{Name}.CompilerServices" || type.FullName is Environment or $"{PublicNamespace}.GrainMeter")
+            && (
+                type.Namespace == $"{Name}.CompilerServices"
+                || type.FullName is Environment or $"{PublicNamespace}.GrainMeter"
+            )
         )
         .SelectMany(static type => type.Methods)
         .Where(static method => method.IsPublic)

@@ -71,7 +71,9 @@ internal static class AvailabilityReport
         await SetFaultsAsync(null);
         var healthy = (before + await WriteAsync(Seconds / 2)) / 2;
         Console.WriteLine(
-            Invariant($"n = {replicas}: {healthy:N0} op/s when healthy, {slow:N0} with slow primaries: {slow / healthy:N2}")
+            Invariant(
+                $"n = {replicas}: {healthy:N0} op/s when healthy, {slow:N0} with slow primaries: {slow / healthy:N2}"
+            )
         );
 
         Task<double> WriteAsync(int seconds) =>

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using OrleansPbft.Core;
 using OrleansPbft.Simulator.Costs;
 
 namespace OrleansPbft.Benchmarks;

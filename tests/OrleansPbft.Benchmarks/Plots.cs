@@ -147,7 +147,12 @@ internal static class Plots
             lanes.AddMajor(lane, kind.Key);
             foreach (var fault in kind)
             {
-                var bar = plot.Add.Rectangle(MinutesOf(fault, "began"), MinutesOf(fault, "ended"), lane - 0.3, lane + 0.3);
+                var bar = plot.Add.Rectangle(
+                    MinutesOf(fault, "began"),
+                    MinutesOf(fault, "ended"),
+                    lane - 0.3,
+                    lane + 0.3
+                );
                 bar.FillColor = bar.LineColor = Colors.Gray;
             }
         }

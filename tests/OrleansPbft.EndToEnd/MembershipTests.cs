@@ -279,7 +279,9 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
                     await cluster.StartAsync(member);
                 })
         );
-        var id = (await cluster.AdministerAsync(members[0], "cluster", "upgrade", "propose")).GetProperty("id").GetString()!;
+        var id = (await cluster.AdministerAsync(members[0], "cluster", "upgrade", "propose"))
+            .GetProperty("id")
+            .GetString()!;
         foreach (var member in members[1..3])
             await cluster.AdministerAsync(member, "members", "approve", id);
         await supervisors;

@@ -75,10 +75,7 @@ public sealed class SurvivalTests : IDisposable
     private static string Text(KeyValueAnswer answer) => Encoding.UTF8.GetString(answer.Result.Value.Span);
 
     private Task<SiloProcess> StartAsync(string url) =>
-        SiloProcess.StartAsync(
-            $"--Urls={url}",
-            $"--Pbft:JournalDirectory={_directory.FullName}"
-        );
+        SiloProcess.StartAsync($"--Urls={url}", $"--Pbft:JournalDirectory={_directory.FullName}");
 
     /// <summary>
     /// Waits until the clients have had some more answers, so that the kills come during their calls.

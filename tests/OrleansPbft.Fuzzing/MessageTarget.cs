@@ -3,7 +3,6 @@ using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
 using OrleansPbft.Security.Tests;
-using OrleansPbft.Services;
 using static OrleansPbft.Security.Tests.TestCluster;
 
 namespace OrleansPbft.Fuzzing;

@@ -177,7 +177,8 @@ public sealed partial class LayerTests
             .. type.Interfaces.Select(static one => one.InterfaceType),
             .. type.Fields,
             .. type.Methods,
-            .. type.Methods.Where(static one => one.HasBody)
+            .. type
+                .Methods.Where(static one => one.HasBody)
                 .SelectMany(static one => one.Body.Instructions)
                 .Select(static one => one.Operand),
         ];

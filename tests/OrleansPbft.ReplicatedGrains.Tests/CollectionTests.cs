@@ -151,11 +151,7 @@ public sealed class CollectionTests
             [.. args.Select(static one => JsonSerializer.SerializeToElement(one))]
         );
         service.BeginRequest();
-        service.Apply(
-            call.Encode(),
-            new(new(1), new(1), new(1), 0, 0),
-            new ArrayBufferWriter<byte>()
-        );
+        service.Apply(call.Encode(), new(new(1), new(1), new(1), 0, 0), new ArrayBufferWriter<byte>());
     }
 }
 

@@ -115,7 +115,10 @@ public sealed class EpochTests : IAsyncDisposable
     private void Configure(ISiloBuilder silo)
     {
         Assert.True(_starting.TryDequeue(out var start));
-        HostTests.AddGrain(silo.AddPbftReplica(FolderOf(start.Member)), start.IsUpgraded ? typeof(Teapot) : typeof(Kettle));
+        HostTests.AddGrain(
+            silo.AddPbftReplica(FolderOf(start.Member)),
+            start.IsUpgraded ? typeof(Teapot) : typeof(Kettle)
+        );
         silo.Services.AddSingleton<Leaves>().AddSingleton<ILoggerProvider>(_logs[start.Member]);
     }
 

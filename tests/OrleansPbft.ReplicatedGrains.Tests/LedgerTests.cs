@@ -65,7 +65,9 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
     public async Task An_orleans_client_gets_receipts()
     {
         var builder = new InProcessTestClusterBuilder(1);
-        builder.ConfigureSilo(static (_, silo) => HostTests.AddGrain(silo.AddPbftLocalCluster(KeepLedger), typeof(Deed)));
+        builder.ConfigureSilo(
+            static (_, silo) => HostTests.AddGrain(silo.AddPbftLocalCluster(KeepLedger), typeof(Deed))
+        );
         await using var cluster = builder.Build();
         await cluster.DeployAsync(TestContext.Current.CancellationToken);
         using var key = KeyPair.Create();

@@ -96,7 +96,9 @@ public sealed class TestClusterTests
 
         public void Configure(ISiloBuilder siloBuilder) =>
             HostTests.AddGrain(
-                siloBuilder.AddPbftLocalCluster(static options => options.RoleAuthority = $"{Authority.PublicKey.ClientId}"),
+                siloBuilder.AddPbftLocalCluster(static options =>
+                    options.RoleAuthority = $"{Authority.PublicKey.ClientId}"
+                ),
                 typeof(UnenforceableRuleTests.Till)
             );
     }

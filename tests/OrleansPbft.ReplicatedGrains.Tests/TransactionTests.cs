@@ -3,7 +3,6 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Concurrency;
 using OrleansPbft.Client;
-using OrleansPbft.Core;
 using OrleansPbft.Server;
 using OrleansPbft.Server.Tests.Transport;
 using OrleansPbft.Testing;

@@ -1,5 +1,4 @@
 using OrleansPbft.Core;
-using OrleansPbft.Node;
 using OrleansPbft.Simulator.Storage;
 
 namespace OrleansPbft.Simulator;

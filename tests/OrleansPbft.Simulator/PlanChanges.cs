@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Globalization;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Simulator;
 

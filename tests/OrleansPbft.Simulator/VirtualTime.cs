@@ -1,5 +1,4 @@
 using System.Runtime.ExceptionServices;
-using OrleansPbft.Node;
 
 namespace OrleansPbft.Simulator;
 

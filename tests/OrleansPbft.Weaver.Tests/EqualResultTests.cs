@@ -4,7 +4,6 @@ using System.Globalization;
 using System.Text;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Weaver.Tests;
 

@@ -16,7 +16,11 @@ internal sealed class CapturedLog : ILoggerProvider
     /// <summary>Waits for a line that contains <paramref name="part"/>. It may have been logged already.</summary>
     public Task<string> LineAsync(string part) =>
 #pragma warning disable EXTEXP0003 // GetLogsAsync is experimental
-        _collector.GetLogsAsync().Select(TextOf).FirstAsync(line => line.Contains(part, StringComparison.Ordinal)).InTime();
+        _collector
+            .GetLogsAsync()
+            .Select(TextOf)
+            .FirstAsync(line => line.Contains(part, StringComparison.Ordinal))
+            .InTime();
 #pragma warning restore EXTEXP0003
 
     public ILogger CreateLogger(string categoryName) =>

@@ -13,7 +13,9 @@ internal sealed record HistoryList(LedgerEntryDocument[] Entries, long? Next)
         );
 }
 
-/// <summary>One entry of the ledger. The members from service on are missing if its body is erased or withheld.</summary>
+/// <summary>
+/// One entry of the ledger. The members from service on are missing if its body is erased or withheld.
+/// </summary>
 /// <param name="Index">Its place in the ledger.</param>
 /// <param name="Sequence">The sequence number of its batch.</param>
 /// <param name="Time">The agreed time of its batch.</param>

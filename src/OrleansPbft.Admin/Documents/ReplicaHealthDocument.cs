@@ -13,17 +13,22 @@ public sealed record ReplicaHealthDocument
     public required string Detail { get; init; }
 
     /// <summary>
-    /// How many more replicas may fail: the available ones that it does not accuse, less a quorum. Negative only if it knows of no quorum.
+    /// How many more replicas may fail: the available ones that it does not accuse, less a quorum. Negative only if it
+    /// knows of no quorum.
     /// </summary>
     public required int FaultTolerance { get; init; }
 
     /// <summary>True if a quorum of its peers is available, and they hear each other.</summary>
     public required bool IsSafeToStop { get; init; }
 
-    /// <summary>True if a quorum of its peers has stayed behind what it has executed, so they may have lost that.</summary>
+    /// <summary>
+    /// True if a quorum of its peers has stayed behind what it has executed, so they may have lost that.
+    /// </summary>
     public bool IsAheadOfQuorum { get; init; }
 
-    /// <summary>How many seconds its clock is ahead of the median of all clocks that it knows. Negative if it is behind.</summary>
+    /// <summary>
+    /// How many seconds its clock is ahead of the median of all clocks that it knows. Negative if it is behind.
+    /// </summary>
     public double ClockOffsetSeconds { get; init; }
 
     /// <summary>By how many seconds two clocks may differ, before one replica refuses the other's proposals.</summary>
@@ -42,7 +47,9 @@ public sealed record ReplicaHealthDocument
     /// <summary>The disk of its journal; null if it keeps none.</summary>
     public DiskHealthDocument? Disk { get; init; }
 
-    /// <summary>The last time in this epoch and process that its state differed from the others'; null for never.</summary>
+    /// <summary>
+    /// The last time in this epoch and process that its state differed from the others'; null for never.
+    /// </summary>
     public DivergenceDocument? Divergence { get; init; }
 
     /// <summary>How large its state is, and whether it is whole; null before its first step.</summary>
@@ -53,16 +60,22 @@ public sealed record ReplicaHealthDocument
 [Experimental("PBFT902")]
 public sealed record StateStorageDocument
 {
-    /// <summary>How many bytes count against the quota: the keys and values of all services, and 14 for each entry.</summary>
+    /// <summary>
+    /// How many bytes count against the quota: the keys and values of all services, and 14 for each entry.
+    /// </summary>
     public required long SizeBytes { get; init; }
 
-    /// <summary>The agreed <c>MaxStateMiB</c>, in bytes. From this size on, calls that would make the state larger are refused.</summary>
+    /// <summary>
+    /// The agreed <c>MaxStateMiB</c>, in bytes. From this size on, calls that would make the state larger are refused.
+    /// </summary>
     public required long QuotaBytes { get; init; }
 
     /// <summary>The ledger, which does not count against the quota. Null if the cluster keeps none.</summary>
     public LedgerDocument? Ledger { get; init; }
 
-    /// <summary>True from when it finds a damaged page, until it has verified all and saved those that it lacked.</summary>
+    /// <summary>
+    /// True from when it finds a damaged page, until it has verified all and saved those that it lacked.
+    /// </summary>
     public bool IsDamaged { get; init; }
 
     /// <summary>How often it has repaired its state, in this epoch and process.</summary>
@@ -114,13 +127,17 @@ public sealed record PeerHealthDocument
     /// <summary>The peer's id.</summary>
     public required int Id { get; init; }
 
-    /// <summary>Available, Silent, OneWay, ClockSkew or OutOfSync. Or Behind or Diverged, if it says so itself.</summary>
+    /// <summary>
+    /// Available, Silent, OneWay, ClockSkew or OutOfSync. Or Behind or Diverged, if it says so itself.
+    /// </summary>
     public required string State { get; init; }
 
     /// <summary>True if this replica has evidence that the peer is faulty, from this epoch and process.</summary>
     public bool IsAccused { get; init; }
 
-    /// <summary>How many seconds its clock is ahead of the median; null if it is silent, or was only just heard.</summary>
+    /// <summary>
+    /// How many seconds its clock is ahead of the median; null if it is silent, or was only just heard.
+    /// </summary>
     public double? ClockOffsetSeconds { get; init; }
 
     /// <summary>What is wrong with the links to it, in a federation; else null. Only members are told.</summary>
@@ -137,7 +154,9 @@ public sealed record DiskHealthDocument
     /// <summary>Its size in bytes; null if the system does not say.</summary>
     public long? CapacityBytes { get; init; }
 
-    /// <summary>The median of the last nine flushes, in seconds, however long ago they were; 0 before the first.</summary>
+    /// <summary>
+    /// The median of the last nine flushes, in seconds, however long ago they were; 0 before the first.
+    /// </summary>
     public double FlushSeconds { get; init; }
 
     /// <summary>How many seconds the flush under way has lasted; 0 if there is none.</summary>

@@ -2,7 +2,6 @@ using System.Collections.ObjectModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Text.Json.Serialization;
 using OrleansPbft.Client;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Admin;
 
@@ -137,7 +136,9 @@ public sealed record ReplicaStatusDocument
     /// <summary>The <see cref="State"/> of a replica that sends nothing until its journal has space again.</summary>
     public const string OutOfSpace = "OutOfSpace";
 
-    /// <summary>The <see cref="State"/> of a silo that runs no replica in its epoch. <see cref="HaltedBecause"/> says why.</summary>
+    /// <summary>
+    /// The <see cref="State"/> of a silo that runs no replica in its epoch. <see cref="HaltedBecause"/> says why.
+    /// </summary>
     public const string Inactive = "Inactive";
 
     /// <summary>Makes the status of a replica whose numbers are unknown.</summary>
@@ -164,8 +165,8 @@ public sealed record ReplicaStatusDocument
     public long Epoch { get; init; }
 
     /// <summary>
-    /// Normal, ViewChanging, Behind, Diverged, OutOfSpace, Inactive or Halted. Or Silent, if it did not answer in time and the
-    /// rest is unknown.
+    /// Normal, ViewChanging, Behind, Diverged, OutOfSpace, Inactive or Halted. Or Silent, if it did not answer in time
+    /// and the rest is unknown.
     /// </summary>
     public required string State { get; init; }
 
@@ -225,7 +226,9 @@ public sealed record ReplicaStatusDocument
         init;
     }
 
-    /// <summary>Why it does not vote, if the state is Halted, OutOfSpace, Inactive or Unreachable. Otherwise null.</summary>
+    /// <summary>
+    /// Why it does not vote, if the state is Halted, OutOfSpace, Inactive or Unreachable. Otherwise null.
+    /// </summary>
     public string? HaltedBecause { get; init; }
 
     /// <summary>Its injected fault, such as <c>lie</c>; null if none.</summary>

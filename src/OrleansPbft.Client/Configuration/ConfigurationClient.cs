@@ -5,7 +5,9 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Client;
 
 /// <summary>Sends commands to the service that has a cluster's configuration.</summary>
-/// <remarks>Each method throws a <see cref="PbftException"/> as any call does, with the reason if the replicas refuse.</remarks>
+/// <remarks>
+/// Each method throws a <see cref="PbftException"/> as any call does, with the reason if the replicas refuse.
+/// </remarks>
 /// <param name="current">Gets the newest epoch that the client has followed.</param>
 internal sealed class ConfigurationClient(IPbftClient client, Func<ClusterConfiguration> current)
 {
@@ -24,8 +26,12 @@ internal sealed class ConfigurationClient(IPbftClient client, Func<ClusterConfig
     public async Task<MemberRecord> SubmitAsync(ConfigurationCommand command, CancellationToken cancellationToken) =>
         Decode(await _service.SubmitAsync([command.Encode()], cancellationToken));
 
-    /// <summary>Has an epoch replace a member's voting key. If the epoch changes meanwhile, it signs the request again.</summary>
-    /// <param name="createKey">Makes the new key. It is called once, and only after a quorum has shown that it works.</param>
+    /// <summary>
+    /// Has an epoch replace a member's voting key. If the epoch changes meanwhile, it signs the request again.
+    /// </summary>
+    /// <param name="createKey">
+    /// Makes the new key. It is called once, and only after a quorum has shown that it works.
+    /// </param>
     public async Task RenewVotingKeyAsync(
         string member,
         KeyPair admin,
@@ -57,7 +63,9 @@ internal sealed class ConfigurationClient(IPbftClient client, Func<ClusterConfig
         static Instant TimeOf(MemberRecord record) => new(record.Time!.Value);
     }
 
-    /// <summary>Has the cluster go on to its next checkpoint, and returns the sequence number of this request.</summary>
+    /// <summary>
+    /// Has the cluster go on to its next checkpoint, and returns the sequence number of this request.
+    /// </summary>
     public async Task<SequenceNumber> RequestCheckpointAsync(string member, CancellationToken cancellationToken) =>
         (await _service.SubmitAsync([new RequestCheckpoint(member).Encode()], cancellationToken)).Sequence;
 

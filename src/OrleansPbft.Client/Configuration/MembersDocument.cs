@@ -3,7 +3,9 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 
-/// <summary>The JSON of <c>GET /v1/members</c>: the members, the open proposals and the past epochs, for people.</summary>
+/// <summary>
+/// The JSON of <c>GET /v1/members</c>: the members, the open proposals and the past epochs, for people.
+/// </summary>
 /// <param name="Quorum">How many administrators must approve a proposal.</param>
 /// <param name="Members">In the order of their replicas' ids.</param>
 /// <param name="Settings">The options, the clients, the role authority and the program.</param>

@@ -5,7 +5,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft;
 
 /// <summary>
-/// A connection to one cluster. Any number of clients can share it. It follows changes of the members by itself. Thread-safe.
+/// A connection to one cluster. Any number of clients can share it. It follows changes of the members by itself.
+/// Thread-safe.
 /// </summary>
 public sealed class ClusterConnection : IAsyncDisposable
 {

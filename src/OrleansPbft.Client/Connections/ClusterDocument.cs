@@ -40,7 +40,8 @@ public sealed record ClusterDocument
     public string? Parameters { get; init; }
 
     /// <summary>
-    /// The settings of the current epoch, from which all other members of this document follow. Left out for a local cluster.
+    /// The settings of the current epoch, from which all other members of this document follow. Left out for a local
+    /// cluster.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public IReadOnlyDictionary<string, string>? Configuration { get; init; }

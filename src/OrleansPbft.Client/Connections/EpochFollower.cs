@@ -10,7 +10,9 @@ internal sealed record EpochRoute(ClusterInfo Cluster, IClusterTransport Transpo
 /// <returns>At most a page of them. None if the other side knows no more, or does not answer.</returns>
 internal delegate Task<EpochCertificate[]> EpochSource(long from, CancellationToken cancellationToken);
 
-/// <summary>Keeps the clients of one connection in the newest epoch that is proven to it (ADR 0049). Thread-safe.</summary>
+/// <summary>
+/// Keeps the clients of one connection in the newest epoch that is proven to it (ADR 0049). Thread-safe.
+/// </summary>
 internal sealed class EpochFollower : IAsyncDisposable
 {
     private readonly Func<EpochFollower, ClusterInfo, IClusterTransport> _connect;
@@ -38,7 +40,9 @@ internal sealed class EpochFollower : IAsyncDisposable
     /// <summary>Is called for each epoch that it has verified and entered. It must not throw.</summary>
     public Action<ClusterInfo>? OnFollowed { get; init; }
 
-    /// <summary>Where a connection that began without a cluster file gets the earlier epochs, which receipts need.</summary>
+    /// <summary>
+    /// Where a connection that began without a cluster file gets the earlier epochs, which receipts need.
+    /// </summary>
     public IReadOnlyList<EpochSource> Sources { get; init; } = [];
 
     /// <summary>Calls <paramref name="listener"/> with the current epoch, and with each later one.</summary>

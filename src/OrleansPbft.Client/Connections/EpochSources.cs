@@ -10,7 +10,9 @@ internal static class EpochSources
     private const int MaxPageBytes = 4 << 20;
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>A member of a federation. Its key is not checked, because it may be newer than the caller knows.</summary>
+    /// <summary>
+    /// A member of a federation. Its key is not checked, because it may be newer than the caller knows.
+    /// </summary>
     /// <param name="own">Proves who asks. So a member or a listed client does not compete with strangers.</param>
     public static EpochSource OfMember(ReplicaAddress address, X509Certificate2? own) =>
         (from, cancelled) =>
@@ -26,7 +28,9 @@ internal static class EpochSources
         (from, cancelled) =>
             FetchAsync(new SocketsHttpHandler { UseProxy = !endpoint.IsLoopback }, endpoint, from, cancelled);
 
-    /// <summary>Adds to a file what any of the sources can prove. All are asked at once, so a slow one holds up no page.</summary>
+    /// <summary>
+    /// Adds to a file what any of the sources can prove. All are asked at once, so a slow one holds up no page.
+    /// </summary>
     public static async Task<ClusterFile> FollowAsync(
         ClusterFile file,
         IEnumerable<EpochSource> sources,
@@ -53,7 +57,9 @@ internal static class EpochSources
         }
     }
 
-    /// <summary>Adds to a file what any of its members can prove, and then what the members that it has learned of can.</summary>
+    /// <summary>
+    /// Adds to a file what any of its members can prove, and then what the members that it has learned of can.
+    /// </summary>
     public static async Task<ClusterFile> FollowMembersAsync(
         ClusterFile file,
         KeyPair? keys,

@@ -386,7 +386,13 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
                 continue;
             }
 
-            var reason = LinkFrame.TryRead(ref frames, _limits.Replicas, _limits.MaxEnvelopeBytes, out _, out var envelope);
+            var reason = LinkFrame.TryRead(
+                ref frames,
+                _limits.Replicas,
+                _limits.MaxEnvelopeBytes,
+                out _,
+                out var envelope
+            );
             if (reason != RejectReason.None)
             {
                 ClientMetrics.OnRejected(reason);

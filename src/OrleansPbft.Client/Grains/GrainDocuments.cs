@@ -26,7 +26,9 @@ internal sealed record GrainEventDocument(
 /// <summary>The next events for a subscriber.</summary>
 /// <param name="Position">Where to go on. It is after the last event if those of other grains were skipped.</param>
 /// <param name="HasMore">True if there are events after that.</param>
-/// <param name="IsExpired">True if the next events are no longer kept. Then the position is that of the last dropped one.</param>
+/// <param name="IsExpired">
+/// True if the next events are no longer kept. Then the position is that of the last dropped one.
+/// </param>
 internal sealed record EventPage(
     IReadOnlyList<GrainEventDocument> Events,
     EventPosition Position,

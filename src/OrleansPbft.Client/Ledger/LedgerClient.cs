@@ -83,7 +83,11 @@ public sealed class LedgerClient
         var bytes = new ArrayBufferWriter<byte>();
         while (bytes.WrittenCount < tiles.Length)
         {
-            var rest = tiles with { Offset = tiles.Offset + bytes.WrittenCount, Length = tiles.Length - bytes.WrittenCount };
+            var rest = tiles with
+            {
+                Offset = tiles.Offset + bytes.WrittenCount,
+                Length = tiles.Length - bytes.WrittenCount,
+            };
             bytes.Write((await AskAsync(rest, cancellationToken)).Span);
         }
 

@@ -95,7 +95,9 @@ public sealed class Receipt
         };
     }
 
-    /// <summary>Its text, which is to be saved as UTF-8, by custom in a file that ends with <c>.tlog-proof</c>.</summary>
+    /// <summary>
+    /// Its text, which is to be saved as UTF-8, by custom in a file that ends with <c>.tlog-proof</c>.
+    /// </summary>
     public override string ToString()
     {
         var epochs = Checkpoint.EncodeEpochs();
@@ -139,7 +141,9 @@ public sealed record VerifiedReceipt(LedgerEntry Entry, ClusterId Cluster, long 
     }
 }
 
-/// <summary>A checkpoint of the ledger, with the certificates of all epochs before the one whose members signed it.</summary>
+/// <summary>
+/// A checkpoint of the ledger, with the certificates of all epochs before the one whose members signed it.
+/// </summary>
 internal sealed record CertifiedCheckpoint(LedgerCheckpoint Note, EpochCertificate[] Epochs)
 {
     /// <exception cref="InvalidDataException">The bytes are not what <see cref="EncodeEpochs"/> writes.</exception>

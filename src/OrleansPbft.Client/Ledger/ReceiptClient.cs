@@ -33,7 +33,9 @@ public sealed class ReceiptClient : IPbftClient
     /// <summary>Gets the receipt of the last operation.</summary>
     /// <inheritdoc cref="PbftClient.GetReceiptAsync" path="/returns"/>
     /// <exception cref="InvalidOperationException">There is no <see cref="LedgerIndex"/>.</exception>
-    /// <exception cref="PbftNoReceiptException">The operation was executed, but its receipt cannot be had now.</exception>
+    /// <exception cref="PbftNoReceiptException">
+    /// The operation was executed, but its receipt cannot be had now.
+    /// </exception>
     public async Task<Receipt> GetReceiptAsync(CancellationToken cancellationToken = default)
     {
         var index = LedgerIndex

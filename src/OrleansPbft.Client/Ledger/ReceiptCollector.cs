@@ -4,7 +4,9 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 
-/// <summary>Asks all replicas to sign the checkpoint that ends with an entry, and makes a receipt of a quorum's answers.</summary>
+/// <summary>
+/// Asks all replicas to sign the checkpoint that ends with an entry, and makes a receipt of a quorum's answers.
+/// </summary>
 /// <remarks>No part of a replica's answer gets into the receipt unverified. Thread-safe.</remarks>
 internal sealed class ReceiptCollector(
     PbftClient client,
@@ -140,10 +142,14 @@ internal sealed class ReceiptCollector(
     {
         private readonly Dictionary<Digest, (LedgerCheckpoint Note, ReadOnlyMemory<byte> Body)> _byRoot = [];
 
-        /// <summary>What each replica is asked. The entry comes last, because a long one takes all room that is left.</summary>
+        /// <summary>
+        /// What each replica is asked. The entry comes last, because a long one takes all room that is left.
+        /// </summary>
         public LedgerCommand[] Commands => [new SignCheckpoint(index), new ReadEntry(index, 0)];
 
-        /// <summary>Returns the receipt once a quorum has signed one root. Its body is empty unless an answer had all of it.</summary>
+        /// <summary>
+        /// Returns the receipt once a quorum has signed one root. Its body is empty unless an answer had all of it.
+        /// </summary>
         public Receipt? Add(
             ClusterInfo cluster,
             EpochCertificate[] epochs,

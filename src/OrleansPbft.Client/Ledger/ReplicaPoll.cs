@@ -5,7 +5,9 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Client;
 
 /// <summary>One READ to which each replica has an answer of its own, so that the caller must verify them.</summary>
-/// <remarks>It is repeated with the same number, so a faulty replica that refuses at once cannot outrun a slow one.</remarks>
+/// <remarks>
+/// It is repeated with the same number, so a faulty replica that refuses at once cannot outrun a slow one.
+/// </remarks>
 internal sealed class ReplicaPoll : IReplyHandler, IDisposable
 {
     private readonly ClientContext _context;
@@ -25,10 +27,14 @@ internal sealed class ReplicaPoll : IReplyHandler, IDisposable
 
     public bool IsWaiting => true;
 
-    /// <summary>True if a correct replica has refused an operation, or the connection serves this client no more.</summary>
+    /// <summary>
+    /// True if a correct replica has refused an operation, or the connection serves this client no more.
+    /// </summary>
     public bool IsRefused => _isClosed || _refusing.Count >= _context.Cluster.WeakQuorum;
 
-    /// <summary>Asks those that have not answered yet, and passes their answers on until it is time to ask again.</summary>
+    /// <summary>
+    /// Asks those that have not answered yet, and passes their answers on until it is time to ask again.
+    /// </summary>
     /// <param name="take">Gets a replica and its results, which are all done. Returns null if it needs more.</param>
     /// <returns>What that returned; null if it still needs more.</returns>
     public async Task<T?> AskAsync<T>(

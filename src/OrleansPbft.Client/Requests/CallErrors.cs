@@ -34,7 +34,11 @@ internal sealed class CallErrors(Func<ClientContext> context)
         }
 
         if (retryAfter > TimeSpan.Zero)
-            return new PbftBusyException($"The cluster was too busy for {seconds}. {outcome}", retryAfter, call.WasSent);
+            return new PbftBusyException(
+                $"The cluster was too busy for {seconds}. {outcome}",
+                retryAfter,
+                call.WasSent
+            );
         if (call.Request?.Session.Machine.FindDisagreement(call.Request.Number, out _) is { } operation)
             return Disagreement(operation);
         return new PbftTimeoutException(

@@ -1,7 +1,8 @@
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// The calls that wait for a request or a read. It decides which of them share one (ADR 0032). Its owner's lock guards it.
+/// The calls that wait for a request or a read. It decides which of them share one (ADR 0032). Its owner's lock guards
+/// it.
 /// </summary>
 /// <param name="onResumed">Is called without the lock when <see cref="IsPaused"/> has ended.</param>
 internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, Action onResumed)

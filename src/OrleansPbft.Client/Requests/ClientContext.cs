@@ -46,7 +46,9 @@ internal sealed class ClientContext
     public long RequestBytes(int operations, long operationBytes) =>
         MessageEncoding.RequestEnvelopeBytes(operations, operationBytes) + Signer.AuthenticatorBytes;
 
-    /// <summary>Chooses the signer of a request. One from an epoch with fewer members may have no room for all MACs.</summary>
+    /// <summary>
+    /// Chooses the signer of a request. One from an epoch with fewer members may have no room for all MACs.
+    /// </summary>
     public ClientSigner SignerOf(ReadOnlyMemory<byte>[] operations) =>
         RequestBytes(operations.Length, operations.Sum(static one => (long)one.Length)) <= Protocol.MaxRequestBytes
             ? Signer

@@ -13,7 +13,9 @@ internal interface IReplyHandler
     /// <summary>Returns true if the reply to this request or read is needed, and so worth verifying.</summary>
     bool Wants(MessageKind kind, RequestId request);
 
-    /// <summary>Handles a REPLY or READ-REPLY whose sender is proven, unless it has left that mailbox's epoch.</summary>
+    /// <summary>
+    /// Handles a REPLY or READ-REPLY whose sender is proven, unless it has left that mailbox's epoch.
+    /// </summary>
     void OnReply(ClientMailbox from, in Input reply);
 
     /// <summary>A reply does not prove its sender.</summary>

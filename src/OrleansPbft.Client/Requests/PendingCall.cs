@@ -99,7 +99,9 @@ internal sealed class OpenRequest(ActiveSession session, long number, PendingCal
     /// </summary>
     public Request? Signed { get; set; }
 
-    /// <summary>The epoch for which it was signed. In a later one it is signed again, with the same operations.</summary>
+    /// <summary>
+    /// The epoch for which it was signed. In a later one it is signed again, with the same operations.
+    /// </summary>
     public ClientContext? SignedIn { get; set; }
 
     /// <summary>How often the transport accepted it, including an attempt that is under way.</summary>
@@ -124,7 +126,9 @@ internal sealed class OpenRequest(ActiveSession session, long number, PendingCal
     void IThreadPoolWorkItem.Execute() => Calls[0].Dispatcher.AuthenticateAndSend(this);
 }
 
-/// <summary>A call that is answered without ordering. The task's result is null if it must be ordered instead.</summary>
+/// <summary>
+/// A call that is answered without ordering. The task's result is null if it must be ordered instead.
+/// </summary>
 internal sealed class PendingQuery(
     ReadDispatcher dispatcher,
     ReadOnlyMemory<byte>[] operations,
@@ -138,7 +142,9 @@ internal sealed class PendingQuery(
     public OpenRead? Read { get; set; }
 }
 
-/// <summary>One READ under way: a bundle, or queries of one operation each. The lock of its dispatcher guards it.</summary>
+/// <summary>
+/// One READ under way: a bundle, or queries of one operation each. The lock of its dispatcher guards it.
+/// </summary>
 internal sealed class OpenRead(long number, PendingQuery[] queries, QuorumRead machine)
 {
     public long Number => number;

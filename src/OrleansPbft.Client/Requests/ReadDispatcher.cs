@@ -12,7 +12,9 @@ namespace OrleansPbft.Client;
 /// </remarks>
 internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
 {
-    /// <summary>While this many reads are under way, queries that can share one wait until they nearly fill it.</summary>
+    /// <summary>
+    /// While this many reads are under way, queries that can share one wait until they nearly fill it.
+    /// </summary>
     private const int SmallReadWindow = 2;
 
     private readonly Lock _gate = new(); // guards everything below
@@ -81,7 +83,9 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
         return query.Task;
     }
 
-    /// <summary>Draws a READ's number, because nobody could count across restarts, or among several users of one key.</summary>
+    /// <summary>
+    /// Draws a READ's number, because nobody could count across restarts, or among several users of one key.
+    /// </summary>
     public static long NewNumber() =>
         Math.Max(1, BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & long.MaxValue);
 
@@ -151,7 +155,9 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
         return _timer.DisposeAsync();
     }
 
-    /// <summary>Signs and sends reads of the waiting queries, as far as there is room. The caller must not hold the lock.</summary>
+    /// <summary>
+    /// Signs and sends reads of the waiting queries, as far as there is room. The caller must not hold the lock.
+    /// </summary>
     private void StartReads()
     {
         while (TakeRead(out var context) is { } read)

@@ -65,10 +65,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     private IEnumerable<OpenRequest> Requests => _sessions.SelectMany(static session => session.InFlight.Values);
 
     private PendingCall[] Calls =>
-        [
-            .. _queue.Calls,
-            .. Requests.SelectMany(static request => request.Calls).Where(static call => !call.HasEnded),
-        ];
+        [.. _queue.Calls, .. Requests.SelectMany(static request => request.Calls).Where(static call => !call.HasEnded)];
 
     /// <summary>
     /// Has operations ordered. The time-out counts from <paramref name="submitted"/>, because a read may have used some
@@ -213,7 +210,9 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             // A request that waited for the connection until its session expired would be refused, perhaps with an
             // unknown outcome.
             var wallTime = ReadWallClock(_context.Now);
-            var stale = Requests.Where(one => !one.WasSent && _sessionIds.IsAboutToExpire(one.Session.Machine.Id, wallTime));
+            var stale = Requests.Where(one =>
+                !one.WasSent && _sessionIds.IsAboutToExpire(one.Session.Machine.Id, wallTime)
+            );
             foreach (var request in stale.Reverse().ToArray())
                 Abandon(request);
             requests = [.. Requests];

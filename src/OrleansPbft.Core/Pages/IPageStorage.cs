@@ -18,7 +18,9 @@ internal interface IPageStorage
     /// <summary>Reads a page, which the caller must not change. Null if it is missing or cannot be read.</summary>
     byte[]? Read(PageId id);
 
-    /// <summary>Lists the next ids in ascending order; none at the end. It may leave out pages that are still buffered.</summary>
+    /// <summary>
+    /// Lists the next ids in ascending order; none at the end. It may leave out pages that are still buffered.
+    /// </summary>
     IReadOnlyList<PageId> List(PageId after, int limit);
 
     /// <summary>Keeps a page. The array never changes.</summary>

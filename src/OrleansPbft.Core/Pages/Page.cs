@@ -4,9 +4,10 @@ namespace OrleansPbft.Core;
 
 /// <summary>A node of a Merkle B+ tree. Its content never changes: an update makes new pages along its path.</summary>
 /// <remarks>
-/// Encoded: level (u8) ‖ entries in the order of their keys. These bytes are hashed, stored, sent and backed up. Level 0 is
-/// a leaf. Above it, each entry refers to a child: its key is the child's first key, its version is the child's sequence
-/// number, and its value is digest ‖ count (i64) ‖ size (i64). Until a page is saved, it holds its unsaved children.
+/// Encoded: level (u8) ‖ entries in the order of their keys. These bytes are hashed, stored, sent and backed up. Level
+/// 0 is a leaf. Above it, each entry refers to a child: its key is the child's first key, its version is the child's
+/// sequence number, and its value is digest ‖ count (i64) ‖ size (i64). Until a page is saved, it holds its unsaved
+/// children.
 /// </remarks>
 internal sealed class Page
 {
@@ -75,7 +76,9 @@ internal sealed class Page
     /// <summary>The children of a saved page; none for a leaf.</summary>
     public IEnumerable<PageReference> References => Enumerable.Range(0, IsLeaf ? 0 : Length).Select(ReferenceAt);
 
-    /// <summary>Reads a page from a disk or a peer, and takes over the array. Null if it is not the page with this id.</summary>
+    /// <summary>
+    /// Reads a page from a disk or a peer, and takes over the array. Null if it is not the page with this id.
+    /// </summary>
     public static Page? Read(PageId id, byte[] bytes)
     {
         if (bytes is not [<= MaxLevel, _, ..] || Digest.Of(bytes) != id.Digest)
@@ -95,7 +98,9 @@ internal sealed class Page
         return new(id.Sequence, bytes, [.. offsets], children: null) { _digest = id.Digest, UnsavedBytes = 0 };
     }
 
-    /// <summary>Reads all pages of a tree, each before its children. It keeps only the references along the path.</summary>
+    /// <summary>
+    /// Reads all pages of a tree, each before its children. It keeps only the references along the path.
+    /// </summary>
     public static IEnumerable<Page> ReadTree(PageReference root, Func<PageId, Page> read)
     {
         for (Stack<PageReference> rest = new(root.IsEmpty ? [] : [root]); rest.TryPop(out var next); )
@@ -110,10 +115,14 @@ internal sealed class Page
     public ReadOnlySpan<byte> KeyAt(int index) =>
         _bytes.AsSpan(_offsets[index] + PageEntry.HeadBytes, PageEntry.LengthsOf(_bytes.AsSpan(_offsets[index])).Key);
 
-    /// <summary>Where an entry begins in <see cref="Bytes"/>. With <see cref="Length"/>, where the last one ends.</summary>
+    /// <summary>
+    /// Where an entry begins in <see cref="Bytes"/>. With <see cref="Length"/>, where the last one ends.
+    /// </summary>
     public int OffsetAt(int index) => _offsets[index];
 
-    /// <summary>The child that is still in memory because this page is not saved; null if it has to be loaded.</summary>
+    /// <summary>
+    /// The child that is still in memory because this page is not saved; null if it has to be loaded.
+    /// </summary>
     public Page? HeldAt(int index) => _children?[index];
 
     /// <summary>Describes a child. The digest of one that is held is right only after <see cref="Id"/>.</summary>

@@ -4,8 +4,9 @@ namespace OrleansPbft.Core;
 
 /// <summary>Deletes the pages that no needed state has, by mark and sweep (ADR 0053).</summary>
 /// <remarks>
-/// <para>The promise: no page is deleted that the saved state, a later one or a leased one has. A cycle marks the oldest
-/// state that is needed, and sweeps only pages that are not newer than it. A later state has no other old pages.</para>
+/// <para>The promise: no page is deleted that the saved state, a later one or a leased one has. A cycle marks the
+/// oldest state that is needed, and sweeps only pages that are not newer than it. A later state has no other old
+/// pages.</para>
 /// <para>It looks at two pages for each one that is written, so there is about as much garbage as state.</para>
 /// </remarks>
 internal sealed class PageCollector(ReplicaContext context, PageStore pages) : ReplicaComponent(context)

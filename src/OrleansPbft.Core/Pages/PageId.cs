@@ -4,8 +4,8 @@ namespace OrleansPbft.Core;
 
 /// <summary>The address of a page. It is the same at every replica, so a peer can be asked for it.</summary>
 /// <remarks>
-/// These are lm and d of a partition in TOCS 2002, section 6.2.1. Encoded: n (i64, big-endian) ‖ digest. So the order of
-/// the bytes is that of the ids, and new pages sort last.
+/// These are lm and d of a partition in TOCS 2002, section 6.2.1. Encoded: n (i64, big-endian) ‖ digest. So the order
+/// of the bytes is that of the ids, and new pages sort last.
 /// </remarks>
 /// <param name="Sequence">The batch that made the page.</param>
 /// <param name="Digest">The SHA-256 of its bytes.</param>
@@ -47,7 +47,9 @@ internal readonly record struct PageId(SequenceNumber Sequence, Digest Digest) :
     public override string ToString() => IsHeader ? "header" : $"{Sequence}/{Digest}";
 }
 
-/// <summary>What a parent says of a child, and the state's header of a root. The default is that of an empty tree.</summary>
+/// <summary>
+/// What a parent says of a child, and the state's header of a root. The default is that of an empty tree.
+/// </summary>
 /// <param name="Id">The page.</param>
 /// <param name="Count">How many entries are at or below it.</param>
 /// <param name="Size">How many bytes they take in their leaves.</param>

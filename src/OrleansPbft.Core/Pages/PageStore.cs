@@ -1,9 +1,13 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Reads pages, verifies each against its id, and keeps recently used ones in memory. Not thread-safe.</summary>
+/// <summary>
+/// Reads pages, verifies each against its id, and keeps recently used ones in memory. Not thread-safe.
+/// </summary>
 /// <remarks>Nothing that replicas agree on depends on what is cached, or on when a page is written.</remarks>
 /// <param name="storage">Has the pages.</param>
-/// <param name="maxBytes">About how much memory pages may take: half for saved ones, and half for those that are not saved yet.</param>
+/// <param name="maxBytes">
+/// About how much memory pages may take: half for saved ones, and half for those that are not saved yet.
+/// </param>
 internal sealed class PageStore(IPageStorage storage, long maxBytes = PageStore.DefaultBytes)
 {
     public const long DefaultBytes = 96 << 20;
@@ -15,7 +19,9 @@ internal sealed class PageStore(IPageStorage storage, long maxBytes = PageStore.
 
     public IPageStorage Storage => storage;
 
-    /// <summary>How much memory unsaved pages may take, before they are saved without waiting for a checkpoint.</summary>
+    /// <summary>
+    /// How much memory unsaved pages may take, before they are saved without waiting for a checkpoint.
+    /// </summary>
     public long MaxUnsavedBytes => maxBytes / 2;
 
     /// <summary>How many pages were written.</summary>
@@ -24,7 +30,9 @@ internal sealed class PageStore(IPageStorage storage, long maxBytes = PageStore.
     /// <summary>How often a page that should be there was missing or wrong.</summary>
     public long Damage => _damage + storage.Damage;
 
-    /// <summary>How often that has made <see cref="Load"/> throw. A service may catch the exception, but cannot hide this.</summary>
+    /// <summary>
+    /// How often that has made <see cref="Load"/> throw. A service may catch the exception, but cannot hide this.
+    /// </summary>
     public long FailedLoads { get; private set; }
 
     /// <exception cref="DamagedPageException">It cannot be read.</exception>

@@ -1,7 +1,11 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Reads the stable state round and round, so that rot is found while the peers still have good copies.</summary>
-/// <remarks>What it finds counts as <see cref="PageStore.Damage"/>, which <see cref="StateTransfer"/> repairs.</remarks>
+/// <summary>
+/// Reads the stable state round and round, so that rot is found while the peers still have good copies.
+/// </summary>
+/// <remarks>
+/// What it finds counts as <see cref="PageStore.Damage"/>, which <see cref="StateTransfer"/> repairs.
+/// </remarks>
 internal sealed class Scrubber(ReplicaContext context, PageStore pages) : ReplicaComponent(context)
 {
     /// <summary>A round takes at most this many seconds, which is a day.</summary>

@@ -28,7 +28,9 @@ internal sealed class ReplicaLoop : MachineLoop
     }
 
     /// <summary>The stable checkpoint with which the epoch has ended; null until the journal leads to it.</summary>
-    /// <remarks>The machine knows it a flush earlier. A certificate made then could name a state that a crash loses.</remarks>
+    /// <remarks>
+    /// The machine knows it a flush earlier. A certificate made then could name a state that a crash loses.
+    /// </remarks>
     public EpochEnd? End => _end;
 
     /// <summary>Returns true when there is room for more from a peer.</summary>

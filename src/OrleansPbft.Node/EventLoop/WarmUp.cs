@@ -1,7 +1,6 @@
 using System.Buffers;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
-using OrleansPbft.Services;
 using OrleansPbft.Storage;
 
 namespace OrleansPbft.Node;

@@ -29,7 +29,16 @@ internal static class ValueCorruptor
 
     /// <summary>Makes a reply to a read with other results.</summary>
     public static ReadReply With(this ReadReply reply, ReadOnlyMemory<byte> results) =>
-        new(reply.View, reply.Client, reply.Number, reply.Executed, reply.Prepared, reply.Status, results, reply.Sender);
+        new(
+            reply.View,
+            reply.Client,
+            reply.Number,
+            reply.Executed,
+            reply.Prepared,
+            reply.Status,
+            results,
+            reply.Sender
+        );
 
     /// <summary>Makes a reply to a read that claims other sequence numbers.</summary>
     public static ReadReply At(this ReadReply reply, SequenceNumber executed, SequenceNumber prepared) =>

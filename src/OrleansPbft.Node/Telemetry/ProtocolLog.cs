@@ -223,7 +223,12 @@ internal static partial class ProtocolLog
     /// first view change (ADR 0031). This path is already compiled by then, because <see cref="Began"/> uses it.
     /// </summary>
 #pragma warning disable CA1848, CA2254 // Generated messages are what this avoids. The callers' templates are constant, and they log only a few times in a view.
-    private static void LogViewChange(this ILogger log, EventId id, LogLevel level, string template, params object[] values) =>
-        log.Log(level, id, template, values);
+    private static void LogViewChange(
+        this ILogger log,
+        EventId id,
+        LogLevel level,
+        string template,
+        params object[] values
+    ) => log.Log(level, id, template, values);
 #pragma warning restore CA1848, CA2254
 }

@@ -129,8 +129,7 @@ internal static class GrainFailure
         };
     }
 
-    private static FieldsCodec FieldsOf(Type type) =>
-        Fields.GetValue(type, static type =>
+    private static FieldsCodec FieldsOf(Type type) => Fields.GetValue(type, static type =>
         {
             var members = Member.Of(type, TypeNames.IsOfPlatform).Where(static one => !one.IsIgnored);
             return new(type, new(members, Codecs.For(type.Assembly)));

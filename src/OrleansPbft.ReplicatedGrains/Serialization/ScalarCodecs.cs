@@ -4,7 +4,6 @@ using System.Reflection;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
-using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -193,7 +192,9 @@ internal sealed class ReferenceCodec(Type type) : TextCodec(type)
     protected override object Parse(ValueReader reader, string text) =>
         GrainPath.Parse(text) is { } grain
             ? reader.References.CreateReference(Type, grain)
-            : throw new CodecException($"is not a reference to a grain, such as \"{GrainInterface.Of(Type).Name}/KEY\".");
+            : throw new CodecException(
+                $"is not a reference to a grain, such as \"{GrainInterface.Of(Type).Name}/KEY\"."
+            );
 }
 
 internal sealed class NullableCodec(Type type, Codec inner) : Codec(type)

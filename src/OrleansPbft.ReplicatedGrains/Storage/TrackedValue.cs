@@ -1,4 +1,3 @@
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>An object that was loaded from its bytes, and that a grain may change in place.</summary>
@@ -56,6 +55,5 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec)
 
     private ReadOnlyMemory<byte> Snapshot(object? value) => ValueWriter.ToBytes(codec, value, What, new());
 
-    private object? Read(ReadOnlyMemory<byte> json) =>
-        activation.Transaction.Reader.ReadAll(codec, json, What);
+    private object? Read(ReadOnlyMemory<byte> json) => activation.Transaction.Reader.ReadAll(codec, json, What);
 }

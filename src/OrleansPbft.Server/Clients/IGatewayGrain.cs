@@ -20,7 +20,7 @@ internal interface IGatewayGrain : IGrainWithIntegerKey
     Task<byte[]> GetEpochs(long from);
 
     /// <summary>Sends an authenticated request or read.</summary>
-    /// <param name="to">The replicas that get it, as <see cref="Core.ReplicaSet.Bits"/>.</param>
+    /// <param name="to">The replicas that get it, as <see cref="ReplicaSet.Bits"/>.</param>
     /// <param name="traceParent">The W3C trace context that it belongs to; null for none.</param>
     [Alias("Send")]
     Task Send(ulong to, ReadOnlyMemory<byte> envelope, string? traceParent);

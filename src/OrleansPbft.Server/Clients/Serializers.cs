@@ -3,7 +3,6 @@ using Orleans.Serialization.Cloning;
 using Orleans.Serialization.Codecs;
 using Orleans.Serialization.Serializers;
 using OrleansPbft.Admin;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Server;
 

@@ -8,11 +8,14 @@ namespace OrleansPbft.Server;
 /// <summary>A certified state, whose pages stay until its lease is disposed of.</summary>
 /// <param name="Pieces">The bytes of the file. Each enumeration reads the state again.</param>
 /// <param name="Missing">
-/// How many batches it lacks that the cluster had executed when the backup was asked for; null if the cluster did not answer.
+/// How many batches it lacks that the cluster had executed when the backup was asked for; null if the cluster did not
+/// answer.
 /// </param>
 internal sealed record Backup(IEnumerable<ReadOnlyMemory<byte>> Pieces, StateLease Lease, long? Missing);
 
-/// <summary>Makes backups of the state of a member's replica, and measures them against the cluster (ADR 0050).</summary>
+/// <summary>
+/// Makes backups of the state of a member's replica, and measures them against the cluster (ADR 0050).
+/// </summary>
 internal sealed class BackupSource(
     CurrentEpoch epochs,
     MachineHosts machines,
@@ -24,13 +27,17 @@ internal sealed class BackupSource(
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>How long nothing may move before a backup stops waiting. A view change or the leader's pause fits into it.</summary>
+    /// <summary>
+    /// How long nothing may move before a backup stops waiting. A view change or the leader's pause fits into it.
+    /// </summary>
     private TimeSpan StallTimeout => 2.5 * epochs.Cluster.Options.CheckpointRequestPause;
 
     private (long Executed, long Stable) Position =>
         machines.Own?.Gauges is { } gauges ? (gauges.LastExecuted, gauges.StableCheckpoint) : default;
 
-    /// <summary>Has the cluster reach a checkpoint if it can, and leases the newest state that this replica has certified.</summary>
+    /// <summary>
+    /// Has the cluster reach a checkpoint if it can, and leases the newest state that this replica has certified.
+    /// </summary>
     /// <returns>Null if the replica has none.</returns>
     public async Task<Backup?> TakeAsync(CancellationToken cancellationToken)
     {
@@ -53,7 +60,9 @@ internal sealed class BackupSource(
         );
     }
 
-    /// <summary>Writes the bytes of a backup. At a damaged page it waits for the replica's repair, and goes on.</summary>
+    /// <summary>
+    /// Writes the bytes of a backup. At a damaged page it waits for the replica's repair, and goes on.
+    /// </summary>
     /// <returns>False if a page stays damaged. What was written is then incomplete.</returns>
     public async Task<bool> TryWriteAsync(
         IEnumerable<ReadOnlyMemory<byte>> pieces,
@@ -118,7 +127,9 @@ internal sealed class BackupSource(
         await WaitUntilStableAsync(wanted, cancellationToken);
     }
 
-    /// <summary>Waits for as long as the replica advances, because distant members need longer for the same batches.</summary>
+    /// <summary>
+    /// Waits for as long as the replica advances, because distant members need longer for the same batches.
+    /// </summary>
     private async Task<bool> WaitUntilStableAsync(SequenceNumber wanted, CancellationToken cancellationToken)
     {
         var (seen, seenAt) = (Position, time.GetTimestamp());

@@ -31,7 +31,9 @@ internal sealed class SiloEpoch(PbftCluster cluster, IServiceProvider services)
 
     public PbftCluster Cluster => cluster;
 
-    /// <summary>What the member's voting key allows it in this epoch; null in a local cluster, and while the silo starts.</summary>
+    /// <summary>
+    /// What the member's voting key allows it in this epoch; null in a local cluster, and while the silo starts.
+    /// </summary>
     public MemberStanding? Standing { get; init; }
 
     public ProtocolHistory History => _history.Value;

@@ -3,7 +3,9 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Asks the other members whether there is a later epoch, for a silo whose replica has not seen its own end.</summary>
+/// <summary>
+/// Asks the other members whether there is a later epoch, for a silo whose replica has not seen its own end.
+/// </summary>
 /// <remarks>
 /// A peer with an open link is in this silo's epoch, and is not asked. Neither is one whose link has only just closed,
 /// as all do during a handover. Each peer is asked by itself, so none delays another.
@@ -30,11 +32,14 @@ internal sealed class EpochWatcher(
         foreach (var (index, member) in cluster.Configuration!.Members.Index())
         {
             var peer = new ReplicaId(index);
-            var wasUnlinked = _links?.Identity is null || (_lastTick.Cluster == cluster && _lastTick.Unlinked.Contains(peer));
+            var wasUnlinked =
+                _links?.Identity is null || (_lastTick.Cluster == cluster && _lastTick.Unlinked.Contains(peer));
             var isPending = _requests.GetValueOrDefault(member.Name) is { IsCompleted: false };
             if (member.Name == folder.Member || !unlinked.Contains(peer) || !wasUnlinked || isPending)
                 continue;
-            var source = _links is null ? OfSilo(cluster, peer) : EpochSources.OfMember(member.Address, folder.Certificate);
+            var source = _links is null
+                ? OfSilo(cluster, peer)
+                : EpochSources.OfMember(member.Address, folder.Certificate);
             _requests[member.Name] = AskAsync(source, cluster.File!, stop);
         }
 

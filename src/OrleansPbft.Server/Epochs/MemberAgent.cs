@@ -139,7 +139,9 @@ internal sealed class MemberAgent(
         return problem;
     }
 
-    /// <summary>A removed member may be the only one with the certificate, until a quorum of the new members has it.</summary>
+    /// <summary>
+    /// A removed member may be the only one with the certificate, until a quorum of the new members has it.
+    /// </summary>
     private async Task ReportSafeToStopAsync(PbftCluster cluster, CancellationToken stop)
     {
         if (_isSafeToStop || await host.CountWorkingAsync(cluster.File!, stop) < cluster.Options.Cluster.Quorum)

@@ -11,8 +11,9 @@ namespace OrleansPbft.Server;
 
 /// <summary>Runs one member's replica, epoch after epoch (ADR 0049).</summary>
 /// <remarks>
-/// Each epoch has a new replica and a new journal. When the replica has certified the end of its epoch, or a peer proves
-/// it, this stops the replica, lets the <see cref="MemberDirectory"/> advance, and starts from there as after a restart.
+/// Each epoch has a new replica and a new journal. When the replica has certified the end of its epoch, or a peer
+/// proves it, this stops the replica, lets the <see cref="MemberDirectory"/> advance, and starts from there as after a
+/// restart.
 /// </remarks>
 internal sealed class MemberHost(
     ReplicaFolder folder,
@@ -30,7 +31,9 @@ internal sealed class MemberHost(
     /// <summary>How often it polls for work that does not wake it.</summary>
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>How long it waits after its disk has failed, and before it ends for an upgrade. Peers may need its certificate.</summary>
+    /// <summary>
+    /// How long it waits after its disk has failed, and before it ends for an upgrade. Peers may need its certificate.
+    /// </summary>
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
 
     private readonly ReplicaLinks? _links = provider.GetService<ReplicaLinks>();
@@ -98,7 +101,9 @@ internal sealed class MemberHost(
         _wake.Release();
     }
 
-    /// <summary>Makes the key that is to follow the voting key, unless it is there. Null if this silo has another voting key.</summary>
+    /// <summary>
+    /// Makes the key that is to follow the voting key, unless it is there. Null if this silo has another voting key.
+    /// </summary>
     /// <param name="replaced">The fingerprint of the voting key.</param>
     public ProvenKey? PrepareVotingKey(string replaced)
     {
@@ -114,7 +119,9 @@ internal sealed class MemberHost(
         }
     }
 
-    /// <summary>Builds all that this silo would run in a proposed epoch, as a handover does, and starts none of it.</summary>
+    /// <summary>
+    /// Builds all that this silo would run in a proposed epoch, as a handover does, and starts none of it.
+    /// </summary>
     /// <returns>Why that fails; null if it works.</returns>
     public string? TryBuild(ClusterConfiguration next, KeyPair identity)
     {
@@ -136,7 +143,9 @@ internal sealed class MemberHost(
         }
     }
 
-    /// <summary>Counts the replicas that say that they work in an epoch, or a later one, and have its first state.</summary>
+    /// <summary>
+    /// Counts the replicas that say that they work in an epoch, or a later one, and have its first state.
+    /// </summary>
     /// <remarks>One that changes its view counts too. It may need this silo's vote to finish that.</remarks>
     public async Task<int> CountWorkingAsync(ClusterFile file, CancellationToken cancellationToken)
     {
@@ -424,7 +433,10 @@ internal sealed class MemberHost(
         return working >= needed;
     }
 
-    /// <summary>Reports values that were stored after the members had checked the program. Refusing it now would halt the cluster.</summary>
+    /// <summary>
+    /// Reports values that were stored after the members had checked the program. Refusing it now would halt the
+    /// cluster.
+    /// </summary>
     private void CheckUpgrade(long epoch, StateLease lease)
     {
         using (lease)

@@ -8,12 +8,15 @@ using Microsoft.Extensions.Configuration.Memory;
 using OrleansPbft.Client;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
-using PublicKey = OrleansPbft.PublicKey;
 
 namespace OrleansPbft.Server;
 
-/// <summary>The folder of one member, after a check: its keys, and the cluster file. <c>pbft keys member</c> makes one.</summary>
-/// <remarks>The folder may be read-only, such as a mounted secret. Its cluster file then falls behind that of the journal.</remarks>
+/// <summary>
+/// The folder of one member, after a check: its keys, and the cluster file. <c>pbft keys member</c> makes one.
+/// </summary>
+/// <remarks>
+/// The folder may be read-only, such as a mounted secret. Its cluster file then falls behind that of the journal.
+/// </remarks>
 internal sealed class ReplicaFolder
 {
     private const string UrlsKey = "Urls";
@@ -50,7 +53,9 @@ internal sealed class ReplicaFolder
     /// <summary>The member's identity key.</summary>
     public KeyPair Identity => _credentials.Key;
 
-    /// <summary>Why the identity key that <see cref="Identity"/> has replaced is still in the folder; null if it is not.</summary>
+    /// <summary>
+    /// Why the identity key that <see cref="Identity"/> has replaced is still in the folder; null if it is not.
+    /// </summary>
     public string? RetiredIdentityProblem => _credentials.NotErased;
 
     /// <summary>The key that signs operations of the HTTP API.</summary>
@@ -127,7 +132,9 @@ internal sealed class ReplicaFolder
         _credentials = Credentials.Load(PathOf(ConfigFolder.IdentityKey), wanted);
     }
 
-    /// <summary>Loads the identity key that a configuration names; null if the folder lacks it. The caller disposes of it.</summary>
+    /// <summary>
+    /// Loads the identity key that a configuration names; null if the folder lacks it. The caller disposes of it.
+    /// </summary>
     public KeyPair? LoadIdentityOf(ClusterConfiguration configuration)
     {
         var (path, wanted) = (PathOf(ConfigFolder.IdentityKey), configuration.Find(Member)?.IdentityKey);
@@ -207,7 +214,9 @@ internal sealed class ReplicaFolder
         static string Text(int value) => value.ToString(CultureInfo.InvariantCulture);
     }
 
-    /// <summary>An empty file is refused, because it would leave the HTTP API without the token that was meant.</summary>
+    /// <summary>
+    /// An empty file is refused, because it would leave the HTTP API without the token that was meant.
+    /// </summary>
     private static string? LoadToken(string path) =>
         !System.IO.File.Exists(path) ? null
         : SecretFile.ReadText(path).Trim() is { Length: > 0 } token ? token

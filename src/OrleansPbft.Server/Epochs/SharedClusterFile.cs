@@ -3,15 +3,18 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// A cluster file that the silos of an Orleans cluster with TLS share. Only members can connect to those silos, so one that has
-/// missed a change of members or identity keys cannot ask them for it. The file proves itself, like any other copy.
+/// A cluster file that the silos of an Orleans cluster with TLS share. Only members can connect to those silos, so one
+/// that has missed a change of members or identity keys cannot ask them for it. The file proves itself, like any other
+/// copy.
 /// </summary>
 internal sealed class SharedClusterFile(string path, ILogger<SharedClusterFile> log)
 {
     private (DateTime Written, long Epoch) _seen;
     private string? _problem;
 
-    /// <summary>Returns whichever knows more, the shared file or this one. It brings the shared one up to date.</summary>
+    /// <summary>
+    /// Returns whichever knows more, the shared file or this one. It brings the shared one up to date.
+    /// </summary>
     public ClusterFile Exchange(ClusterFile own)
     {
         try

@@ -36,7 +36,9 @@ internal interface IReplicaGrain : IGrainWithIntegerKey
     [Alias("GetStatus")]
     Task<ReplicaStatusDocument> GetStatus();
 
-    /// <summary>Gets the certificates that this replica's silo has from an epoch on, as <c>GET /v1/epochs</c> does.</summary>
+    /// <summary>
+    /// Gets the certificates that this replica's silo has from an epoch on, as <c>GET /v1/epochs</c> does.
+    /// </summary>
     [Alias("GetEpochs")]
     Task<byte[]> GetEpochs(long from);
 

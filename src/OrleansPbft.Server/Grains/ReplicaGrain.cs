@@ -3,7 +3,6 @@ using Orleans.GrainDirectory;
 using Orleans.Placement;
 using OrleansPbft.Admin;
 using OrleansPbft.Node;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
@@ -77,8 +76,8 @@ internal sealed class ReplicaGrain(MachineHosts machines, CurrentEpoch epochs, M
     public async Task<ReplicaStatusDocument> GetStatus()
     {
         var cluster = epochs.Cluster;
-        // Not on this turn: it waits for a step of the machine, which may be sending to other grains, and Orleans holds a
-        // lock of this one during its first call.
+        // Not on this turn: it waits for a step of the machine, which may be sending to other grains, and Orleans holds
+        // a lock of this one during its first call.
         var status = Driver.Claim() is { } machine
             ? await Task.Run(machine.GetStatus)
             : ReplicaStatusDocument.Without(cluster.ReplicaOf(Key)?.Index ?? 0, ReplicaStatusDocument.Inactive) with

@@ -30,7 +30,9 @@ internal sealed class HealthMonitor(
                 $"This silo runs no replica. {epochs.Cluster.Inactive ?? "It is entering the next epoch."}"
             );
 
-    /// <summary>Unhealthy if only a restart helps: a member's replica has halted, or too many of a local cluster have.</summary>
+    /// <summary>
+    /// Unhealthy if only a restart helps: a member's replica has halted, or too many of a local cluster have.
+    /// </summary>
     public HealthCheckResult CheckLiveness()
     {
         var (cluster, all) = (machines.Cluster, machines.All);
@@ -40,7 +42,10 @@ internal sealed class HealthMonitor(
             : HealthCheckResult.Healthy("The process answers.");
     }
 
-    /// <summary>Gives the replicas of a local cluster a few seconds to hear each other, so that it is ready when it says that it serves.</summary>
+    /// <summary>
+    /// Gives the replicas of a local cluster a few seconds to hear each other, so that it is ready when it says that it
+    /// serves.
+    /// </summary>
     public async Task WaitForLocalClusterAsync()
     {
         var began = Time.GetTimestamp();

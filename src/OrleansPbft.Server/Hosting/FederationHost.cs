@@ -109,10 +109,13 @@ internal static class FederationHost
     }
 }
 
-/// <summary>Limits how many requests for status and certificates are answered at once, because an answer costs more than a request.</summary>
+/// <summary>
+/// Limits how many requests for status and certificates are answered at once, because an answer costs more than a
+/// request.
+/// </summary>
 /// <remarks>
-/// Each member, each listed client and each other address has a limit of its own. So nobody can keep the certificate of an
-/// epoch from somebody else. The queues are as long as the number of connections allows.
+/// Each member, each listed client and each other address has a limit of its own. So nobody can keep the certificate of
+/// an epoch from somebody else. The queues are as long as the number of connections allows.
 /// </remarks>
 internal sealed class PublicRequestLimiter : IDisposable
 {

@@ -1,4 +1,3 @@
-using System.Reflection;
 using System.Text.Json;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Configuration.Memory;
@@ -7,7 +6,6 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using OrleansPbft.Admin;
 using OrleansPbft.Client;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Server;
 
@@ -240,10 +238,4 @@ internal static class SiloHost
             );
         }
     }
-
-    /// <summary>This program's version.</summary>
-    internal static string Version =>
-        typeof(SiloHost)
-            .Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!
-            .InformationalVersion.Split('+')[0];
 }

@@ -19,13 +19,15 @@ internal static class StartupBanner
             : "state in memory only, lost when this process ends";
         List<string> lines =
         [
-            $"OrleansPbft {SiloHost.Version}",
+            $"OrleansPbft {ProductVersion.Text}",
             $"  cluster      {cluster.Id}",
             $"  replicas     n = {size.Replicas}, f = {size.MaxFaulty}, quorum = {size.Quorum}",
             $"  service      {cluster.Service}; {storage}",
         ];
         if (self is not null)
-            lines.Add($"  member       {self.Member} in epoch {cluster.Info.Epoch}, reached by others at {self.Address}");
+            lines.Add(
+                $"  member       {self.Member} in epoch {cluster.Info.Epoch}, reached by others at {self.Address}"
+            );
         foreach (var address in addresses)
         {
             if (self is not null && address.StartsWith(Uri.UriSchemeHttps, StringComparison.Ordinal))

@@ -61,7 +61,9 @@ internal static class ClusterApi
         return TypedResults.Ok(caller.IsOperator || isMember ? replica : WithoutPrivate(replica));
     }
 
-    /// <summary>Leaves out the names of grains and the addresses of machines. Anybody may ask a federation's replica.</summary>
+    /// <summary>
+    /// Leaves out the names of grains and the addresses of machines. Anybody may ask a federation's replica.
+    /// </summary>
     private static ReplicaStatusDocument WithoutPrivate(ReplicaStatusDocument replica) =>
         replica.Health is not { } health
             ? replica

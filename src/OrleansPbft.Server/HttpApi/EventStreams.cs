@@ -83,7 +83,9 @@ internal sealed class EventStreams : IDisposable
         );
     }
 
-    /// <summary>Sends events to one listener, until it leaves or stops reading, or the silo or its epoch ends.</summary>
+    /// <summary>
+    /// Sends events to one listener, until it leaves or stops reading, or the silo or its epoch ends.
+    /// </summary>
     /// <param name="after">The number of the last protocol event that it knows.</param>
     public async Task SendAsync(HttpContext context, long after)
     {

@@ -59,7 +59,7 @@ internal static class HttpApi
                 static (document, _, _) =>
                 {
                     document.Info.Title = "OrleansPbft";
-                    document.Info.Version = SiloHost.Version;
+                    document.Info.Version = ProductVersion.Text;
                     document.Info.Description =
                         "A replicated service that stays correct even if f of n = 3f + 1 replicas are faulty. Every answer names the replicas that agreed on it.";
                     return Task.CompletedTask;

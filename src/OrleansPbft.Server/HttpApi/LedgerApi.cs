@@ -5,7 +5,9 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
-/// <summary><c>/v1/receipts</c> and <c>/v1/history</c>. The operator may read all that this silo's replica has.</summary>
+/// <summary>
+/// <c>/v1/receipts</c> and <c>/v1/history</c>. The operator may read all that this silo's replica has.
+/// </summary>
 internal static class LedgerApi
 {
     private const int MaxHistoryEntries = 1000;

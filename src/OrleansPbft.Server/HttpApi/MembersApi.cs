@@ -5,7 +5,9 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
-/// <summary><c>/v1/members</c>, <c>/v1/epochs</c> and <c>/v1/backup</c>: what only a cluster of several processes has.</summary>
+/// <summary>
+/// <c>/v1/members</c>, <c>/v1/epochs</c> and <c>/v1/backup</c>: what only a cluster of several processes has.
+/// </summary>
 internal static class MembersApi
 {
     public static void MapMembersApi(this IEndpointRouteBuilder endpoints)

@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Text.Json;
 using Microsoft.AspNetCore.Diagnostics;
 using Microsoft.AspNetCore.Mvc;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Server;
 
@@ -101,7 +100,9 @@ internal sealed class ProblemMapper : IExceptionHandler
         return problem;
     }
 
-    /// <summary>Gives a code and a sentence to problems that the framework found by itself, and adds the receipt.</summary>
+    /// <summary>
+    /// Gives a code and a sentence to problems that the framework found by itself, and adds the receipt.
+    /// </summary>
     public static void Complete(ProblemDetailsContext context)
     {
         var problem = context.ProblemDetails;

@@ -63,8 +63,8 @@ public sealed class PbftOptions
     public string JournalDirectory { get; set; } = "";
 
     /// <summary>
-    /// About how many MiB of its state each replica keeps in memory, if it is durable. Half of it is for what has changed
-    /// since the last checkpoint. Replicas may differ in this.
+    /// About how many MiB of its state each replica keeps in memory, if it is durable. Half of it is for what has
+    /// changed since the last checkpoint. Replicas may differ in this.
     /// </summary>
     /// <value>96 by default; 1 or more.</value>
     public int StateCacheMiB { get; set; } = (int)(PageStore.DefaultBytes >> 20);
@@ -142,7 +142,8 @@ public sealed class TelemetryOptions
 public sealed class MonitoringOptions
 {
     /// <summary>
-    /// Where the silo serves <c>/health/live</c>, <c>/health/ready</c> and <c>/metrics</c> to anybody, and nothing else.
+    /// Where the silo serves <c>/health/live</c>, <c>/health/ready</c> and <c>/metrics</c> to anybody, and nothing
+    /// else.
     /// </summary>
     /// <value>Empty by default, for nowhere. An address such as http://0.0.0.0:9464, or several with ';'.</value>
     public string Urls { get; set; } = "";

@@ -72,7 +72,9 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
         return own;
     }
 
-    /// <summary>Lists why the replicated grains cannot run. Orleans would run some of them whatever the replicas do.</summary>
+    /// <summary>
+    /// Lists why the replicated grains cannot run. Orleans would run some of them whatever the replicas do.
+    /// </summary>
     public IEnumerable<string> FindProblems() =>
         GrainClassCheck
             .Run(GrainsService.TypesIn(services), services.GetService<IServiceProviderIsKeyedService>())

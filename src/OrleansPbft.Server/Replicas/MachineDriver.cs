@@ -1,7 +1,11 @@
 namespace OrleansPbft.Server;
 
-/// <summary>Lets an activation drive the machine that its grain has in the current epoch, with a timer that wakes it.</summary>
-/// <remarks>This is not a grain timer, which would cost a call to the grain for each tick. Use it on the grain's turns.</remarks>
+/// <summary>
+/// Lets an activation drive the machine that its grain has in the current epoch, with a timer that wakes it.
+/// </summary>
+/// <remarks>
+/// This is not a grain timer, which would cost a call to the grain for each tick. Use it on the grain's turns.
+/// </remarks>
 /// <param name="grain">The activation.</param>
 /// <param name="find">Finds the machine; null while none runs.</param>
 internal sealed class MachineDriver<THost>(Grain grain, Func<THost?> find)

@@ -76,18 +76,25 @@ internal sealed class MachineHosts : IDisposable
         return Create(epoch, epoch.Cluster.Hosted[0], services, clock, clock.Now, onEnded);
     }
 
-    /// <summary>Makes the machines that a member would have in a proposed epoch, without state and journal. They must never run.</summary>
+    /// <summary>
+    /// Makes the machines that a member would have in a proposed epoch, without state and journal. They must never run.
+    /// </summary>
     public Machines CreateTrial(SiloEpoch epoch, IStateMachine[] services)
     {
         var clock = new HostClock(_time);
         return Create(epoch, epoch.Cluster.Hosted[0], services, clock, clock.Now, onEnded: null, isTrial: true);
     }
 
-    /// <summary>Lets a member's machines run from the next call to their grains. They send at once, so their epoch must be the current one.</summary>
+    /// <summary>
+    /// Lets a member's machines run from the next call to their grains. They send at once, so their epoch must be the
+    /// current one.
+    /// </summary>
     public void Run(PbftCluster cluster, Machines machines) => _running = new(cluster, [machines]);
 
     /// <summary>Has the grains of this process's replicas drive their machines.</summary>
-    /// <remarks>It waits for as long as a replica needs to execute its journal, which may be longer than a grain call may take.</remarks>
+    /// <remarks>
+    /// It waits for as long as a replica needs to execute its journal, which may be longer than a grain call may take.
+    /// </remarks>
     public async Task ActivateAsync()
     {
         var (cluster, machines) = _running;
@@ -109,7 +116,9 @@ internal sealed class MachineHosts : IDisposable
         await activated;
     }
 
-    /// <summary>Stops all machines for good, and erases their session keys. Completes when their loops have stopped.</summary>
+    /// <summary>
+    /// Stops all machines for good, and erases their session keys. Completes when their loops have stopped.
+    /// </summary>
     public async Task StopAsync()
     {
         var (cluster, machines) = _running;

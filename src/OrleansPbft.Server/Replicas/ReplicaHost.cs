@@ -99,7 +99,9 @@ internal sealed class ReplicaHost : MachineHost
     /// <summary>True in the first epoch of a cluster whose members have yet to agree on their program.</summary>
     public bool LacksProgram { get; init; }
 
-    /// <summary>True until it has fetched its state, if it has started without any page. Operators do that on purpose.</summary>
+    /// <summary>
+    /// True until it has fetched its state, if it has started without any page. Operators do that on purpose.
+    /// </summary>
     public bool LacksState { get; set; }
 
     /// <summary>Its health. This never waits for the loop or the file system.</summary>
@@ -165,7 +167,9 @@ internal sealed class ReplicaHost : MachineHost
         }
     }
 
-    /// <summary>Lets the caller read the <see cref="StableState"/> for as long as it needs. Null if there is none.</summary>
+    /// <summary>
+    /// Lets the caller read the <see cref="StableState"/> for as long as it needs. Null if there is none.
+    /// </summary>
     public StateLease? LeaseStableState()
     {
         lock (_loop.Stepping)
@@ -187,7 +191,9 @@ internal sealed class ReplicaHost : MachineHost
     /// <summary>Is called, perhaps often, once the replica has certified the end of its epoch.</summary>
     public Action? OnEnded { get; init; }
 
-    /// <summary>True once the machine has executed all that its journal has. That may take more than its first step.</summary>
+    /// <summary>
+    /// True once the machine has executed all that its journal has. That may take more than its first step.
+    /// </summary>
     public bool HasStarted => _hasStarted;
 
     /// <summary>Reads the machine, or the state of a service, between two steps.</summary>

@@ -36,8 +36,12 @@ internal sealed class ClientGateway(CurrentEpoch epochs, ReplyRouter replies) : 
 
         public void Unregister(ClientId client) => replies.Unregister(client, this);
 
-        public void Deliver(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent, IClientMessage? verified) =>
-            epoch.Replicas.Deliver(to, new(envelope, Envelope.FromClients, traceParent, verified));
+        public void Deliver(
+            ReplicaId to,
+            ReadOnlyMemory<byte> envelope,
+            string? traceParent,
+            IClientMessage? verified
+        ) => epoch.Replicas.Deliver(to, new(envelope, Envelope.FromClients, traceParent, verified));
 
         public void Send(ReplicaId from, in Envelope envelope)
         {

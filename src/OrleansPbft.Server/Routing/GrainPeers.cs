@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Server;
 
 /// <summary>Reaches peers and clients of the same Orleans cluster, of one silo or several.</summary>

@@ -4,7 +4,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Reaches the replicas of one epoch by their grains: those of this process directly, and those of other silos through queues.
+/// Reaches the replicas of one epoch by their grains: those of this process directly, and those of other silos through
+/// queues.
 /// </summary>
 internal sealed class ReplicaGrains
 {
@@ -17,7 +18,9 @@ internal sealed class ReplicaGrains
     private readonly BatchingSender<Envelope>?[] _requests = new BatchingSender<Envelope>?[ClusterSize.MaxReplicas];
 
     // Our replica's replies to clients of other silos.
-    private readonly BatchingSender<ClientReply>?[] _replies = new BatchingSender<ClientReply>?[ClusterSize.MaxReplicas];
+    private readonly BatchingSender<ClientReply>?[] _replies = new BatchingSender<ClientReply>?[
+        ClusterSize.MaxReplicas
+    ];
     private readonly PbftCluster _cluster;
     private readonly IGrainFactory _grains;
     private readonly ReplyRouter _here;

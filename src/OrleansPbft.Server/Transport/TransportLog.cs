@@ -1,5 +1,3 @@
-using Microsoft.Extensions.Logging;
-
 namespace OrleansPbft.Server;
 
 /// <summary>All log messages of links. The 3100s are about clients, the 3200s about replicas.</summary>

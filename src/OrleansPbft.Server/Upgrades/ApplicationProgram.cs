@@ -103,7 +103,9 @@ internal sealed class ApplicationProgram(IServiceProvider provider, IStateMachin
         if (service.GenericTypeArguments is not [var options] || IsPlatform(options.Assembly))
             return null;
         var definition = service.GetGenericTypeDefinition();
-        return definition == typeof(IConfigureOptions<>) || definition == typeof(IPostConfigureOptions<>) ? options : null;
+        return definition == typeof(IConfigureOptions<>) || definition == typeof(IPostConfigureOptions<>)
+            ? options
+            : null;
     }
 
     private static Type? ClassOf(ServiceDescriptor one) =>

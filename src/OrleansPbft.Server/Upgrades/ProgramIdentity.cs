@@ -20,7 +20,9 @@ internal sealed class ProgramIdentity
     /// <summary>True if the replicas run only services that come with the library.</summary>
     public bool IsEmpty => _digests.Count == 0;
 
-    /// <summary>The same with quota and retention. They shape the state too, and a local cluster has no epochs to change them.</summary>
+    /// <summary>
+    /// The same with quota and retention. They shape the state too, and a local cluster has no epochs to change them.
+    /// </summary>
     public ProgramIdentity WithLimits(ProtocolOptions options) =>
         new([
             .. _digests.Select(static one => (one.Key, one.Value)),

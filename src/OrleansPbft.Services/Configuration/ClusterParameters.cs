@@ -65,11 +65,15 @@ internal static class ClusterParameters
         return With(new() { Cluster = cluster }, cluster, values);
     }
 
-    /// <summary>Takes the agreed options from <paramref name="agreed"/>, and all others from <paramref name="own"/>.</summary>
+    /// <summary>
+    /// Takes the agreed options from <paramref name="agreed"/>, and all others from <paramref name="own"/>.
+    /// </summary>
     public static ProtocolOptions Merge(ProtocolOptions own, ProtocolOptions agreed) =>
         With(own, agreed.Cluster, ValuesOf(agreed).AsSpan());
 
-    /// <summary>The digest that the <see cref="Membership"/> of a local cluster takes, which has no configuration.</summary>
+    /// <summary>
+    /// The digest that the <see cref="Membership"/> of a local cluster takes, which has no configuration.
+    /// </summary>
     /// <param name="service">The names of the services.</param>
     /// <param name="options">The cluster's options. Those in <see cref="Names"/> count.</param>
     /// <param name="roleAuthority">The clients that may give names and roles, in any order.</param>

@@ -292,7 +292,8 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
             _flushing.NeedsDivergedCopy = false;
         }
 
-        // No snapshot can do this: the one of a repaired state may be saved already, or be under way without these pages.
+        // No snapshot can do this: the one of a repaired state may be saved already, or be under way without these
+        // pages.
         if (_flushing.HasFetchedPages)
         {
             _pages.Flush();

@@ -16,8 +16,8 @@ internal sealed class BufferedPageStorage(IStorageEngine engine) : IPageStorage,
     private long _bytesWritten;
 
     /// <summary>
-    /// True while a journal empties the buffer with its flushes. Otherwise, as in a replay or an import, whoever fills the
-    /// buffer also empties it, and gets the exceptions of <see cref="WriteOut"/>.
+    /// True while a journal empties the buffer with its flushes. Otherwise, as in a replay or an import, whoever fills
+    /// the buffer also empties it, and gets the exceptions of <see cref="WriteOut"/>.
     /// </summary>
     public bool HasWriter { get; set; }
 

@@ -15,7 +15,9 @@ internal interface IStorageEngine : IDisposable
     /// <summary>Lists the next ids in ascending order; none at the end, or if they cannot be read.</summary>
     IReadOnlyList<PageId> List(PageId after, int limit);
 
-    /// <summary>Writes pages, and deletes those that are null. A crash may lose any of it until <see cref="Flush"/>.</summary>
+    /// <summary>
+    /// Writes pages, and deletes those that are null. A crash may lose any of it until <see cref="Flush"/>.
+    /// </summary>
     /// <exception cref="StorageFullException">There is no room. It can be repeated.</exception>
     /// <exception cref="IOException">The disk has failed.</exception>
     void Write(IReadOnlyDictionary<PageId, byte[]?> pages);

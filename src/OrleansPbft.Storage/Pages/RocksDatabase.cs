@@ -4,7 +4,9 @@ using static OrleansPbft.Storage.RocksNative;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>One open RocksDB, with pages as values and their ids as keys. Thread-safe, until it is disposed of.</summary>
+/// <summary>
+/// One open RocksDB, with pages as values and their ids as keys. Thread-safe, until it is disposed of.
+/// </summary>
 /// <remarks>
 /// Each member throws <see cref="InvalidDataException"/> if RocksDB finds its files corrupt or missing,
 /// <see cref="StorageFullException"/> if there is no room, and <see cref="IOException"/> for anything else.
@@ -13,7 +15,8 @@ internal sealed unsafe class RocksDatabase : IDisposable
 {
     private const int PagesPerBatch = 512;
 
-    // The replica has its own cache. Only the indexes and filters of open files stay in memory here: about 1 % of their size.
+    // The replica has its own cache. Only the indexes and filters of open files stay in memory here: about 1 % of their
+    // size.
     private const string Settings = """
         create_if_missing=true; max_open_files=256; max_file_opening_threads=1; info_log_level=WARN_LEVEL;
         keep_log_file_num=2; max_log_file_size=1048576; stats_dump_period_sec=0; stats_persist_period_sec=0;
@@ -23,7 +26,8 @@ internal sealed unsafe class RocksDatabase : IDisposable
         block_based_table_factory={filter_policy=bloomfilter:10:false}
         """;
 
-    // It makes no directory, and opens a database of which files are missing: the others may have what a recovery needs.
+    // It makes no directory, and opens a database of which files are missing: the others may have what a recovery
+    // needs.
     private const string ReadOnlySettings = Settings + "; create_if_missing=false; paranoid_checks=false";
 
     private static readonly nint Reading = WithoutCache();

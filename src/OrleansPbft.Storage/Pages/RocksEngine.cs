@@ -5,9 +5,9 @@ namespace OrleansPbft.Storage;
 
 /// <summary>Keeps pages in RocksDB, in the subdirectory <c>state</c> (ADR 0053).</summary>
 /// <remarks>
-/// RocksDB cannot compact a file that has a bad block, and stops all writes when it meets one. So once a read or a write has
-/// found damage, the next write first copies all that can be read into a new database. Pages that it could not read are
-/// then missing, and the replica fetches them.
+/// RocksDB cannot compact a file that has a bad block, and stops all writes when it meets one. So once a read or a
+/// write has found damage, the next write first copies all that can be read into a new database. Pages that it could
+/// not read are then missing, and the replica fetches them.
 /// </remarks>
 /// <param name="parent">The directory that has that subdirectory.</param>
 /// <param name="isReadOnly">True to change nothing, and to take no lock.</param>

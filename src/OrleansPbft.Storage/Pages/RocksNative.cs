@@ -5,7 +5,10 @@ using System.Runtime.InteropServices;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>The part of RocksDB's C API (rocksdb/c.h) that <see cref="RocksDatabase"/> uses. ADR 0053 says why not the package's binding.</summary>
+/// <summary>
+/// The part of RocksDB's C API (rocksdb/c.h) that <see cref="RocksDatabase"/> uses. ADR 0053 says why not the package's
+/// binding.
+/// </summary>
 internal static unsafe partial class RocksNative
 {
     private const string Library = "rocksdb";

@@ -14,8 +14,12 @@ internal static class RocksSalvage
 
     private static readonly UInt128 End = (UInt128)Int128.MaxValue;
 
-    /// <summary>Reads all pages, except for those whose ids are in the range of a bad block. Damaged ones are null.</summary>
-    /// <exception cref="IOException">An error that may pass, such as too many open files. It must not cost pages.</exception>
+    /// <summary>
+    /// Reads all pages, except for those whose ids are in the range of a bad block. Damaged ones are null.
+    /// </summary>
+    /// <exception cref="IOException">
+    /// An error that may pass, such as too many open files. It must not cost pages.
+    /// </exception>
     public static IEnumerable<KeyValuePair<PageId, byte[]?>> ReadAll(RocksDatabase database)
     {
         for (var from = UInt128.Zero; from < End; )

@@ -10,10 +10,12 @@ internal sealed class TypeHierarchy(ModuleDefinition project)
     private List<ModuleDefinition>? _modules;
 
     /// <summary>True for a class that derives from ReplicatedGrain.</summary>
-    public bool IsGrainClass(TypeDefinition type) => Inherits(type, $"{RuntimeLibrary.PublicNamespace}.ReplicatedGrain");
+    public bool IsGrainClass(TypeDefinition type) =>
+        Inherits(type, $"{RuntimeLibrary.PublicNamespace}.ReplicatedGrain");
 
     /// <summary>True for the interface of a replicated grain, and for a class that implements one.</summary>
-    public bool IsReplicated(TypeDefinition type) => Inherits(type, $"{RuntimeLibrary.PublicNamespace}.IReplicatedGrain");
+    public bool IsReplicated(TypeDefinition type) =>
+        Inherits(type, $"{RuntimeLibrary.PublicNamespace}.IReplicatedGrain");
 
     public bool Inherits(TypeDefinition type, string ancestor) =>
         AncestorsOf(type).Any(one => one.FullName == ancestor);

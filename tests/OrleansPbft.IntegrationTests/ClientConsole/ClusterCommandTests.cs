@@ -279,8 +279,18 @@ public sealed class ClusterCommandTests : IAsyncDisposable
 
     [Theory]
     [InlineData("", true, 256, true)]
-    [InlineData("--orleans false --option LedgerMiB=64 --role-authority 0123456789abcdef0123456789abcdef", false, 64, false)]
-    public async Task A_project_gives_the_defaults_of_a_new_cluster(string line, bool isOrleans, int ledger, bool hasKey)
+    [InlineData(
+        "--orleans false --option LedgerMiB=64 --role-authority 0123456789abcdef0123456789abcdef",
+        false,
+        64,
+        false
+    )]
+    public async Task A_project_gives_the_defaults_of_a_new_cluster(
+        string line,
+        bool isOrleans,
+        int ledger,
+        bool hasKey
+    )
     {
         // This project builds at once, and its "assembly" is the project file.
         var project = _temporary.CreateSubdirectory("Bank.Silo").FullName;
@@ -293,7 +303,12 @@ public sealed class ClusterCommandTests : IAsyncDisposable
         File.Copy(Path.Combine(template, ProjectDefaults.FileName), Path.Combine(project, ProjectDefaults.FileName));
         var start = new System.CommandLine.Command("start");
         var options = new StartOptions(start);
-        var parse = start.Parse([Folder, "--project", project, .. line.Split(' ', StringSplitOptions.RemoveEmptyEntries)]);
+        var parse = start.Parse([
+            Folder,
+            "--project",
+            project,
+            .. line.Split(' ', StringSplitOptions.RemoveEmptyEntries),
+        ]);
         var (cluster, io) = (options.FolderOf(parse), new ConsoleIo(TextReader.Null, TextWriter.Null, TextWriter.Null));
 
         var launch = await options.LaunchOfAsync(parse, cluster, io, TestContext.Current.CancellationToken);

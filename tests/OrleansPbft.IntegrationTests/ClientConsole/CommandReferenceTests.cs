@@ -93,7 +93,8 @@ public sealed class CommandReferenceTests
     private static string LineOf(string usage, Symbol symbol, string note) =>
         $"* `{usage}`: {Escape(symbol.Description)}{note}\n";
 
-    private static string NoteOf(object? byDefault) => byDefault is null or false or "" ? "" : $" Default: {byDefault}.";
+    private static string NoteOf(object? byDefault) =>
+        byDefault is null or false or "" ? "" : $" Default: {byDefault}.";
 
     private static string Escape(string? text) => (text ?? "").Replace("<", "&lt;", StringComparison.Ordinal);
 }

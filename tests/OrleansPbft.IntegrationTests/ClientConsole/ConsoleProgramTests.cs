@@ -100,9 +100,8 @@ public sealed class ConsoleProgramTests
 
         Assert.Equal(ExitCode.Done, exitCode);
         Assert.Matches(@"\n\nObserve:\n  status .+\n  doctor .+\n  trace .+\n\n", output);
-        Assert.All(
-            TestRoot.Create().Subcommands,
-            command => Assert.Contains($"\n  {command.Name} ", output, StringComparison.Ordinal)
+        Assert.All(TestRoot.Create().Subcommands, command =>
+            Assert.Contains($"\n  {command.Name} ", output, StringComparison.Ordinal)
         );
         Assert.Contains("\n  --endpoint <url> ", output, StringComparison.Ordinal);
         Assert.Contains(

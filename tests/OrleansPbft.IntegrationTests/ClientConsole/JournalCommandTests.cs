@@ -36,7 +36,17 @@ public sealed class JournalCommandTests : IDisposable
         await WriteAsync(records: 5);
 
         var json = (
-            await ConsoleRun.OfAsync("cluster", "journal", "inspect", Folder, "--kind", "prepared", "--from", "2", "--json")
+            await ConsoleRun.OfAsync(
+                "cluster",
+                "journal",
+                "inspect",
+                Folder,
+                "--kind",
+                "prepared",
+                "--from",
+                "2",
+                "--json"
+            )
         ).Json;
 
         Assert.Equal("Sound", json.GetProperty("health").GetString());
@@ -78,7 +88,12 @@ public sealed class JournalCommandTests : IDisposable
         await WriteAsync(records: 1);
 
         var above = await ConsoleRun.OfAsync("cluster", "journal", "verify", _directory.FullName);
-        var nowhere = await ConsoleRun.OfAsync("cluster", "journal", "inspect", Path.Combine(_directory.FullName, "nowhere"));
+        var nowhere = await ConsoleRun.OfAsync(
+            "cluster",
+            "journal",
+            "inspect",
+            Path.Combine(_directory.FullName, "nowhere")
+        );
 
         Assert.Equal((ExitCode.Failure, ExitCode.Failure), (above.ExitCode, nowhere.ExitCode));
         Assert.Contains("replica-0", above.Errors, StringComparison.Ordinal);

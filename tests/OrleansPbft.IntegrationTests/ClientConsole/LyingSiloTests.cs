@@ -2,7 +2,6 @@ using System.Text.Json;
 using System.Text.RegularExpressions;
 using OrleansPbft.ClientConsole.Demos;
 using OrleansPbft.ClientConsole.Tests.Support;
-using OrleansPbft.Core;
 using OrleansPbft.Storage;
 using static OrleansPbft.ClientConsole.Tests.StatusDocuments;
 

@@ -214,7 +214,9 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
             StringComparison.Ordinal
         );
         Assert.NotNull((await ProveFromFolderAsync(small, last)).Call);
-        await ConsoleRun.OfAsync("ledger", "receipt", $"{old}", "--audit", _folder).Fails("begins where its audit began");
+        await ConsoleRun
+            .OfAsync("ledger", "receipt", $"{old}", "--audit", _folder)
+            .Fails("begins where its audit began");
         Assert.True(await small.FillAsync(300) < await AuditAsync(small));
     }
 
@@ -234,7 +236,9 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
         Directory.Delete(_folder, recursive: true);
         await AuditAsync(small);
         await ProveFromFolderAsync(small, 99_999);
-        await ConsoleRun.OfAsync("ledger", "receipt", "65536", "--audit", _folder).Fails("begins where its audit began");
+        await ConsoleRun
+            .OfAsync("ledger", "receipt", "65536", "--audit", _folder)
+            .Fails("begins where its audit began");
     }
 
     /// <summary>Replicas 0 and 1 take part in two ledgers, one with replica 2 and one with replica 3.</summary>

@@ -125,7 +125,9 @@ public sealed class ReceiptCommandTests(LedgerSilo silo) : IClassFixture<LedgerS
     {
         var file = await silo.SaveReceiptAsync(await silo.PutAsync("lies", Lies.Text));
 
-        foreach (var run in new[] { await VerifyAsync(file).Says(), await silo.RunAsync("ledger", "history", "lies").Says() })
+        foreach (
+            var run in new[] { await VerifyAsync(file).Says(), await silo.RunAsync("ledger", "history", "lies").Says() }
+        )
         {
             Assert.Contains(Lies.Forgery, run.Output, StringComparison.Ordinal);
             Assert.DoesNotContain($"\n{Lies.Forgery}", run.Output, StringComparison.Ordinal);

@@ -96,7 +96,9 @@ public sealed class BackupTests : IAsyncDisposable
     {
         var builder = Host.CreateEmptyApplicationBuilder(new() { ContentRootPath = _folders[member] });
         builder.Configuration.AddCommandLine([setting]);
-        builder.UseOrleans(silo => silo.UseOneProcess().AddPbftFederationMember(_folders[member]).AddPbftEndpoints("http://127.0.0.1:0"));
+        builder.UseOrleans(silo =>
+            silo.UseOneProcess().AddPbftFederationMember(_folders[member]).AddPbftEndpoints("http://127.0.0.1:0")
+        );
         _silos.Add(builder.Build());
         await _silos[^1].StartAsync(Cancelled);
         return _silos[^1];

@@ -1,5 +1,4 @@
 using OrleansPbft.Admin;
-using OrleansPbft.Core;
 using OrleansPbft.Node;
 using OrleansPbft.Server.Tests.Support;
 

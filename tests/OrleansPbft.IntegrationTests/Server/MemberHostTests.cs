@@ -50,7 +50,8 @@ public sealed class MemberHostTests : IAsyncLifetime
         builder.Logging.AddProvider(_log);
         builder.UseOrleans(silo =>
             silo.UseOneProcess()
-                .AddPbftFederationMember(_folder.FullName).AddPbftEndpoints("http://127.0.0.1:0")
+                .AddPbftFederationMember(_folder.FullName)
+                .AddPbftEndpoints("http://127.0.0.1:0")
                 .AddService(nameof(KeyValueStore), _ =>
                     _isServiceBroken
                         ? throw new InvalidOperationException("Its licence has expired.")

@@ -16,13 +16,7 @@ public sealed class OptionsTests
 
         var cluster = new ClusterSize(4);
 
-        Assert.Equal(
-            new ProtocolOptions { Cluster = cluster },
-            options.ToProtocolOptions() with
-            {
-                Cluster = cluster,
-            }
-        );
+        Assert.Equal(new ProtocolOptions { Cluster = cluster }, options.ToProtocolOptions() with { Cluster = cluster });
         Assert.Equal(4, options.Replicas);
         Assert.Equal("KeyValueStore", options.Service);
         Assert.False(options.Telemetry.Console);
@@ -294,7 +288,9 @@ public sealed class OptionsTests
 
         static string Refusal(Action<ISiloBuilder> configure) =>
             Assert
-                .Throws<InvalidOperationException>(() => Host.CreateEmptyApplicationBuilder(new()).UseOrleans(configure))
+                .Throws<InvalidOperationException>(() =>
+                    Host.CreateEmptyApplicationBuilder(new()).UseOrleans(configure)
+                )
                 .Message;
     }
 

@@ -187,7 +187,9 @@ public sealed class OwnHostTests : IAsyncDisposable
     [Trait("Category", "Long")]
     public async Task In_a_federation_the_silo_that_asked_names_the_operation_that_is_not_deterministic()
     {
-        var apps = await StartFourAsync(static (silo, folder, _) => silo.UseOneProcess().AddPbftFederationMember(folder));
+        var apps = await StartFourAsync(
+            static (silo, folder, _) => silo.UseOneProcess().AddPbftFederationMember(folder)
+        );
         _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
 
         using var same = await _http.PutAsJsonAsync($"{Ours(apps[2])}/v1/kv/a", new { value = "one" }, Cancelled);

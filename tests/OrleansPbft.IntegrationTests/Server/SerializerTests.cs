@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Serialization;
 using OrleansPbft.Admin;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Server.Tests;
 

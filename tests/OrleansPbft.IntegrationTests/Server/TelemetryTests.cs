@@ -150,7 +150,12 @@ public sealed class TelemetryTests
 
         static T[] OfReplica<T>(MetricCollector<T> collector)
             where T : struct =>
-            [.. collector.GetMeasurementSnapshot().Where(static one => one.Tags["pbft.replica"] is 0).Select(static one => one.Value)];
+            [
+                .. collector
+                    .GetMeasurementSnapshot()
+                    .Where(static one => one.Tags["pbft.replica"] is 0)
+                    .Select(static one => one.Value),
+            ];
     }
 
     private static ActivityListener Listen(ActivityTraceId trace, ConcurrentQueue<Activity> spans)

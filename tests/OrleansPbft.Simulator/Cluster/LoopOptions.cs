@@ -1,5 +1,3 @@
-using OrleansPbft.Node;
-
 namespace OrleansPbft.Simulator.Cluster;
 
 /// <summary>The speed and the clocks of one node.</summary>

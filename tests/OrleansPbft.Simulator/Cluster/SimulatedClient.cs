@@ -1,5 +1,4 @@
 using OrleansPbft.Core;
-using OrleansPbft.Node;
 
 namespace OrleansPbft.Simulator.Cluster;
 

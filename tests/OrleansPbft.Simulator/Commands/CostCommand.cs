@@ -49,10 +49,7 @@ internal static class CostCommand
                 Seed = parse.GetValue(seed),
             };
             var plans = options.Plans();
-            return Task.Run(
-                () => Measure(io, options, plans, parse.GetValue(svg), cancelled),
-                CancellationToken.None
-            );
+            return Task.Run(() => Measure(io, options, plans, parse.GetValue(svg), cancelled), CancellationToken.None);
         });
         return command;
     }

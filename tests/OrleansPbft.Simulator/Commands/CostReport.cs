@@ -48,9 +48,13 @@ internal sealed class CostReport(CostOptions options, IReadOnlyList<CostPoint> p
     private static string TableOf(CommandIo io, IEnumerable<CostPoint> points)
     {
         string[] counts = ["messages", "bytes", "signatures", "MACs", "delays"];
-        var table = new TextTable(
-            ["n", "f", "batch", .. counts.SelectMany(name => Beside(io, name, "formula")), "checkpoint"]
-        );
+        var table = new TextTable([
+            "n",
+            "f",
+            "batch",
+            .. counts.SelectMany(name => Beside(io, name, "formula")),
+            "checkpoint",
+        ]);
         foreach (var point in points)
         {
             var (measured, formula) = (point.NormalCase, point.NormalCaseFormula);
@@ -76,16 +80,14 @@ internal sealed class CostReport(CostOptions options, IReadOnlyList<CostPoint> p
     private void AddKinds(CommandIo io, List<string> parts)
     {
         parts.Add("for each request, by kind");
-        var table = new TextTable(
-            [
-                "batch",
-                "kind",
-                .. Beside(io, "messages", "formula"),
-                .. Beside(io, "bytes", "formula"),
-                "signatures",
-                "MACs",
-            ]
-        );
+        var table = new TextTable([
+            "batch",
+            "kind",
+            .. Beside(io, "messages", "formula"),
+            .. Beside(io, "bytes", "formula"),
+            "signatures",
+            "MACs",
+        ]);
         foreach (var point in points)
         {
             foreach (var kind in point.Measured.Keys.Union(point.Formula.Keys).Order())

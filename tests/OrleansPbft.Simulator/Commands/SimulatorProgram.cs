@@ -30,7 +30,11 @@ internal static class SimulatorProgram
     }
 
     private static Task<int> Main(string[] args) =>
-        RunAsync(args, new(Console.Out, Console.Error, isTerminal: !Console.IsOutputRedirected), CancellationToken.None);
+        RunAsync(
+            args,
+            new(Console.Out, Console.Error, isTerminal: !Console.IsOutputRedirected),
+            CancellationToken.None
+        );
 }
 
 /// <summary>The simulator's exit codes.</summary>

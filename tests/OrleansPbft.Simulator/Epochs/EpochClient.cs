@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Node;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
 

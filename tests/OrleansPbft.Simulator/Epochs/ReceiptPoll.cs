@@ -1,6 +1,5 @@
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Node;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
 

@@ -1,6 +1,5 @@
 using System.Text;
 using OrleansPbft.Core;
-using OrleansPbft.Node;
 using OrleansPbft.Services;
 using OrleansPbft.Simulator.Storage;
 using OrleansPbft.Storage;

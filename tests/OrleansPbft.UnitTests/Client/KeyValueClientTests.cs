@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Text;
-using OperationStatus = OrleansPbft.OperationStatus;
 
 namespace OrleansPbft.Client.Tests;
 

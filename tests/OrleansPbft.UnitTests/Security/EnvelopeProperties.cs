@@ -1,7 +1,6 @@
 using FsCheck;
 using FsCheck.Fluent;
 using OrleansPbft.Core;
-using OrleansPbft.Services;
 using OrleansPbft.Tests;
 using static OrleansPbft.Security.Tests.TestCluster;
 

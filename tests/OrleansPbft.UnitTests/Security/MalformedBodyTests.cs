@@ -1,5 +1,4 @@
 using OrleansPbft.Core;
-using OrleansPbft.Services;
 using static OrleansPbft.Security.Tests.TestCluster;
 
 namespace OrleansPbft.Security.Tests;
@@ -397,7 +396,11 @@ public sealed class MalformedBodyTests : IDisposable
     public void A_proposal_with_a_forged_request_is_marked_so_that_it_gets_no_vote()
     {
         var good = _cluster.Request();
-        var forged = new Request(good.Id, [], (byte[])[.. good.Envelope.Span[..^1], (byte)(good.Envelope.Span[^1] ^ 1)]);
+        var forged = new Request(
+            good.Id,
+            [],
+            (byte[])[.. good.Envelope.Span[..^1], (byte)(good.Envelope.Span[^1] ^ 1)]
+        );
         var proposal = Forge.Proposal(_cluster, BatchEncoding.Encode(new(0), [good, forged]).Encoding.ToArray());
 
         Assert.Equal(RejectReason.None, _cluster.Verifier().TryVerify(proposal, out var input));

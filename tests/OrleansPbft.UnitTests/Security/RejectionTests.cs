@@ -1,5 +1,4 @@
 using OrleansPbft.Core;
-using OrleansPbft.Services;
 using OrleansPbft.Tests;
 using static OrleansPbft.Security.Tests.TestCluster;
 

@@ -1,5 +1,4 @@
 using OrleansPbft.Core;
-using OrleansPbft.Services;
 using static OrleansPbft.Security.Tests.TestCluster;
 
 namespace OrleansPbft.Security.Tests;

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Security.Tests;
 

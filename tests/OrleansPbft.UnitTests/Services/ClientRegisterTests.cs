@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Services.Tests;
 
 /// <summary>
@@ -98,11 +96,7 @@ public sealed class ClientRegisterTests
     private ListedEntry[] Change(ClientCommand command, ClientId? by = null, ClientRegister? register = null)
     {
         var result = new System.Buffers.ArrayBufferWriter<byte>();
-        (register ?? _register).Apply(
-            command.Encode(),
-            new(by ?? Operator, new(1), new(1), 0, 0),
-            result
-        );
+        (register ?? _register).Apply(command.Encode(), new(by ?? Operator, new(1), new(1), 0, 0), result);
         return ServiceJson.Decode<ListedEntry[]>(result.WrittenSpan);
     }
 

@@ -1,5 +1,4 @@
 using System.Text;
-using OrleansPbft.Core;
 using OrleansPbft.Simulator;
 
 namespace OrleansPbft.Services.Tests;

@@ -110,7 +110,8 @@ public sealed class MemberDirectoryTests : IDisposable
         Assert.Contains("has a journal", Refusal());
         root.Delete(recursive: true);
 
-        string Refusal() => Assert.Throws<JournalMismatchException>(() => MemberDirectory.RequireEmpty(storage)).Message;
+        string Refusal() =>
+            Assert.Throws<JournalMismatchException>(() => MemberDirectory.RequireEmpty(storage)).Message;
     }
 
     [Fact]

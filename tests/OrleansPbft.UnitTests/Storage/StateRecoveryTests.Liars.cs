@@ -1,6 +1,5 @@
 using OrleansPbft.Core;
 using OrleansPbft.Security;
-using OrleansPbft.Services;
 using OrleansPbft.Services.Tests.Configuration;
 using static OrleansPbft.Tests.TestMembers;
 

@@ -1,5 +1,4 @@
 using OrleansPbft.Admin;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 

@@ -173,7 +173,8 @@ internal sealed class SlotDiagram
     private string Called => GrainCall.NameIn(Batch!.Operation, withKey: false) is { } name ? $": {name}" : "";
 
     private static string? SampledTraceOf(string? traceParent) =>
-        ActivityContext.TryParse(traceParent, null, out var trace) && trace.TraceFlags.HasFlag(ActivityTraceFlags.Recorded)
+        ActivityContext.TryParse(traceParent, null, out var trace)
+        && trace.TraceFlags.HasFlag(ActivityTraceFlags.Recorded)
             ? trace.TraceId.ToString()
             : null;
 

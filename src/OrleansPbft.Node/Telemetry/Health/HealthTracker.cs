@@ -135,7 +135,8 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
             };
             var peers = PeersWhere(peer => StateOf(peer, now) == PeerHealthDocument.Available);
             var available = peers.Count + (obstacle is null ? 1 : 0);
-            var stalled = PeersWhere(peer => Recent(peer, now)?.Health.IsStalled == true).Count + (IsStalled(now) ? 1 : 0);
+            var stalled =
+                PeersWhere(peer => Recent(peer, now)?.Health.IsStalled == true).Count + (IsStalled(now) ? 1 : 0);
             obstacle ??=
                 available < _cluster.Quorum ? $"has no quorum: {DescribeAvailability(available, now)}"
                 : stalled >= _cluster.Quorum
@@ -200,8 +201,9 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
     private bool HasQuorumIn(ReplicaSet peers, ReplicaId peer)
     {
         var one = _peers[peer.Index]!;
-        return PeersWhere(other => other == peer || (peers.Contains(other) && VotesWith(other, _peers[other.Index]!))).Count
-            >= _cluster.Quorum;
+        return PeersWhere(other =>
+                other == peer || (peers.Contains(other) && VotesWith(other, _peers[other.Index]!))
+            ).Count >= _cluster.Quorum;
 
         bool VotesWith(ReplicaId id, Heard other) =>
             one.Health.Hears.Contains(id)

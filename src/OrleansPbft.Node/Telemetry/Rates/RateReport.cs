@@ -1,6 +1,5 @@
 using HdrHistogram;
 using OrleansPbft.Admin;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 

@@ -5,7 +5,9 @@ namespace OrleansPbft.Server;
 /// <summary>What a client port needs from the node behind it. Thread-safe.</summary>
 internal interface IClientGateway
 {
-    /// <summary>The gateway of the epoch that the node is in now. A connection stays with the one that it began with.</summary>
+    /// <summary>
+    /// The gateway of the epoch that the node is in now. A connection stays with the one that it began with.
+    /// </summary>
     IClientGateway Current => this;
 
     /// <summary>The cluster and the epoch that clients reach through this node.</summary>

@@ -7,7 +7,10 @@ namespace OrleansPbft.Server;
 /// <param name="IsReceiving">True if the link from the peer is open.</param>
 /// <param name="QueuedBytes">How many bytes wait to be sent.</param>
 /// <param name="Dropped">How many envelopes were dropped since the start, because the queue was full.</param>
-/// <param name="Problem">Why a link to the peer or from it is missing, as a sentence. Null if nothing is, or <paramref name="Refusal"/> says why.</param>
+/// <param name="Problem">
+/// Why a link to the peer or from it is missing, as a sentence. Null if nothing is, or <paramref name="Refusal"/> says
+/// why.
+/// </param>
 /// <param name="Refusal">Why this silo refused the peer's last link, as a sentence. Null if it accepted it.</param>
 internal sealed record LinkStatus(
     int Peer,

@@ -1,6 +1,5 @@
 using System.Net.Sockets;
 using System.Net.WebSockets;
-using Microsoft.Extensions.Logging;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 
@@ -17,8 +16,8 @@ internal sealed class ReplicaLink
     // gone.
     private const int FirstDialsSooner = 16;
 
-    // How long to wait for a peer in another epoch. Each attempt costs both sides a TLS handshake, during a handover for
-    // which all clients wait. Whoever is behind connects as soon as it has followed.
+    // How long to wait for a peer in another epoch. Each attempt costs both sides a TLS handshake, during a handover
+    // for which all clients wait. Whoever is behind connects as soon as it has followed.
     private static readonly TimeSpan OtherEpochWait = TimeSpan.FromSeconds(2);
 
     private readonly LinkIdentity _self;

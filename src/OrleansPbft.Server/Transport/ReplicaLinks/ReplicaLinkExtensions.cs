@@ -1,15 +1,11 @@
 using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
-using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
-using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
-using Microsoft.Extensions.Logging;
 
 namespace OrleansPbft.Server;
 
@@ -60,7 +56,9 @@ internal static class ReplicaLinkExtensions
     /// checked afterwards. Failed handshakes are logged, but not each of them.
     /// </summary>
     /// <param name="listen">The endpoint.</param>
-    /// <param name="certificate">Gets this replica's current certificate with its private key. The host disposes it.</param>
+    /// <param name="certificate">
+    /// Gets this replica's current certificate with its private key. The host disposes it.
+    /// </param>
     /// <param name="maxConnections">How many connections there may be, not counting those of peers. Each
     /// peer has a few places that nobody else can take.</param>
     public static ListenOptions UsePbftTls(

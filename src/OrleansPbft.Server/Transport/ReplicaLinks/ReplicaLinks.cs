@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Diagnostics.Metrics;
-using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
@@ -9,8 +8,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// All links of one replica: one to each peer and one from each, over mutually authenticated TLS. Each epoch has links of
-/// its own. Thread-safe.
+/// All links of one replica: one to each peer and one from each, over mutually authenticated TLS. Each epoch has links
+/// of its own. Thread-safe.
 /// </summary>
 internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
 {

@@ -5,8 +5,9 @@ namespace OrleansPbft.Server;
 /// (docs/reference/wire-format.md).
 /// </summary>
 /// <remarks>
-/// The request names the version (as the subprotocol), the cluster, the epoch, the sender, its process and the receiver. The certificate proves
-/// the sender. A refusal gives its reason in a header, because WebSocket clients do not get the body.
+/// The request names the version (as the subprotocol), the cluster, the epoch, the sender, its process and the
+/// receiver. The certificate proves the sender. A refusal gives its reason in a header, because WebSocket clients do
+/// not get the body.
 /// </remarks>
 internal static class ReplicaProtocol
 {

@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Server.Tests.Support;
 
 /// <summary>Drops everything that the silent replicas send. The test still sees it.</summary>

@@ -134,7 +134,9 @@ public sealed class NewViewTimerTests
         backup.Tick(Moment);
         Assert.Equal(
             isSuspected,
-            backup.Events(ProtocolEventKind.Suspected).Any(static e => e.SuspicionCause == SuspicionCause.NewViewOverdue)
+            backup
+                .Events(ProtocolEventKind.Suspected)
+                .Any(static e => e.SuspicionCause == SuspicionCause.NewViewOverdue)
         );
     }
 

@@ -67,9 +67,5 @@ public sealed class SessionShareTests
     }
 
     private void Change(ClientCommand command, int by) =>
-        _list.Apply(
-            command.Encode(),
-            new(Make.Client(by), Make.Noon, new(1), 0, 0),
-            new ArrayBufferWriter<byte>()
-        );
+        _list.Apply(command.Encode(), new(Make.Client(by), Make.Noon, new(1), 0, 0), new ArrayBufferWriter<byte>());
 }

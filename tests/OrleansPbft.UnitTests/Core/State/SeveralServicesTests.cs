@@ -107,10 +107,7 @@ public sealed class SeveralServicesTests
         var asked = Make.Batch(Make.Noon, Make.Ping(client: 2));
 
         Assert.Equal((ReplyStatus.NotListed, 0), Order(asked));
-        Execute(
-            state,
-            To(1, new AllowClient($"{stranger}", "stranger").Encode())
-        );
+        Execute(state, To(1, new AllowClient($"{stranger}", "stranger").Encode()));
         Assert.Equal((ReplyStatus.Executed, 2), Order(asked));
 
         (ReplyStatus, int) Order(Batch batch)

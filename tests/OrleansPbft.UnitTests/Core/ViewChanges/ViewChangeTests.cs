@@ -20,7 +20,10 @@ public sealed class ViewChangeTests
         backup.Tick(Moment);
 
         Assert.Equal(new Suspect(View.Initial, new(1)) { At = backup.Now }, Assert.Single(backup.Broadcast<Suspect>()));
-        Assert.Equal(SuspicionCause.NoProgress, Assert.Single(backup.Events(ProtocolEventKind.Suspected)).SuspicionCause);
+        Assert.Equal(
+            SuspicionCause.NoProgress,
+            Assert.Single(backup.Events(ProtocolEventKind.Suspected)).SuspicionCause
+        );
         Assert.Equal((View.Initial, true), (backup.Replica.View, backup.Replica.IsActive));
         backup.Execute(Make.PrePrepare(2, Make.Request(1))); // it still works
         Assert.Single(backup.Replies);
@@ -375,7 +378,10 @@ public sealed class ViewChangeTests
 
         Assert.DoesNotContain(backup.Tick((backup.Options.PrimaryTerm / 5) - Moment), IsSuspect);
         Assert.Single(backup.Tick(Moment), IsSuspect);
-        Assert.Equal(SuspicionCause.TermEnded, Assert.Single(backup.Events(ProtocolEventKind.Suspected)).SuspicionCause);
+        Assert.Equal(
+            SuspicionCause.TermEnded,
+            Assert.Single(backup.Events(ProtocolEventKind.Suspected)).SuspicionCause
+        );
     }
 
     /// <summary>If the primary ignores one request, the progress of all others does not prolong its term.</summary>

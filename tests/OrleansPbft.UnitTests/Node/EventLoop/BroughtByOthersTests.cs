@@ -105,7 +105,9 @@ public sealed class BroughtByOthersTests : IDisposable
         Assert.False(
             EnvelopeEncoding.IsRepeated(HeaderOf(MessageKind.SessionKey, sender: 0), relayedBy: 1, receiver: new(0))
         );
-        Assert.True(EnvelopeEncoding.IsRepeated(HeaderOf(MessageKind.Status, sender: 0), relayedBy: 1, receiver: new(0)));
+        Assert.True(
+            EnvelopeEncoding.IsRepeated(HeaderOf(MessageKind.Status, sender: 0), relayedBy: 1, receiver: new(0))
+        );
     }
 
     public void Dispose()

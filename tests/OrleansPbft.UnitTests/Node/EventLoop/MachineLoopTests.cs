@@ -1,7 +1,6 @@
 using OrleansPbft.Core;
 using OrleansPbft.Node.Tests.EventLoop.Support;
 using OrleansPbft.Security;
-using OrleansPbft.Services;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Node.Tests.EventLoop;

@@ -215,7 +215,17 @@ public sealed class TimelineTests
         Assert.Equal(
             "accuses replica 1 of two votes in one phase, at n 7 in view 0 (and 3 more like this since the last report)",
             EventFormatter.Say(
-                new RecordedEvent(9, 0, 2, EventKind.Accused, 0, 7, 1, (long)EvidenceKind.EquivocatingVote, Suppressed: 3)
+                new RecordedEvent(
+                    9,
+                    0,
+                    2,
+                    EventKind.Accused,
+                    0,
+                    7,
+                    1,
+                    (long)EvidenceKind.EquivocatingVote,
+                    Suppressed: 3
+                )
             )
         );
     }

@@ -49,17 +49,7 @@ public sealed class CostCommandTests : IDisposable
     [Fact]
     public async Task The_text_has_a_row_for_each_cluster_and_for_each_kind_of_message()
     {
-        var run = await SimulatorRun.OfAsync(
-            "cost",
-            "--from",
-            "4",
-            "--to",
-            "4",
-            "--batch",
-            "1",
-            "--requests",
-            "4"
-        );
+        var run = await SimulatorRun.OfAsync("cost", "--from", "4", "--to", "4", "--batch", "1", "--requests", "4");
 
         Assert.Equal(ExitCode.Done, run.ExitCode);
         Assert.Matches(@"\n *4 +1 +1 +29 +29 +[\d,]+ +[\d,]+ +2 +2 +29 +29 +5 +5 +0\.094\n", run.Output);

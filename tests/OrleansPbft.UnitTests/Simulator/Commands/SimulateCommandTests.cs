@@ -73,7 +73,16 @@ public sealed class SimulateCommandTests
     [Fact]
     public async Task The_number_of_jobs_does_not_change_the_result()
     {
-        var one = await SimulatorRun.OfAsync("simulate", "--seeds", "1..8", "--byzantine", "0", "--jobs", "1", "--json");
+        var one = await SimulatorRun.OfAsync(
+            "simulate",
+            "--seeds",
+            "1..8",
+            "--byzantine",
+            "0",
+            "--jobs",
+            "1",
+            "--json"
+        );
         var three = await SimulatorRun.OfAsync(
             "simulate",
             "--seeds",

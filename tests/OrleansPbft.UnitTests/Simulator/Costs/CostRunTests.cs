@@ -130,11 +130,7 @@ public sealed class CostRunTests
     {
         var point = new CostPoint
         {
-            Plan = new()
-            {
-                Replicas = 4,
-                Batch = 1,
-            },
+            Plan = new() { Replicas = 4, Batch = 1 },
             Requests = 1,
             Measured = new Dictionary<MessageKind, KindCost>
             {

@@ -7,10 +7,7 @@ namespace OrleansPbft.Simulator.Tests.Costs;
 /// <summary>Counting messages, and the tags that were made for them.</summary>
 public sealed class EnvelopeTallyTests : IDisposable
 {
-    private static readonly ProtocolOptions Options = new()
-    {
-        Cluster = new(4),
-    };
+    private static readonly ProtocolOptions Options = new() { Cluster = new(4) };
 
     private readonly KeyPair[] _keys = [.. Enumerable.Range(0, 4).Select(static _ => KeyPair.Create())];
     private readonly List<SessionKeys> _sessions = [];

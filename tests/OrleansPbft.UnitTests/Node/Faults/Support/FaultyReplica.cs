@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Node.Tests.Faults.Support;
 
