@@ -21,6 +21,7 @@ public sealed class ConsoleTests(SiloFixture fixture) : IClassFixture<SiloFixtur
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Every_command_returns_the_exit_code_of_its_outcome()
     {
         Assert.Equal(3, (await RunAsync("get", "console/commands")).ExitCode);
@@ -43,6 +44,7 @@ public sealed class ConsoleTests(SiloFixture fixture) : IClassFixture<SiloFixtur
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Json_answers_are_those_of_the_http_api()
     {
         var put = Parse(await RunAsync("put", "console/json", "v", "--json"));
@@ -65,6 +67,7 @@ public sealed class ConsoleTests(SiloFixture fixture) : IClassFixture<SiloFixtur
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_binary_value_from_standard_input_is_stored_unchanged()
     {
         byte[] value = [0, 255, 10, 27, 200];
@@ -96,6 +99,7 @@ public sealed class ConsoleTests(SiloFixture fixture) : IClassFixture<SiloFixtur
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_benchmark_leaves_equal_states_and_says_so()
     {
         var run = await RunAsync(

@@ -11,6 +11,7 @@ public sealed class FaultTests(FaultySiloFixture fixture) : IClassFixture<Faulty
     private SiloProcess Silo => fixture.Silo;
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_fault_can_be_set_read_and_healed_while_answers_stay_correct()
     {
         var (set, answer) = await SetAsync(2, "lie");
@@ -111,6 +112,7 @@ public sealed class FaultTests(FaultySiloFixture fixture) : IClassFixture<Faulty
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Fault_requests_get_403_and_the_name_of_the_setting_if_faults_are_disabled()
     {
         await using var strict = await SiloProcess.StartAsync();
@@ -139,6 +141,7 @@ public sealed class FaultTests(FaultySiloFixture fixture) : IClassFixture<Faulty
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task In_development_faults_are_enabled()
     {
         await using var silo = await SiloProcess.StartAsync("--Environment=Development");
@@ -147,6 +150,7 @@ public sealed class FaultTests(FaultySiloFixture fixture) : IClassFixture<Faulty
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task The_console_sets_lists_and_heals_faults()
     {
         var set = await RunAsync(Silo, "fault", "2", "wrong");

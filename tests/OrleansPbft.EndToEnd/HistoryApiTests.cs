@@ -69,6 +69,7 @@ public sealed class HistoryApiTests(FaultySiloFixture fixture) : IClassFixture<F
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task An_event_stream_begins_with_the_status_and_resumes_after_the_last_known_event()
     {
         using var listening = CancellationTokenSource.CreateLinkedTokenSource(Cancelled);
@@ -102,6 +103,7 @@ public sealed class HistoryApiTests(FaultySiloFixture fixture) : IClassFixture<F
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Streams_are_bounded_and_end_when_the_silo_stops()
     {
         await using var silo = await SiloProcess.StartAsync("--Pbft:Http:MaxEventStreams=2");
@@ -125,6 +127,7 @@ public sealed class HistoryApiTests(FaultySiloFixture fixture) : IClassFixture<F
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_silo_without_a_recorder_names_the_setting_that_enables_it()
     {
         await using var silo = await SiloProcess.StartAsync("--Pbft:Telemetry:Recorder=false");

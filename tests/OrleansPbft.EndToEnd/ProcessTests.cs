@@ -40,6 +40,7 @@ public sealed class ProcessTests
 
     /// <summary>Orleans always listens, and trusts whoever connects. So the silo lets it read no messages.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Orleans_listens_only_on_loopback_and_closes_every_connection()
     {
         if (!OperatingSystem.IsLinux())
@@ -59,6 +60,7 @@ public sealed class ProcessTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_silo_with_clients_connected_stops_too()
     {
         await using var silo = await SiloProcess.StartAsync();
@@ -73,6 +75,7 @@ public sealed class ProcessTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_bad_configuration_is_refused_with_all_problems_at_once()
     {
         await using var silo = ProgramProcess.Start(
@@ -112,6 +115,7 @@ public sealed class ProcessTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_port_in_use_is_reported_in_one_line()
     {
         await using var first = await SiloProcess.StartAsync();
@@ -124,6 +128,7 @@ public sealed class ProcessTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task The_log_shows_text_from_strangers_in_one_line_and_escapes_it()
     {
         await using var silo = await SiloProcess.StartAsync(
@@ -155,6 +160,7 @@ public sealed class ProcessTests
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(1, 0, 1)]
     [InlineData(5, 1, 4)]
     [InlineData(7, 2, 5)]
@@ -178,6 +184,7 @@ public sealed class ProcessTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_request_without_a_quorum_in_time_gets_503()
     {
         // No answer can come within 100 ns. The request may still be executed, and the answer says so.
@@ -190,6 +197,7 @@ public sealed class ProcessTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Too_many_operations_at_once_get_429_and_a_time_to_retry_after()
     {
         await using var silo = await SiloProcess.StartAsync("--Pbft:Http:MaxOperationsInFlight=1");
@@ -213,6 +221,7 @@ public sealed class ProcessTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Idle_connections_are_limited_in_number_and_closed_after_a_while()
     {
         await using var silo = await SiloProcess.StartAsync(
@@ -232,6 +241,7 @@ public sealed class ProcessTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Garbage_on_the_client_port_ends_its_own_connection_and_nothing_else()
     {
         await using var silo = await SiloProcess.StartAsync();
@@ -256,6 +266,7 @@ public sealed class ProcessTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Spans_are_printed_in_development()
     {
         await using var silo = ProgramProcess.Start(

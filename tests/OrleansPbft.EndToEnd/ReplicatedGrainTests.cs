@@ -122,6 +122,7 @@ public sealed class ReplicatedGrainTests
 
     /// <summary>An id belongs to the client's key, which a federation's console keeps.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_repeated_call_returns_the_first_result()
     {
         await using var register = await Federation.CreateAsync(["--service", "Grains"], program: "Register");

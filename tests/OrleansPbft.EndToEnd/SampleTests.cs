@@ -4,6 +4,7 @@ namespace OrleansPbft.EndToEnd;
 public sealed class SampleTests
 {
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_replica_that_invents_money_is_outvoted_caught_and_repaired()
     {
         await using var bank = ProgramProcess.Start("Bank", ["--urls", "http://127.0.0.1:0"]);

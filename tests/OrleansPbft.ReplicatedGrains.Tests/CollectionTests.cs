@@ -18,6 +18,7 @@ public sealed class CollectionTests
     private IShelf Shelf => _grains.GetGrain<IShelf>("a");
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task The_collections_behave_like_those_of_dotnet()
     {
         var (random, stock, log) = (new Random(1), new SortedDictionary<int, int>(), new List<int>());
@@ -113,6 +114,7 @@ public sealed class CollectionTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void To_change_one_of_many_entries_takes_as_many_steps_and_about_as_much_memory_as_one_of_few()
     {
         var (few, many) = (Measure(100), Measure(100_000));

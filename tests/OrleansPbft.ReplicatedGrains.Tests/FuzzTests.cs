@@ -11,6 +11,7 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 /// <summary>
 /// Whatever bytes a client sends, a replica answers with a result or a refusal, and its state stays readable.
 /// </summary>
+[Trait("Category", "Long")]
 public sealed class FuzzTests
 {
     private static readonly string[] Calls =

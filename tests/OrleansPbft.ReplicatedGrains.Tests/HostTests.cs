@@ -52,6 +52,7 @@ public sealed class HostTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_call_through_orleans_can_have_an_id_which_later_calls_do_not_inherit()
     {
         using var silo = await StartAsync(typeof(Kettle));
@@ -116,6 +117,7 @@ public sealed class HostTests
 
     /// <summary>The replicas are held inside the grain's method when the caller cancels.</summary>
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(false)]
     [InlineData(true)]
     public async Task To_cancel_a_call_ends_the_wait_but_not_the_call(bool isThroughOrleans)

@@ -10,6 +10,7 @@ public sealed class LimitTests
     private readonly ReplicatedGrainTester _grains = new(typeof(Wild));
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(nameof(IWild.Spin), "The call took more than 5000000 steps, so it was stopped.")]
     [InlineData(nameof(IWild.SpinAndCatch), "The call went more than 250 methods deep, so it was stopped.")]
     [InlineData(nameof(IWild.Recurse), "The call went more than 250 methods deep, so it was stopped.")]
@@ -70,6 +71,7 @@ public sealed class LimitTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Two_large_states_cannot_change_in_one_transaction()
     {
         await _grains.GetGrain<IWild>("a").Grow(5_000_000);

@@ -7,6 +7,7 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
 /// <summary>Replicated grains in an Orleans cluster of four silos, each with one replica.</summary>
+[Trait("Category", "Long")]
 public sealed class SilosTests : IDisposable
 {
     private readonly DirectoryInfo _folders = Directory.CreateTempSubdirectory("orleanspbft-members-");

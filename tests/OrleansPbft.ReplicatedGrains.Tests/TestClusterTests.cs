@@ -7,6 +7,7 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
 /// <summary>A local cluster runs on one silo, and refuses to run beside another.</summary>
+[Trait("Category", "Long")]
 public sealed class TestClusterTests
 {
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;

@@ -13,6 +13,7 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 public sealed class TesterTests
 {
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_second_process_shows_what_depends_on_the_machine()
     {
         var grains = new ReplicatedGrainTester(

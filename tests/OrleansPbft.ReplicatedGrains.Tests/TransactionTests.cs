@@ -18,6 +18,7 @@ public sealed class TransactionTests
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData("awaits", "Replicated code called IKettle.Fill through Orleans.")]
     [InlineData("catches", "Replicated code called IKettle.Fill through Orleans.")]
     [InlineData("forgets", "Replicated code called IKettle.Fill through Orleans.")]

@@ -14,6 +14,7 @@ public sealed class AllowListTests : IDisposable
 
     /// <summary>With PBFT_RECORD=1, this writes the file.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public void Each_allowed_overload_has_been_reviewed()
     {
         var runtime = new RuntimeLibrary(_references);

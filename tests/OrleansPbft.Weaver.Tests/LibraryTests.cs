@@ -21,6 +21,7 @@ public sealed class LibraryTests : IDisposable
     public void Dispose() => _project.Dispose();
 
     [Fact]
+    [Trait("Category", "Long")]
     public void Code_that_is_not_woven_must_have_nothing_to_count()
     {
         _project.AddLibrary(Library, isWoven: false);

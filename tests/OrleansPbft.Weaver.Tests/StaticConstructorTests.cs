@@ -25,6 +25,7 @@ public sealed class StaticConstructorTests : IDisposable
     public void Dispose() => _project.Dispose();
 
     [Fact]
+    [Trait("Category", "Long")]
     public void The_culture_of_the_host_does_not_matter()
     {
         var (old, fresh) = (_project.Load("Rate"), _project.Load("Rate"));
@@ -42,6 +43,7 @@ public sealed class StaticConstructorTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void The_limits_hold_in_the_host_too()
     {
         Assert.Throws<TypeInitializationException>(_project.Load("Sum"));

@@ -82,6 +82,7 @@ public sealed class TelemetryExportTests : IDisposable
     /// The data that waits for a slow collector is bounded, and the end of the export waits only briefly.
     /// </summary>
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData("grpc", true)]
     [InlineData("http/protobuf", true)]
     [InlineData("grpc", false)]

@@ -47,6 +47,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_later_start_adds_the_other_members_with_the_same_kind_command_and_settings()
     {
         var first = await StartAsync(Serve, "--orleans", "--setting", "A:B=c d", "--member", "replica-2", "--json");
@@ -278,6 +279,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData("", true, 256, true)]
     [InlineData(
         "--orleans false --option LedgerMiB=64 --role-authority 0123456789abcdef0123456789abcdef",

@@ -88,6 +88,7 @@ public sealed class DemoTests(TestCluster cluster) : IClassFixture<TestCluster>,
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_silent_primary_is_replaced_and_nothing_is_lost_or_doubled()
     {
         var story = await PlayAsync("new-leader");
@@ -102,6 +103,7 @@ public sealed class DemoTests(TestCluster cluster) : IClassFixture<TestCluster>,
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_request_blocked_by_f_plus_1_silent_replicas_completes_once_after_healing()
     {
         var story = await PlayAsync("too-many");

@@ -52,6 +52,7 @@ public sealed class FederationOptionTests : IDisposable
 
     /// <summary>If no replica answers, the client names each of them, and so does the status.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Unreachable_replicas_are_named()
     {
         await InitAsync();

@@ -71,6 +71,7 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData("status --watch --interval 0.1")]
     [InlineData("status --watch --interval 0.1 --json")]
     [InlineData("status phases --interval 0.1 --json")]
@@ -204,7 +205,7 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
     /// <summary>A silo that lies, after some real requests and faults there.</summary>
     public sealed class Silo : IAsyncLifetime
     {
-        internal TestCluster Cluster { get; } = new();
+        internal TestCluster Cluster { get; } = new() { HasSecondService = true };
 
         public async ValueTask InitializeAsync()
         {

@@ -20,6 +20,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
     private string Checkpoint => Path.Combine(_folder, "checkpoint");
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task The_folder_has_the_files_of_tlog_tiles_after_each_audit()
     {
         foreach (var entries in new[] { 3, 300, 0, 300 })
@@ -139,6 +140,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Damage_anywhere_in_the_folder_is_found_and_not_blamed_on_a_receipt()
     {
         var index = await silo.PutAsync("deed", "alice");
@@ -185,6 +187,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task An_archive_outlasts_the_retention_and_an_audit_that_fell_behind_says_so()
     {
         await using var small = await LedgerSilo.StartAsync(ledgerMiB: 1);
@@ -243,6 +246,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
 
     /// <summary>Replicas 0 and 1 take part in two ledgers, one with replica 2 and one with replica 3.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_fork_names_the_members_that_signed_both_sides()
     {
         const string Named = "These members have signed both: replica 0, replica 1.";
@@ -273,6 +277,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_rewrite_fails_the_audit_also_if_the_liars_do_not_sign_the_pinned_size_again()
     {
         await using var audited = await LedgerSilo.StartAsync(keys: "rewritten");

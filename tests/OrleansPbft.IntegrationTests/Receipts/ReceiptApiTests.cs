@@ -112,6 +112,7 @@ public sealed class ReceiptApiTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_cluster_without_a_ledger_says_so_everywhere_and_executes_no_call_that_wants_a_receipt()
     {
         await using var plain = await LedgerSilo.StartAsync(ledgerMiB: 0);

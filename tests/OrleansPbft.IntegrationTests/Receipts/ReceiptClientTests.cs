@@ -110,6 +110,7 @@ public sealed class ReceiptClientTests(LedgerSilo silo) : IClassFixture<LedgerSi
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData("wrong")]
     [InlineData("lie")]
     [InlineData("stuck")]

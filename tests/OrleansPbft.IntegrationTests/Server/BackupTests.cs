@@ -44,6 +44,7 @@ public sealed class BackupTests : IAsyncDisposable
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(1, "00:01:00", true, new byte[] { 1, 2, 3 })]
     [InlineData(int.MaxValue, "00:00:00.1", false, new byte[] { 1 })]
     public async Task A_backup_goes_on_at_a_damaged_page_if_that_is_repaired_in_time(

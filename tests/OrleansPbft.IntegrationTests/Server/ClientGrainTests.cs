@@ -50,6 +50,7 @@ public sealed class ClientGrainTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_caller_gets_a_timeout_when_there_is_no_quorum()
     {
         await using var silo = await TestSilo.StartAsync(configure: static options =>

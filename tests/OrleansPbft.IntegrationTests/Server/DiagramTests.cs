@@ -55,6 +55,7 @@ public sealed class DiagramTests
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData("silent")]
     [InlineData("crash")]
     public async Task Messages_of_a_silent_backup_are_drawn_as_missing(string fault)
@@ -136,6 +137,7 @@ public sealed class DiagramTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_view_change_and_the_request_that_it_delayed_are_drawn()
     {
         await using var silo = await StartAsync(4, static options =>
@@ -248,6 +250,7 @@ public sealed class DiagramTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Readers_see_whole_records_while_they_are_written()
     {
         await using var silo = await StartAsync(4);

@@ -47,6 +47,7 @@ public sealed class DurabilityTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_second_silo_on_the_same_directory_is_refused()
     {
         await using var silo = await StartAsync();
@@ -57,6 +58,7 @@ public sealed class DurabilityTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Journals_without_their_keys_are_refused_until_the_keys_are_back()
     {
         var (keys, away) = (Path.Combine(_directory.FullName, "keys"), Path.Combine(_directory.FullName, "away"));
@@ -71,6 +73,7 @@ public sealed class DurabilityTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task The_bootstrap_markers_are_gone_once_the_journals_exist()
     {
         await (await StartAsync()).DisposeAsync();
@@ -80,6 +83,7 @@ public sealed class DurabilityTests : IDisposable
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(0)]
     [InlineData(2)]
     public async Task A_replica_that_lost_its_journal_starts_with_an_empty_one_and_catches_up(int replica)
@@ -100,6 +104,7 @@ public sealed class DurabilityTests : IDisposable
 
     /// <summary>If more than f journals are lost, acknowledged operations may be lost with them.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_silo_refuses_to_start_after_more_than_f_journals_were_lost()
     {
         await using (var silo = await StartAsync())
@@ -152,6 +157,7 @@ public sealed class DurabilityTests : IDisposable
     /// and nothing is lost.
     /// </summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_replica_with_a_full_disk_is_silent_until_there_is_room()
     {
         var disks = Enumerable

@@ -25,6 +25,7 @@ public sealed class FaultTests
         ];
 
     [Theory]
+    [Trait("Category", "Long")]
     [MemberData(nameof(Modes))]
     public async Task A_faulty_backup_causes_no_wrong_answer_and_works_normally_once_healed(string mode)
     {
@@ -48,6 +49,7 @@ public sealed class FaultTests
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData("silent")]
     [InlineData("stuck")]
     [InlineData("wrong")]
@@ -83,6 +85,7 @@ public sealed class FaultTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_replica_that_looks_crashed_stands_still_and_continues_once_healed()
     {
         await using var silo = await StartAsync(replicas: 4);

@@ -6,6 +6,7 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.Server.Tests;
 
 /// <summary>The health of replicas that run.</summary>
+[Trait("Category", "Long")]
 public sealed class HealthTests
 {
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;

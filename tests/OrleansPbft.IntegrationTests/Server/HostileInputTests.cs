@@ -79,6 +79,7 @@ public sealed class HostileInputTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Requests_beyond_the_limit_are_refused_as_busy_and_executed_later()
     {
         await using var silo = await TestSilo.StartAsync(configure: static options =>
@@ -103,6 +104,7 @@ public sealed class HostileInputTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_reply_goes_only_to_the_client_that_sent_the_request()
     {
         await using var silo = await TestSilo.StartAsync();

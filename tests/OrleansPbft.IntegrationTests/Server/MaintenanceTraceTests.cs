@@ -49,6 +49,7 @@ public sealed class MaintenanceTraceTests : IDisposable
     /// it.
     /// </summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_view_change_has_one_trace_at_all_replicas_that_links_to_the_request_it_delayed()
     {
         await using var silo = await TestSilo.StartAsync(configure: static options =>

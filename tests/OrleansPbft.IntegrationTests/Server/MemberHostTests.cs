@@ -15,6 +15,7 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.Server.Tests;
 
 /// <summary>The silo of one member, whose peers are all down, hears of the next epoch.</summary>
+[Trait("Category", "Long")]
 public sealed class MemberHostTests : IAsyncLifetime
 {
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("orleanspbft-member-");

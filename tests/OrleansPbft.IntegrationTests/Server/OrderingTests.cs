@@ -64,6 +64,7 @@ public sealed class OrderingTests
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [MemberData(nameof(SilentBackups))]
     public async Task Everything_completes_while_f_backups_are_silent(int replicas, int[] silent)
     {

@@ -85,6 +85,7 @@ public sealed class OwnHostTests : IAsyncDisposable
 
     /// <summary>Asks every endpoint with each of its methods, so a new one is tested as soon as it exists.</summary>
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(false, Token, "token-required")]
     [InlineData(false, "", "no-token")]
     [InlineData(true, Token, "token-required")]
@@ -135,6 +136,7 @@ public sealed class OwnHostTests : IAsyncDisposable
 
     /// <summary>Fails if an endpoint needs a service that <see cref="EndpointServer"/> does not share.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task No_path_of_the_api_lacks_a_service()
     {
         var app = await StartAsync(static silo =>

@@ -51,6 +51,7 @@ public sealed class SessionTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Session_keys_are_replaced_under_load_without_disturbing_requests()
     {
         await using var silo = await TestSilo.StartAsync(configure: static options =>

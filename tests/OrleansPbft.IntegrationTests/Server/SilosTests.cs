@@ -13,6 +13,7 @@ namespace OrleansPbft.Server.Tests;
 /// Four silos are one Orleans cluster, and each has one replica. All messages between replicas are
 /// serialized.
 /// </summary>
+[Trait("Category", "Long")]
 public sealed class SilosTests : IAsyncLifetime
 {
     private const int Replicas = 4;

@@ -4,6 +4,7 @@ using OrleansPbft.Server.Tests.Support;
 namespace OrleansPbft.Server.Tests;
 
 /// <summary>A replica must report its status even while a faulty replica is being accused.</summary>
+[Trait("Category", "Long")]
 public sealed class StatusRaceTests
 {
     private const int Questions = 10_000; // when the race existed, a status was wrong after about a thousand questions

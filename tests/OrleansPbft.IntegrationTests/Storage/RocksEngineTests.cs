@@ -92,6 +92,7 @@ public sealed class RocksEngineTests : IDisposable
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(1, 0)]
     [InlineData(1, 1200)]
     [InlineData(1, 2499)]
@@ -134,6 +135,7 @@ public sealed class RocksEngineTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Writes_go_on_after_a_compaction_has_met_a_bad_block()
     {
         Save(Pages);
@@ -183,6 +185,7 @@ public sealed class RocksEngineTests : IDisposable
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData("MANIFEST-*", "flipped")]
     [InlineData("MANIFEST-*", "zeroed")]
     [InlineData("MANIFEST-*", "deleted")]

@@ -124,6 +124,7 @@ public sealed class EnvelopeProperties : IDisposable
     /// itself.
     /// </summary>
     [Fact]
+    [Trait("Category", "Long")]
     public void Damaged_bodies_signed_again_never_throw_and_open_only_if_canonical()
     {
         var verifier = _cluster.Verifier();

@@ -105,6 +105,7 @@ public sealed class MalformedNewViewTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void A_new_view_with_an_altered_view_change_is_refused()
     {
         var (first, envelope) = (Signed(0), Signed(2));

@@ -185,6 +185,7 @@ public sealed class RejectionTests : IDisposable
     }
 
     [Theory, MemberData(nameof(Samples))]
+    [Trait("Category", "Long")]
     public void A_message_with_an_altered_body_is_refused(Sample sample)
     {
         var envelope = Make(sample);
@@ -237,6 +238,7 @@ public sealed class RejectionTests : IDisposable
     }
 
     [Theory, MemberData(nameof(Samples))]
+    [Trait("Category", "Long")]
     public void A_message_with_any_changed_bit_is_refused(Sample sample)
     {
         var envelope = Make(sample);

@@ -81,6 +81,7 @@ public sealed class MacsTests(ITestOutputHelper output)
 
     /// <summary>The big MAC attack alone: with correct replicas on a good network, no view changes.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public void Spoiled_macs_alone_cause_no_view_change()
     {
         var total = new SimulationReport();

@@ -148,6 +148,7 @@ public sealed class PlanTests
     /// More Byzantine replicas than f are detected, and the smaller plan that is printed fails like the large one.
     /// </summary>
     [Fact]
+    [Trait("Category", "Long")]
     public void Two_Byzantine_replicas_among_four_replicas_are_detected_by_the_checkers()
     {
         var sweep = SimulationSweep.Run(1, 20, new() { Replicas = 4, Byzantine = 2 }, jobs: 2, static _ => { }, Stop);
@@ -167,6 +168,7 @@ public sealed class PlanTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void A_sweep_finds_the_same_failures_with_any_number_of_jobs()
     {
         var one = SimulationSweep.Run(1, 12, new() { Replicas = 4, Byzantine = 2 }, jobs: 1, static _ => { }, Stop);

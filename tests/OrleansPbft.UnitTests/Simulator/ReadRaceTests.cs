@@ -44,6 +44,7 @@ public sealed class ReadRaceTests
     /// old value.
     /// </summary>
     [Fact]
+    [Trait("Category", "Long")]
     public void A_Byzantine_replica_that_repeats_the_answers_of_a_lagging_replica_makes_no_read_stale()
     {
         var counted = new Counted();

@@ -41,6 +41,7 @@ public sealed class SweepTests(ITestOutputHelper output)
 
     /// <summary>No false alarms: the run fails if a correct replica leaves the first view.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public void No_single_backup_or_client_has_a_healthy_primary_replaced()
     {
         var seeds = NewSeeds.Count("PBFT_SIM_SEEDS", SeedsByDefault) / 2;
@@ -72,6 +73,7 @@ public sealed class SweepTests(ITestOutputHelper output)
 
     /// <summary>Real signatures differ from run to run, but no event depends on them.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public void The_same_seed_is_the_same_run_with_real_signatures_too()
     {
         var seed = Enumerable

@@ -199,6 +199,7 @@ public sealed class MemberDirectoryTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void After_a_crash_at_any_point_a_member_has_the_key_and_the_journal_of_one_epoch()
     {
         var directory = Open(Founded);

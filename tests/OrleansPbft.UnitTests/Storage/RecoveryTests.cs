@@ -6,6 +6,7 @@ namespace OrleansPbft.Storage.Tests;
 /// <summary>
 /// With deleted segments: a replica recovers the same from its journal as from all records that it ever wrote.
 /// </summary>
+[Trait("Category", "Long")]
 public sealed class RecoveryTests
 {
     /// <summary>

@@ -26,6 +26,9 @@ public sealed class TestCluster : IAsyncLifetime
     /// <summary>Makes the silo lie in all its answers over HTTP; null if it does not lie.</summary>
     internal Lies? Lies { get; set; }
 
+    /// <summary>Adds a service beside the key-value store, whose name a lie can replace.</summary>
+    internal bool HasSecondService { get; init; }
+
     internal TestFaults Faults { get; } = new();
 
     internal MutableGateway Gateway => (MutableGateway)_app!.Services.GetRequiredService<IClientGateway>();
@@ -38,7 +41,7 @@ public sealed class TestCluster : IAsyncLifetime
         var builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
         builder.WebHost.UseUrls(Address);
-        builder.UseOrleans(static silo =>
+        builder.UseOrleans(silo =>
         {
             silo.UseOneProcess();
             silo.AddPbftLocalCluster(static options =>
@@ -47,6 +50,8 @@ public sealed class TestCluster : IAsyncLifetime
                 // So that the view does not depend on the machine's speed.
                 options.Protocol = options.Protocol with { PrimaryTerm = TimeSpan.FromDays(1) };
             });
+            if (HasSecondService)
+                silo.AddService<KeyValueStore>().AddService<Server.Tests.Support.RegisterService>();
         });
         builder.Services.AddSingleton<ClusterStatus>();
         builder.Services.AddSingleton<ClientGateway>();

@@ -15,6 +15,7 @@ public sealed class ConnectionGuardTests : IDisposable
 
     /// <summary>Strangers have a limited number of places. One more displaces another stranger, never a peer.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Strangers_cannot_displace_a_peer()
     {
         var self = _cluster.IdentityOf(0);

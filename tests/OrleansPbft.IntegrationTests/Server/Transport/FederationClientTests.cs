@@ -45,6 +45,7 @@ public sealed class FederationClientTests : IAsyncDisposable
     /// which are missing, and why.
     /// </summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_client_does_not_use_a_silo_with_the_wrong_key()
     {
         using var other = KeyPair.Create();
@@ -113,6 +114,7 @@ public sealed class FederationClientTests : IAsyncDisposable
     /// another.
     /// </summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_refusal_no_longer_counts_once_its_replica_has_served_the_client()
     {
         for (var i = 0; i < 3; i++)

@@ -207,6 +207,7 @@ public sealed class HostileClientTests
 
     /// <summary>Random bytes, raw or in frames. None reaches a replica, and nothing breaks.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Random_bytes_reach_no_replica()
     {
         await using var port = await PortUnderTest.StartAsync(static options =>

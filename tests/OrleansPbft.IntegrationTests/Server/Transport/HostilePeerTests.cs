@@ -14,6 +14,7 @@ public sealed class HostilePeerTests : IDisposable
     public HostilePeerTests() => _self = _cluster.IdentityOf(0);
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData("text", WebSocketCloseStatus.InvalidMessageType, "NotBinary")]
     [InlineData("garbage", WebSocketCloseStatus.InvalidPayloadData, "BadFrame")]
     [InlineData("empty", WebSocketCloseStatus.InvalidPayloadData, "BadFrame")]

@@ -94,6 +94,7 @@ public sealed class LinkIdentityTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Peers_in_different_epochs_connect_once_both_are_in_the_same()
     {
         var next = _cluster.File.After(1).Current.Membership;
@@ -169,6 +170,7 @@ public sealed class LinkIdentityTests : IDisposable
 
     /// <summary>However often a peer is refused, the log mentions it once. The counter counts every time.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Refusals_do_not_flood_the_log()
     {
         var other = TestMembers.Found(service: "Counter").Current.Membership;

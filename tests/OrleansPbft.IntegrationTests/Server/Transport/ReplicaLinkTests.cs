@@ -129,6 +129,7 @@ public sealed class ReplicaLinkTests : IDisposable
     /// still works, and the link is opened again.
     /// </summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_link_that_is_dead_in_one_direction_is_detected_and_reopened()
     {
         await using var proxy = new TcpProxy(_cluster.Addresses[1].Port);

@@ -4,6 +4,7 @@ namespace OrleansPbft.Core.Tests;
 /// 3 lies. 2 was away and fetches the state. Nothing commits at 1 without the vote of 2. 2 votes meanwhile if the
 /// others send it the proposals, however far these are beyond the stable checkpoint.
 /// </summary>
+[Trait("Category", "Long")]
 public sealed class VoteOfTransferringTests
 {
     /// <param name="ahead">

@@ -15,6 +15,7 @@ namespace OrleansPbft.Core.Tests;
 public sealed class StaleReadTests
 {
     [Fact]
+    [Trait("Category", "Long")]
     public void A_read_from_four_replicas_is_never_stale_whatever_a_Byzantine_replica_does()
     {
         var accepted = 0;

@@ -38,6 +38,7 @@ public sealed class AdaptiveBatchingTests
     /// almost sixfold.
     /// </summary>
     [Fact]
+    [Trait("Category", "Long")]
     public void A_trickle_of_one_client_costs_the_others_about_half()
     {
         Assert.InRange(Answers(isAttacked: true) / (double)Answers(isAttacked: false), 0.45, 1);

@@ -4,6 +4,7 @@ namespace OrleansPbft.Core.Tests;
 /// One client asks for much at a time, beside others that ask for one thing. Its requests wait long, and that is not
 /// the primary's fault (ADR 0015, ADR 0017).
 /// </summary>
+[Trait("Category", "Long")]
 public sealed class GreedyClientTests
 {
     private const int Others = 10;

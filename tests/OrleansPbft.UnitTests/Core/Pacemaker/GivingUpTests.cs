@@ -105,6 +105,7 @@ public sealed class GivingUpTests
     /// answered meanwhile.
     /// </summary>
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(4)]
     [InlineData(7)]
     public void Nobody_follows_Byzantine_replicas_that_wait_in_a_later_view(int n)

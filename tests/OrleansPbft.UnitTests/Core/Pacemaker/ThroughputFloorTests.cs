@@ -43,6 +43,7 @@ public sealed class ThroughputFloorTests
             );
 
     [Theory]
+    [Trait("Category", "Long")]
     [MemberData(nameof(Attacks))]
     public void Clients_keep_half_of_their_throughput(int replicas, Attack attack)
     {

@@ -18,6 +18,7 @@ public sealed class TimedTransferCensorTests
     /// clients, but fair to its backups (control).
     /// </param>
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(false)]
     [InlineData(true)]
     public void A_primary_cannot_shut_out_a_client_by_making_backups_fetch_when_timers_expire(bool leavesOut)

@@ -24,6 +24,7 @@ public sealed class LargeRequestsTests
     public static MatrixTheoryData<int, Target, int> Attacks => new([4, 7], Enum.GetValues<Target>(), [5, 50]);
 
     [Theory]
+    [Trait("Category", "Long")]
     [MemberData(nameof(Attacks))]
     public void On_links_of_10_megabits_nobody_is_suspected_and_little_is_sent_twice(
         int replicas,
@@ -99,6 +100,7 @@ public sealed class LargeRequestsTests
     /// the links were wider.
     /// </summary>
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(1024, 5000, 10, 10, 5)]
     [InlineData(1, 250_000, 1000, 20, 5)]
     [InlineData(1, 250_000, 1000, 20, 100)]

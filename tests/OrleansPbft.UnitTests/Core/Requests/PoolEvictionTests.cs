@@ -3,6 +3,7 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>
 /// A faulty primary censors a client. A few faulty clients fill the backups' room, so that no backup notices.
 /// </summary>
+[Trait("Category", "Long")]
 public sealed class PoolEvictionTests
 {
     private const int Victim = 50;

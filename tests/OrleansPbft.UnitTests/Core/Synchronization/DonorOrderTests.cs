@@ -150,6 +150,7 @@ public sealed class DonorOrderTests
     /// <param name="every">How many milliseconds the Byzantine replica takes to give one chunk.</param>
     /// <param name="delay">How many milliseconds the messages of replica 1 take.</param>
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(2, 700, 0)]
     [InlineData(2, 80, 100)]
     [InlineData(3, 700, 0)]

@@ -4,6 +4,7 @@ namespace OrleansPbft.Core.Tests;
 /// A replica that was away catches up while the others continue, however fast they are. Nobody lies, and no message is
 /// lost after its return.
 /// </summary>
+[Trait("Category", "Long")]
 public sealed class FastClusterTests
 {
     /// <param name="interval">K.</param>

@@ -77,6 +77,7 @@ public sealed class ForgottenDonorsTests
     /// while the network is bad. It is good from the moment when both have said so.
     /// </summary>
     [Fact]
+    [Trait("Category", "Long")]
     public void A_replica_leaves_a_target_that_only_a_Byzantine_replica_still_has()
     {
         var cluster = DonorOrderTests.WithReplica3Away();

@@ -4,6 +4,7 @@ namespace OrleansPbft.Core.Tests;
 /// Requests that clients send to a backup, and that it forwards, must not use up what it may fetch from the primary. n
 /// = 4; 0 lies, and no message of a correct replica is lost or late.
 /// </summary>
+[Trait("Category", "Long")]
 public sealed class RefusedDonorTests
 {
     private const int K = 128;

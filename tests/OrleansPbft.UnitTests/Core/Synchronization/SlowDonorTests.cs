@@ -4,6 +4,7 @@ namespace OrleansPbft.Core.Tests;
 /// A Byzantine replica cannot make a transfer last. Otherwise it could halt the cluster, because the others may need
 /// the votes of the replica that fetches the state (n = 4, f = 1).
 /// </summary>
+[Trait("Category", "Long")]
 public sealed class SlowDonorTests
 {
     private const int K = 128;

@@ -21,6 +21,7 @@ public sealed class StateTransferTests
     /// evictions and digests.
     /// </summary>
     [Fact]
+    [Trait("Category", "Long")]
     public void A_restored_replica_equals_its_donor_and_gives_the_same_later_answers()
     {
         var (restored, fetched, executed) = (0, 0L, 0);

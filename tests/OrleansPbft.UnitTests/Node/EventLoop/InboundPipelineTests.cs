@@ -65,6 +65,7 @@ public sealed class InboundPipelineTests : IDisposable
     /// The primary has to sign.
     /// </summary>
     [Theory]
+    [Trait("Category", "Long")]
     // Its key is imported once.
     [InlineData(-1, 1 + ((PeerLane.Burst - PeerLane.Verification) / (1 + PeerLane.Verification)))]
     [InlineData(1, PeerLane.Burst)]

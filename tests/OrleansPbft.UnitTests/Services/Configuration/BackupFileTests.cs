@@ -67,6 +67,7 @@ public sealed class BackupFileTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void A_backup_that_is_cut_or_extended_is_refused()
     {
         var bytes = Encode(Found(["a"]), State);
@@ -78,6 +79,7 @@ public sealed class BackupFileTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void No_flipped_bit_gives_another_state()
     {
         var bytes = Encode(Found(["a"]), State);

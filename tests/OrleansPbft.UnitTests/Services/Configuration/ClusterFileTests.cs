@@ -258,6 +258,7 @@ public sealed class ClusterFileTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void No_flipped_bit_gives_another_history()
     {
         var json = Found(["a"]).Then(Wider).ToJson();

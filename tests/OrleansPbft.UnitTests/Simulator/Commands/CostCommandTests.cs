@@ -15,6 +15,7 @@ public sealed class CostCommandTests : IDisposable
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("orleanspbft-cost-");
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task The_json_output_has_the_measurements_and_the_formula_and_is_reproducible()
     {
         string[] arguments = ["cost", "--from", "4", "--to", "7", "--batch", "1,3", "--requests", "6", "--json"];
@@ -62,6 +63,7 @@ public sealed class CostCommandTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task The_plot_is_svg_with_a_dot_for_each_number_and_names_for_its_axes()
     {
         var path = Path.Combine(_directory.FullName, "cost.svg");

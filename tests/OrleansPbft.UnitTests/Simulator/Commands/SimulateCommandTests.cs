@@ -71,6 +71,7 @@ public sealed class SimulateCommandTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task The_number_of_jobs_does_not_change_the_result()
     {
         var one = await SimulatorRun.OfAsync(

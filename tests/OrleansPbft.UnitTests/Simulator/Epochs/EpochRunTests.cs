@@ -77,6 +77,7 @@ public sealed class EpochRunTests(ITestOutputHelper output)
         );
 
     [Fact]
+    [Trait("Category", "Long")]
     public void The_ledger_only_grows_through_crashes_pruning_and_new_members() =>
         Run(
             new(Seed: 1, [EpochChange.ReplaceMember, EpochChange.LoseDisk, EpochChange.ReplaceMember])
@@ -98,6 +99,7 @@ public sealed class EpochRunTests(ITestOutputHelper output)
 
     /// <summary>The four members crash at consecutive writes. The nightly sweep has each of them crash at each.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public void A_handover_survives_a_crash_at_each_write()
     {
         var outcomes = Enum.GetValues<CrashOutcome>();
@@ -112,6 +114,7 @@ public sealed class EpochRunTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void The_same_seed_is_the_same_run()
     {
         var plan = EpochPlan.Draw(5) with { Changes = [EpochChange.ReplaceMember] };

@@ -54,6 +54,6 @@ internal static class Transcript
         while (folder is not null && !File.Exists(Path.Combine(folder.FullName, "OrleansPbft.sln")))
             folder = folder.Parent;
         Assert.NotNull(folder);
-        return Path.Combine(folder.FullName, "tests", "OrleansPbft.UnitTests", "Simulation", "Transcripts");
+        return Path.Combine(folder.FullName, "tests", "OrleansPbft.UnitTests", "Simulator", "Transcripts");
     }
 }
