@@ -105,7 +105,7 @@ internal static class HostScenarios
     private sealed class World : IReplicaJournal, IEnvelopeVerifier, IOutgoingEnvelopes, ILoopObserver
     {
         public static readonly ProtocolOptions Options = new() { Cluster = new(4) };
-        public static readonly Instrumentation.Metrics.ReplicaMetrics Metrics = new();
+        public static readonly Node.ReplicaMetrics Metrics = new();
         public static readonly IOException DeliberateFailure = new();
 
         private int _appended;
