@@ -55,6 +55,10 @@ internal sealed record BenchOptions
     public IReadOnlyList<string> Problems(ClusterInfo? cluster = null)
     {
         var problems = new List<string>();
+        Require(
+            cluster is null || cluster.Services.Contains(nameof(KeyValueStore)),
+            $"The benchmark needs a key-value store, and this cluster replicates {cluster?.Service}."
+        );
         Require(Clients is >= 1 and <= 10_000, "--clients must be 1 to 10000.");
         Require(
             Concurrency >= 1 && (long)Concurrency * Clients <= 16_384,

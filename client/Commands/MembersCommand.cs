@@ -13,13 +13,6 @@ namespace OrleansPbft.ClientConsole.Commands;
 internal static class MembersCommand
 {
     /// <summary>The keys of a member.</summary>
-    private enum KeyKind
-    {
-        Voting,
-        Identity,
-        Admin,
-    }
-
     public static Command Create(CommandContext context)
     {
         var command = new Command("members", "Show the members; propose and approve changes.")
@@ -110,11 +103,12 @@ internal static class MembersCommand
     private static Command CreateRotate(CommandContext context)
     {
         var command = new Command("rotate", "Replace a key of your member. Run it where that key is.");
-        var kind = command.AddArgument<KeyKind>("key", "voting, identity or admin. Only the first needs no approval.");
+        var kind = command.AddArgument<string>("key", "voting, identity or admin. Only the first needs no approval.");
+        kind.AcceptOnlyFromAmong("voting", "identity", "admin");
         var member = new MemberOptions(context, command);
         return context.WithAction(command, async (parse, cancelled) =>
         {
-            if (parse.GetValue(kind) != KeyKind.Voting)
+            if (parse.GetValue(kind) != "voting")
                 return await member.ProposeAsync(parse, Rotate, cancelled);
             var silo = member.SiloOf(parse);
             var key = await member.RenewVotingKeyAsync(
@@ -135,7 +129,7 @@ internal static class MembersCommand
 
         void Rotate(ProposalDraft draft, ParseResult parse)
         {
-            if (parse.GetValue(kind) == KeyKind.Admin)
+            if (parse.GetValue(kind) == "admin")
                 draft.Rotate(Setting.AdminKeyOf(draft.Proposer.Name), member.AdminKeyOf(parse));
             else
                 draft.Rotate(

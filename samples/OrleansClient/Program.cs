@@ -3,7 +3,6 @@ using System.Text;
 using System.Text.Json.Nodes;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using OrleansPbft;
 
@@ -18,7 +17,7 @@ var silos = ((string)founding["members"]!)
     .Select(name => IPEndPoint.Parse((string)founding[$"member:{name}:address"]!));
 
 var builder = Host.CreateApplicationBuilder();
-builder.Logging.SetMinimumLevel(LogLevel.Error);
+builder.Configuration["Logging:LogLevel:Default"] = "Error"; // also beside an appsettings.json that wants more
 builder.UseOrleansClient(orleans =>
     orleans
         // The gateways are 1,000 above the silos' ports.

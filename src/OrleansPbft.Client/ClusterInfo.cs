@@ -97,7 +97,7 @@ public sealed class ClusterInfo
         _services.Contains(service)
             ? Array.IndexOf(_services, service)
             : throw new ArgumentException(
-                $"This cluster has no service '{service}', but {string.Join(" and ", _services)}.",
+                $"This cluster has no service '{service}', but {string.Join(" and ", _services)}. The setting Pbft:Service names those of a new cluster.",
                 nameof(service)
             );
 

@@ -25,6 +25,24 @@ internal static class ServiceJson
         JsonSerializer.Serialize(writer, value, Options);
     }
 
+    /// <summary>Encodes a record of the state, and reads it back, because one that cannot be read would stay for good.</summary>
+    /// <exception cref="OperationRejectedException">Raw JSON in it has two equal names, or is nested too deeply.</exception>
+    public static byte[] EncodeRecord<T>(T value)
+    {
+        try
+        {
+            var json = Encode(value);
+            Decode<T>(json);
+            return json;
+        }
+        catch (JsonException)
+        {
+            throw new OperationRejectedException(
+                $"A value cannot be stored, because it has two equal names or more than {MaxDepth} levels."
+            );
+        }
+    }
+
     /// <summary>Reads what a correct replica has written: a result, or a stored record.</summary>
     public static T Decode<T>(ReadOnlySpan<byte> json) => JsonSerializer.Deserialize<T>(json, Options)!;
 

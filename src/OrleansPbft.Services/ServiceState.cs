@@ -21,7 +21,7 @@ internal sealed class ServiceState(OrderedStore store)
     public bool Contains(string key) => store.Find(BytesOf(key)) is not null;
 
     /// <inheritdoc cref="PutJson"/>
-    public void Put<T>(string key, T value) => PutJson(key, ServiceJson.Encode(value));
+    public void Put<T>(string key, T value) => PutJson(key, ServiceJson.EncodeRecord(value));
 
     /// <summary>Returns false if there is no value at <paramref name="key"/>.</summary>
     public bool Delete(string key) => DeleteParts(BytesOf(key), 0);

@@ -162,10 +162,14 @@ internal sealed class DictionaryCodec<TKey, TValue>(Type type, Type created, Cod
             return;
         }
 
+        // Different keys of other types than string may be written alike, and could then not be read.
+        var names = typeof(TKey) == typeof(string) ? null : new HashSet<string>(StringComparer.Ordinal);
         writer.Json.WriteStartObject();
         foreach (var (key, element) in entries)
         {
             var name = NameOf(key);
+            if (names?.Add(name) == false)
+                throw Duplicate();
             writer.RequireSize(name.Length);
             writer.RequireMemory(_entryBytes + (key is string ? 0 : TokenBytes + Key.Bytes));
             writer.Json.WritePropertyName(name);

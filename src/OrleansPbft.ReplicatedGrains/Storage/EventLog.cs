@@ -28,7 +28,7 @@ internal sealed class EventLog(ServiceState state, string grain)
     /// <exception cref="OperationRejectedException">It is too large.</exception>
     public void Append(GrainEventDocument published)
     {
-        var json = ServiceJson.Encode(published);
+        var json = ServiceJson.EncodeRecord(published);
         if (json.Length > MaxEventBytes)
             throw new OperationRejectedException(
                 $"The event {published.Name} takes {json.Length} bytes, and the limit is {MaxEventBytes}. Publish what has changed, and let subscribers read the rest."

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Threading.RateLimiting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.Extensions.Options;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 
@@ -32,7 +33,12 @@ internal static class FederationHost
             folder.ClientKeys,
             provider.GetRequiredService<ReplyMonitor>()
         ));
-        services.AddPbftReplicaLinks();
+        services
+            .AddPbftReplicaLinks()
+            .AddOptions<ReplicaLinkOptions>()
+            .Configure<IOptions<PbftOptions>>(
+                static (links, pbft) => links.AllowFor(pbft.Value.Protocol.RequestTimeout)
+            );
     }
 
     /// <summary>Listens for peers and clients over TLS, and for the operator at the usual addresses.</summary>

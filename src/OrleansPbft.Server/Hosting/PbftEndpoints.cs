@@ -65,9 +65,12 @@ public static class PbftEndpoints
             app.Lifetime.ApplicationStarted.Register(() => WarmUpAsync(app, cluster).Ignore());
     }
 
-    /// <summary>The memory that all connections may hold follows this limit.</summary>
-    private static void FitLongestRequest(ClientPortOptions port, CurrentEpoch epochs) =>
+    /// <summary>The memory that all connections may hold follows the size.</summary>
+    private static void FitLongestRequest(ClientPortOptions port, CurrentEpoch epochs)
+    {
         port.MaxMessageBytes = Math.Max(port.MaxMessageBytes, epochs.Cluster.Options.MaxRequestBytes);
+        port.AllowFor(epochs.Cluster.Options.RequestTimeout);
+    }
 
     /// <summary>
     /// Connects to its own client port and exchanges session keys, so that routes and port are compiled. Otherwise the

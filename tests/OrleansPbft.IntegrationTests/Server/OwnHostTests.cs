@@ -8,6 +8,7 @@ using Microsoft.Extensions.Configuration.Memory;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
 using OrleansPbft.Admin;
 using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Security;
@@ -81,6 +82,28 @@ public sealed class OwnHostTests : IAsyncDisposable
         Assert.Equal((404, "other-service"), ((int)store.StatusCode, problem.GetProperty("code").GetString()));
         Assert.Equal(OrleansPbft.OperationStatus.Rejected, malformed.Results[0].Status);
         Assert.Equal([nameof(Dice)], client.Cluster.Services);
+        Assert.Contains(
+            "The benchmark needs a key-value store, and this cluster replicates Dice.",
+            new ClientConsole.Bench.BenchOptions().Problems(client.Cluster)
+        );
+    }
+
+    /// <summary>Otherwise a large proposal on a narrow link would close it at every attempt.</summary>
+    [Fact]
+    public async Task A_longer_request_timeout_gives_the_links_more_time()
+    {
+        using var folders = new MemberFolders(LinkedCluster.FreeAddresses(4));
+        var patience = TimeSpan.FromSeconds(40);
+
+        var app = await StartAsync(silo =>
+            silo.UseOneProcess()
+                .AddPbftFederationMember(folders[0], pbft =>
+                    pbft.Protocol = pbft.Protocol with { RequestTimeout = patience }
+                )
+                .AddPbftEndpoints("http://127.0.0.1:0")
+        );
+
+        Assert.Equal(patience, app.Services.GetRequiredService<IOptions<ReplicaLinkOptions>>().Value.MaxSilence);
     }
 
     /// <summary>Asks every endpoint with each of its methods, so a new one is tested as soon as it exists.</summary>

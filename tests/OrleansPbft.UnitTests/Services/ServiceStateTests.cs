@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using System.Text.Json;
 
 namespace OrleansPbft.Services.Tests;
 
@@ -12,6 +13,18 @@ public sealed class ServiceStateTests
     [Fact]
     public void A_key_with_half_a_character_is_refused_because_it_would_be_another_key_too() =>
         Assert.Throws<OperationRejectedException>(() => _state.Put("\U0001F600"[..1], 1));
+
+    [Fact]
+    public void A_value_that_could_not_be_read_again_is_refused()
+    {
+        const int Depth = ServiceJson.MaxDepth + 1;
+        string[] unreadable = ["""{"a":1,"a":2}""", new string('[', Depth) + new string(']', Depth)];
+
+        foreach (var json in unreadable)
+            Assert.Throws<OperationRejectedException>(() => _state.Put("a", JsonElement.Parse(json)));
+
+        Assert.False(_state.Contains("a"));
+    }
 
     /// <summary>An entry must fit into a chunk, so a larger value is split.</summary>
     [Fact]

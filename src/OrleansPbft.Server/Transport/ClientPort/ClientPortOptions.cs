@@ -1,3 +1,5 @@
+using OrleansPbft.Core;
+
 namespace OrleansPbft.Server;
 
 /// <summary>
@@ -53,4 +55,12 @@ internal sealed class ClientPortOptions
     /// waits for up to 10 s, because a handshake costs more than the garbage that got the last one closed.
     /// </summary>
     public int MaxOffencesPerSecond { get; set; } = 10;
+
+    /// <inheritdoc cref="ReplicaLinkOptions.AllowFor"/>
+    public void AllowFor(TimeSpan requestTimeout)
+    {
+        FirstRequestTimeout = TimeSpans.Max(FirstRequestTimeout, requestTimeout);
+        MessageTimeout = TimeSpans.Max(MessageTimeout, requestTimeout);
+        MaxSilence = TimeSpans.Max(MaxSilence, requestTimeout);
+    }
 }

@@ -1,3 +1,5 @@
+using OrleansPbft.Core;
+
 namespace OrleansPbft.Server;
 
 /// <summary>
@@ -36,4 +38,7 @@ internal sealed class ReplicaLinkOptions
     public TimeSpan Penalty { get; set; } = TimeSpan.FromSeconds(1);
 
     public TimeSpan MaxPenalty { get; set; } = TimeSpan.FromMinutes(1);
+
+    /// <summary>Gives a message at least as long as a request may take, for large requests on narrow links.</summary>
+    public void AllowFor(TimeSpan requestTimeout) => MaxSilence = TimeSpans.Max(MaxSilence, requestTimeout);
 }

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Net.WebSockets;
-using Microsoft.Extensions.Logging;
 using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
