@@ -1,7 +1,6 @@
 using Orleans.Concurrency;
 using Orleans.Transactions.Abstractions;
 using OrleansPbft;
-using OrleansPbft.ReplicatedGrains;
 
 namespace Transfers;
 

@@ -58,6 +58,14 @@ public sealed class KeptValueTests
         Assert.Equal("It cannot be read: $ is not valid Unicode.", refusal.Message);
     }
 
+    [Fact]
+    public void An_enum_whose_members_share_a_name_cannot_be_kept() =>
+        Assert.EndsWith(
+            "Two of its members have the name 'Gray' in JSON. Rename one.",
+            Codecs.Of(typeof(Shade)).Problem,
+            StringComparison.Ordinal
+        );
+
     [Theory]
     [InlineData("shared object", "Drawer.orders[] is an object that another member holds too")]
     [InlineData("shared list", "Drawer.tags is an object that another member holds too")]
@@ -189,6 +197,9 @@ public sealed class KeptValueTests
     {
         public List<string>? Alias { get; set; }
 
+        [Trusted]
+        private static Uri Cut(string text) => new(text[..^1], UriKind.Relative);
+
         public Task<int> Change(string change)
         {
             var label = new Label("a", new List<string> { "b" });
@@ -198,7 +209,11 @@ public sealed class KeptValueTests
                 "shared list" => State.View = State.Tags,
                 "field that holds a part of the state" => Alias = State.Tags,
                 "elements that have become equal" => State.Marks.Last().Number = 1,
-                "keys that are written alike" => State.Stock = new() { [Shade.Gray] = 1, [Shade.Grey] = 2 },
+                "keys that are written alike" => State.Stock = new()
+                {
+                    [Cut("a\U0001F600")] = 1,
+                    [Cut("a\U0001F914")] = 2,
+                },
                 "view" => State.View = State.Tags.AsReadOnly(),
                 "comparer" => State.Names = new(StringComparer.OrdinalIgnoreCase),
                 "half a character" => State.Tags = ["\U0001F600"[..1]],
@@ -258,7 +273,7 @@ public sealed class KeptValueTests
 
         public ImmutableList<Label> Labels { get; set; } = [];
 
-        public Dictionary<Shade, int> Stock { get; set; } = [];
+        public Dictionary<Uri, int> Stock { get; set; } = [];
     }
 
     public enum Shade

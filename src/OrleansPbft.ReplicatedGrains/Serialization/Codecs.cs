@@ -119,7 +119,13 @@ internal sealed class Codecs
         if (Scalars.TryGetValue(type, out var scalar))
             return scalar;
         if (type.IsEnum)
-            return new EnumCodec(type);
+        {
+            var codec = new EnumCodec(type);
+            return codec.RepeatedName is { } name
+                ? new UnsupportedCodec(type, $"Two of its members have the name '{name}' in JSON. Rename one.")
+                : codec;
+        }
+
         if (Nullable.GetUnderlyingType(type) is { } value)
             return new NullableCodec(type, Of(value));
         if (type.IsInterface && type.IsAssignableTo(typeof(IReplicatedGrain)))

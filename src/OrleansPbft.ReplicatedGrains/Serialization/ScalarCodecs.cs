@@ -161,6 +161,13 @@ internal sealed class EnumCodec(Type type) : TextCodec(type)
     public override string Shape =>
         $"{Type.Name} {{ {string.Join(", ", _members.Select(static one => $"{one.Name} = {one.Value:D}"))} }}";
 
+    /// <summary>A name that several members have, which would all be read back as the first; null if there is none.</summary>
+    public string? RepeatedName =>
+        _members
+            .CountBy(static one => one.Name, StringComparer.Ordinal)
+            .FirstOrDefault(static one => one.Value > 1)
+            .Key;
+
     // In a stored state, a number might mean another member in this version.
     protected override bool AcceptsNumbers(ValueReader reader) => !reader.IsExact;
 

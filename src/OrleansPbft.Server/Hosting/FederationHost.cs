@@ -19,9 +19,14 @@ internal static class FederationHost
         services.AddSingleton(provider =>
         {
             var epochs = provider.GetRequiredService<CurrentEpoch>();
+            var silence = TimeSpans.Max(
+                new WebSocketTransportOptions().MaxSilence,
+                epochs.Cluster.Options.RequestTimeout
+            );
             var connection = new ClusterConnection(
                 folder.File,
                 folder.ClientKeys,
+                new() { MaxSilence = silence },
                 verifier: epochs.Cluster.Signatures,
                 time: provider.GetRequiredService<TimeProvider>()
             );

@@ -152,7 +152,7 @@ class ReplicaRow {
     show(this.state, !(isFault && replica.state === 'Normal'));
     show(this.fault, isFault);
     setText(this.fault, isFault ? `✕ ${replica.fault}` : '');
-    setAttribute(this.fault, 'title', isFault ? `${replica.state}, made ${replica.fault} on purpose` : null);
+    setAttribute(this.fault, 'title', isFault ? `${replica.state}, injected fault: ${replica.fault}` : null);
     setText(this.cells.view, count(replica.view));
     setText(this.executed, count(replica.lastExecuted));
     const lag = newest - replica.lastExecuted;
