@@ -66,6 +66,7 @@ public sealed class AccessTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Roles_come_only_from_the_authority_and_orleans_callers_act_as_their_silo()
     {
         using KeyPair authorityKey = KeyPair.Create(),

@@ -16,6 +16,7 @@ public sealed class ChargeTests
     private IBusy Busy => _grains.GetGrain<IBusy>("a");
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_call_can_set_thousands_of_reminders_but_not_more()
     {
         await Busy.Set(4_000);
@@ -29,6 +30,7 @@ public sealed class ChargeTests
 
     /// <summary>Only the first replica makes the tables. Each takes more steps than the call has left.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Constructors_of_grains_count_but_not_those_of_their_services()
     {
         await Busy.Visit(40);

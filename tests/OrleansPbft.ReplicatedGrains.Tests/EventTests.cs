@@ -39,6 +39,7 @@ public sealed class EventTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_subscriber_that_is_too_far_behind_is_told_so_and_where_to_go_on()
     {
         await Bell("a").Ring(1, 0);

@@ -147,6 +147,7 @@ public sealed class HostTests
 
     /// <summary>Nobody uses the cluster when the reminder is due. The silo asks for it.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_reminder_comes_in_an_idle_cluster()
     {
         using var silo = await StartAsync(typeof(Kettle));

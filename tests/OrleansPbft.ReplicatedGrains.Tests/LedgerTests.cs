@@ -62,6 +62,7 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
 
     /// <summary>The calls go through a gateway, so indexes, receipts and refusals are serialized.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task An_orleans_client_gets_receipts()
     {
         var builder = new InProcessTestClusterBuilder(1);
@@ -162,6 +163,7 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Over_http_a_call_has_a_receipt_and_the_operator_reads_every_history()
     {
         using var http = new HttpClient { BaseAddress = office.Address, Timeout = SafetyNet.Limit };

@@ -59,6 +59,7 @@ public sealed class LimitTests
         _grains.Run(new(nameof(Wild), "few", nameof(IWild.PileUp), []), isReadOnly: false);
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_state_can_have_several_megabytes_but_not_more()
     {
         var wild = _grains.GetGrain<IWild>("a");

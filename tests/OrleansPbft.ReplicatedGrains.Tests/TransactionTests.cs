@@ -39,6 +39,7 @@ public sealed class TransactionTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task An_orleans_transaction_can_read_a_replicated_grain_but_not_write_to_it()
     {
         using var silo = await HostTests.StartAsync(typeof(Kettle), add: static silo => silo.UseTransactions());

@@ -59,6 +59,7 @@ public sealed class AllowListTests : IDisposable
 
     /// <summary>A pattern that decides nothing is misspelled, or hidden by an earlier line.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public void Each_pattern_decides_about_a_member()
     {
         var decided = PublicMembers().ToLookup(ListedMembers.Find, ListedMembers.MemberOf);

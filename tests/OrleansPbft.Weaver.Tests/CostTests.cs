@@ -45,6 +45,7 @@ public sealed class CostTests
     public static TheoryData<string> Names => [.. Cases.Keys];
 
     [Theory]
+    [Trait("Category", "Long")]
     [MemberData(nameof(Names))]
     public void It_ends_at_a_limit(string name) =>
         Assert.EndsWith(

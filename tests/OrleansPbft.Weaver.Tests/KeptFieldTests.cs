@@ -18,6 +18,7 @@ public sealed class KeptFieldTests : IDisposable
     public void Dispose() => _project.Dispose();
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(OptimizationLevel.Debug)]
     [InlineData(OptimizationLevel.Release)]
     public void The_build_asks_about_what_only_a_constructor_assigns(OptimizationLevel level)
@@ -73,6 +74,7 @@ public sealed class KeptFieldTests : IDisposable
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(OptimizationLevel.Debug)]
     [InlineData(OptimizationLevel.Release)]
     public void It_does_not_ask_about_what_is_marked_injected_or_changed(OptimizationLevel level)
@@ -174,6 +176,7 @@ public sealed class KeptFieldTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void Injected_code_and_mutable_objects_of_dotnet_are_refused_unless_they_are_trusted() =>
         _project.Check(
             """

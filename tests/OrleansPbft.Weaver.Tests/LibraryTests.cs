@@ -59,6 +59,7 @@ public sealed class LibraryTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void Recursion_in_a_woven_library_ends_at_the_limit()
     {
         _project.AddLibrary(Library, isWoven: true);

@@ -195,6 +195,7 @@ public sealed class RefusalTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void A_class_that_cannot_be_a_grain_is_reported_with_the_other_errors()
     {
         using var project = new TestProject { NoWarn = [] };

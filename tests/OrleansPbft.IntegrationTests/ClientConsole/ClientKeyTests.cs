@@ -11,6 +11,7 @@ public sealed class ClientKeyTests : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task The_library_and_the_console_use_the_key_in_the_file()
     {
         await using var cluster = new TestCluster();

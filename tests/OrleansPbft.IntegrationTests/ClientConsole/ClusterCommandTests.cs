@@ -67,6 +67,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_folder_that_is_no_member_is_started_only_by_name()
     {
         await ConsoleRun.OfAsync("keys", "init", "--replicas", "1", "--out", Folder);
@@ -87,6 +88,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task If_one_silo_does_not_start_the_others_are_stopped_and_new_keys_are_deleted()
     {
         // Replica 2 fails once the others run. Each of those notes its end outside the folder.
@@ -116,6 +118,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_failed_start_keeps_older_keys_and_is_not_remembered()
     {
         await StartAsync(Serve, "--replicas", "1");
@@ -134,6 +137,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task An_interrupted_start_stops_its_silos_and_keeps_their_folders()
     {
         using var interrupt = new CancellationTokenSource();
@@ -165,6 +169,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_silo_that_was_killed_is_listed_with_its_exit_code_and_starts_again()
     {
         await StartAsync(Serve, "--replicas", "1");
@@ -179,6 +184,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task After_an_upgrade_the_list_asks_for_the_new_build()
     {
         await StartAsync(Serve, "--replicas", "1");
@@ -196,6 +202,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_silo_stops_when_its_folder_is_deleted()
     {
         await StartAsync(Serve, "--replicas", "1");

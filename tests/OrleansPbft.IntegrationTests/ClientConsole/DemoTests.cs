@@ -56,6 +56,7 @@ public sealed class DemoTests(TestCluster cluster) : IClassFixture<TestCluster>,
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData("wrong")]
     [InlineData("lie")]
     public async Task Replies_of_a_wrong_or_lying_backup_are_shown_as_different_and_do_not_count(string scenario)

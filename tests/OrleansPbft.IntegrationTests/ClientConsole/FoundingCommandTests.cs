@@ -91,6 +91,7 @@ public sealed class FoundingCommandTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_folder_stays_with_its_first_cluster()
     {
         await AssembleAsync("first.json");

@@ -17,6 +17,7 @@ public sealed class KeysCommandTests : IDisposable
     private string Out => Path.Combine(_directory, "cluster");
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Every_organisation_gets_its_own_secrets_and_the_public_files()
     {
         var run = await InitAsync();

@@ -33,6 +33,7 @@ public sealed class PromptTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task All_lines_share_one_session()
     {
         var run = await RunAsync(["--endpoint", _cluster.Address], "put a 1", "incr a", "incr a 40");
@@ -85,6 +86,7 @@ public sealed class PromptTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task The_prompt_reports_an_outage_and_works_again_with_a_new_silo()
     {
         var lines = new ScriptedLines(
@@ -112,6 +114,7 @@ public sealed class PromptTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_lost_connection_is_replaced_by_a_new_one()
     {
         await using var notices = new StringWriter();

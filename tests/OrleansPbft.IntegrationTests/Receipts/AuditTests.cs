@@ -93,6 +93,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData("wrong")]
     [InlineData("crash")]
     public async Task One_faulty_replica_does_not_disturb_an_audit(string mode)
@@ -110,6 +111,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task An_audit_that_fails_halfway_leaves_the_pinned_checkpoint_usable_and_the_next_one_goes_on()
     {
         var index = await silo.PutAsync("pinned", "x");

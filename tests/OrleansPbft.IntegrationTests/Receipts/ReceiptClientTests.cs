@@ -139,6 +139,7 @@ public sealed class ReceiptClientTests(LedgerSilo silo) : IClassFixture<LedgerSi
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Two_replicas_give_no_receipt_and_it_can_be_had_when_a_third_is_back()
     {
         var index = await silo.PutAsync("few", "signers");

@@ -12,6 +12,7 @@ public sealed class ReceiptCommandTests(LedgerSilo silo) : IClassFixture<LedgerS
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData("put a b", ExitCode.Done, "put \"a\" = \"b\"")]
     [InlineData("incr n 2", ExitCode.Done, "increment \"n\" by 2")]
     [InlineData("list none", ExitCode.Done, "list up to 100 keys with the prefix \"none\"")]
@@ -136,6 +137,7 @@ public sealed class ReceiptCommandTests(LedgerSilo silo) : IClassFixture<LedgerS
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Only_the_role_authority_erases_a_call_and_its_receipts_stay_valid()
     {
         var index = await silo.PutAsync("person", "secret");
@@ -196,6 +198,7 @@ public sealed class ReceiptCommandTests(LedgerSilo silo) : IClassFixture<LedgerS
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task The_commands_answer_with_the_members_that_are_documented()
     {
         var (index, file, folder) = ($"{await silo.PutAsync("json", "x")}", silo.NewPath(), silo.NewPath());

@@ -42,6 +42,7 @@ public sealed class ActivationTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_repeatedly_reactivated_leader_never_proposes_two_batches_at_one_sequence()
     {
         await using var silo = await TestSilo.StartAsync();
@@ -76,6 +77,7 @@ public sealed class ActivationTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_repeatedly_reactivated_replica_never_votes_for_two_digests()
     {
         await using var silo = await TestSilo.StartAsync();

@@ -29,6 +29,7 @@ public sealed class ClientGrainTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Callers_of_one_session_interleave_and_each_gets_its_own_answer()
     {
         await using var silo = await TestSilo.StartAsync(configure: static options =>
@@ -72,6 +73,7 @@ public sealed class ClientGrainTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_read_is_answered_by_a_quorum_without_being_ordered()
     {
         await using var silo = await TestSilo.StartAsync();
@@ -115,6 +117,7 @@ public sealed class ClientGrainTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_read_needs_no_ordering_while_one_replica_is_silent()
     {
         await using var silo = await TestSilo.StartAsync();
@@ -128,6 +131,7 @@ public sealed class ClientGrainTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Operations_that_cannot_be_sent_are_refused_with_the_reason()
     {
         await using var silo = await TestSilo.StartAsync(configure: static options =>

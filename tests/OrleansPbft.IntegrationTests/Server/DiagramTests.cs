@@ -96,6 +96,7 @@ public sealed class DiagramTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Only_the_lying_replicas_messages_are_marked_as_lies()
     {
         await using var silo = await StartAsync(4);
@@ -212,6 +213,7 @@ public sealed class DiagramTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Messages_with_replicas_hosted_elsewhere_show_only_the_end_at_this_host()
     {
         await using var silo = await StartAsync(4);

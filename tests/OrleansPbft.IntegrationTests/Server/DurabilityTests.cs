@@ -17,6 +17,7 @@ public sealed class DurabilityTests : IDisposable
     public void Dispose() => _directory.Delete(recursive: true);
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task All_replicas_start_again_with_what_they_had_acknowledged()
     {
         var executed = 0L;
@@ -130,6 +131,7 @@ public sealed class DurabilityTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_damaged_journal_stops_the_start_and_names_file_and_offset()
     {
         await using (var silo = await StartAsync())

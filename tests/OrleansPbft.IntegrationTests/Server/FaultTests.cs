@@ -123,6 +123,7 @@ public sealed class FaultTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_crashed_replica_can_be_given_another_fault()
     {
         await using var silo = await StartAsync(replicas: 4);
@@ -139,6 +140,7 @@ public sealed class FaultTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Forged_messages_are_rejected_by_their_receivers()
     {
         await using var silo = await StartAsync(replicas: 4);

@@ -8,6 +8,7 @@ namespace OrleansPbft.Server.Tests;
 public sealed class HostileInputTests
 {
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Garbage_to_every_grain_is_counted_and_harmless()
     {
         await using var silo = await TestSilo.StartAsync();
@@ -45,6 +46,7 @@ public sealed class HostileInputTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_request_replayed_a_thousand_times_is_ordered_and_executed_only_once()
     {
         await using var silo = await TestSilo.StartAsync();

@@ -25,6 +25,7 @@ public sealed class MaintenanceTraceTests : IDisposable
     public void Dispose() => _listener.Dispose();
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task The_order_span_of_a_forwarded_request_is_a_child_of_its_forward_span()
     {
         await using var silo = await TestSilo.StartAsync();

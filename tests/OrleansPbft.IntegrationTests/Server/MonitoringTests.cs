@@ -29,6 +29,7 @@ public sealed class MonitoringTests : IAsyncDisposable
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task It_serves_health_and_metrics_to_anybody_and_nothing_else()
     {
         await StartAsync(AnyPort, static silo => silo.AddPbftLocalCluster().AddPbftEndpoints(AnyPort));
@@ -91,6 +92,7 @@ public sealed class MonitoringTests : IAsyncDisposable
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData("9464", "must be an address such as http://0.0.0.0:9464")]
     [InlineData("http://0.0.0.0:9464/metrics", "must be an address such as http://0.0.0.0:9464")]
     [InlineData("http://silo:9464", "must have an IP address or localhost")]

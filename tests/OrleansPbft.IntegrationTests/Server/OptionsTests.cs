@@ -205,6 +205,7 @@ public sealed class OptionsTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_silo_with_a_bad_configuration_does_not_start()
     {
         var refusal = await Assert.ThrowsAsync<OptionsValidationException>(() =>
@@ -217,6 +218,7 @@ public sealed class OptionsTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task An_option_can_be_set_on_the_command_line()
     {
         await using var silo = await TestSilo.StartAsync(replicas: 1, args: ["--Pbft:CheckpointInterval=5"]);

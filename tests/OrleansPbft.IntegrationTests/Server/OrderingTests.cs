@@ -51,6 +51,7 @@ public sealed class OrderingTests
     /// grain's queue, which peers can fill.
     /// </summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_leader_gives_its_proposals_to_its_own_replica_directly()
     {
         await using var silo = await TestSilo.StartAsync();
@@ -87,6 +88,7 @@ public sealed class OrderingTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Many_clients_at_once_leave_equal_digests_on_all_replicas()
     {
         await using var silo = await TestSilo.StartAsync(configure: static options =>

@@ -32,6 +32,7 @@ public sealed class OwnHostTests : IAsyncDisposable
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Our_endpoints_are_guarded_and_those_of_the_application_are_not()
     {
         var app = await StartAsync(static silo =>
@@ -67,6 +68,7 @@ public sealed class OwnHostTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_silo_with_another_service_takes_operations_but_has_no_key_value_api()
     {
         var app = await StartAsync(static silo =>
@@ -90,6 +92,7 @@ public sealed class OwnHostTests : IAsyncDisposable
 
     /// <summary>Otherwise a large proposal on a narrow link would close it at every attempt.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_longer_request_timeout_gives_the_links_more_time()
     {
         using var folders = new MemberFolders(LinkedCluster.FreeAddresses(4));

@@ -29,6 +29,7 @@ public sealed class OwnServiceTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Programs_call_it_beside_other_services()
     {
         await using var client = await PbftClient.ConnectAsync(
@@ -61,6 +62,7 @@ public sealed class OwnServiceTests : IAsyncLifetime
         );
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task It_has_the_dashboard_and_the_http_api()
     {
         using var http = new HttpClient { BaseAddress = new(_address) };
@@ -73,6 +75,7 @@ public sealed class OwnServiceTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task An_operation_that_does_not_fit_into_a_request_gets_413()
     {
         using var http = new HttpClient { BaseAddress = new(_address) };
@@ -89,6 +92,7 @@ public sealed class OwnServiceTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_service_that_is_not_deterministic_is_named_to_its_callers_and_in_the_events()
     {
         await using var client = await PbftClient.ConnectAsync(

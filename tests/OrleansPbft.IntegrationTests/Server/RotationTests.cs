@@ -51,6 +51,7 @@ public sealed class RotationTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_censored_request_is_executed_after_the_term_of_the_censoring_primary()
     {
         await using var silo = await TestSilo.StartAsync(configure: static options =>

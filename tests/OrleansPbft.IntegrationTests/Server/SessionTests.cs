@@ -11,6 +11,7 @@ namespace OrleansPbft.Server.Tests;
 public sealed class SessionTests
 {
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Votes_are_sent_with_macs_and_proposals_with_signatures()
     {
         await using var silo = await TestSilo.StartAsync();
@@ -76,6 +77,7 @@ public sealed class SessionTests
 
     /// <summary>Good MACs for any subset of the replicas, with a good signature and with a bad one.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_client_cannot_harm_the_cluster_with_bad_macs()
     {
         await using var silo = await TestSilo.StartAsync();

@@ -88,6 +88,7 @@ public sealed class TelemetryTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_request_without_a_trace_begins_one_when_the_sampler_says_so()
     {
         var spans = new ConcurrentQueue<Activity>();
@@ -116,6 +117,7 @@ public sealed class TelemetryTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Metrics_tell_where_each_replica_stands_and_what_it_dropped()
     {
         await using var silo = await TestSilo.StartAsync(replicas: 1);

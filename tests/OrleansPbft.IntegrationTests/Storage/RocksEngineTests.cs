@@ -74,6 +74,7 @@ public sealed class RocksEngineTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void A_copy_replaces_the_pages_of_another_directory_and_does_not_follow_later_changes()
     {
         var other = new DirectoryStorage(Path.Combine(_directory.FullName, "other"));
@@ -120,6 +121,7 @@ public sealed class RocksEngineTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void A_salvage_keeps_what_was_not_flushed_yet()
     {
         Save(Pages.Take(2000).ToDictionary());
@@ -160,6 +162,7 @@ public sealed class RocksEngineTests : IDisposable
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(false, true)]
     [InlineData(false, false)]
     [InlineData(true, true)]

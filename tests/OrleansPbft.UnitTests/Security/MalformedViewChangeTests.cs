@@ -103,6 +103,7 @@ public sealed class MalformedViewChangeTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void The_counts_must_fill_the_body_exactly()
     {
         var body = Make(2, 128, [(129, Digests[0], 0)], [(129, Digests[0], 0)]);

@@ -197,6 +197,7 @@ public sealed class RejectionTests : IDisposable
     }
 
     [Theory, MemberData(nameof(Samples))]
+    [Trait("Category", "Long")]
     public void A_message_with_an_altered_signature_is_refused(Sample sample)
     {
         var envelope = Make(sample);
@@ -210,6 +211,7 @@ public sealed class RejectionTests : IDisposable
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(Sample.PrePrepare)]
     [InlineData(Sample.Batch)]
     public void A_message_with_an_altered_payload_is_refused(Sample sample)

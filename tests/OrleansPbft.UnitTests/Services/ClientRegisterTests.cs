@@ -48,6 +48,7 @@ public sealed class ClientRegisterTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void One_organisation_cannot_lock_out_the_clients_of_the_others()
     {
         var other = new ClientId(2);

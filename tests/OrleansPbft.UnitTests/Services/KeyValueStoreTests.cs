@@ -266,6 +266,7 @@ public sealed class KeyValueStoreTests
     /// Two stores get the same operations and some garbage. After every step they agree, also with a simple model.
     /// </summary>
     [Fact]
+    [Trait("Category", "Long")]
     public void Random_operations_agree_with_a_twin_and_with_a_model()
     {
         for (var seed = 0; seed < 50; seed++)

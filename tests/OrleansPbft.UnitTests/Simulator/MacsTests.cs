@@ -33,6 +33,7 @@ public sealed class MacsTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void The_same_seed_is_the_same_run_with_macs_too()
     {
         var plan = SimulationPlan.Parse("seed=4,macs=1");

@@ -11,6 +11,7 @@ public sealed class BufferedPageStorageTests
     private readonly SimulatedStorage _disk = new();
 
     [Fact]
+    [Trait("Category", "Long")]
     public void A_full_disk_makes_a_backlog_and_loses_no_write_or_deletion()
     {
         using var pages = new BufferedPageStorage(_disk.CreateEngine()) { HasWriter = true };

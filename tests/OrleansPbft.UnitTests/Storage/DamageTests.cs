@@ -23,6 +23,7 @@ public sealed class DamageTests
     /// they were written.
     /// </summary>
     [Fact]
+    [Trait("Category", "Long")]
     public void A_flipped_bit_anywhere_is_found_or_harmless()
     {
         var storage = WithSnapshot(out var appended);

@@ -34,6 +34,7 @@ public sealed class FetchedStateTests
     ];
 
     [Fact]
+    [Trait("Category", "Long")]
     public void A_crash_at_any_point_loses_no_vote_above_the_stable_checkpoint()
     {
         var whole = new SimulatedStorage();
@@ -158,6 +159,7 @@ public sealed class FetchedStateTests
 
     /// <summary>When there is room, the replica gets the report without any later checkpoint.</summary>
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(true)]
     [InlineData(false)]
     public async Task Saving_a_fetched_state_is_retried_until_the_disk_has_room(bool isInline)

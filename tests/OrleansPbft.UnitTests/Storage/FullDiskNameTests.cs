@@ -8,6 +8,7 @@ namespace OrleansPbft.Storage.Tests;
 /// A fetched state is written, but there is no room for the record that names it. The replica waits for that record,
 /// and has nothing else to flush.
 /// </summary>
+[Trait("Category", "Long")]
 public sealed class FullDiskNameTests
 {
     [Fact]

@@ -81,6 +81,7 @@ public sealed class ConnectionGuardTests : IDisposable
     /// A peer has a few places of its own, and no more. Connections that were lost unnoticed do not keep it out.
     /// </summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_peer_has_no_more_than_a_few_connections()
     {
         var self = _cluster.IdentityOf(0);
@@ -121,6 +122,7 @@ public sealed class ConnectionGuardTests : IDisposable
     /// silo.
     /// </summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_stranger_cannot_displace_clients_that_receive_replies()
     {
         var self = _cluster.IdentityOf(0);

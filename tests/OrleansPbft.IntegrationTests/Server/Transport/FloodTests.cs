@@ -157,6 +157,7 @@ public sealed class FloodTests
     /// there is room again.
     /// </summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Bad_signatures_are_verified_only_as_fast_as_the_budget_allows()
     {
         await using var port = await PortUnderTest.StartAsync(static options =>
@@ -182,6 +183,7 @@ public sealed class FloodTests
 
     /// <summary>A connection is closed if it would have to wait too long for room in the budget.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_connection_that_would_have_to_wait_too_long_is_closed()
     {
         await using var port = await PortUnderTest.StartAsync(static options =>

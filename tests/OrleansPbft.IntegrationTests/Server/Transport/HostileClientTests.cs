@@ -237,6 +237,7 @@ public sealed class HostileClientTests
     /// often, and executed once.
     /// </summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_replayed_request_is_executed_once()
     {
         await using var port = await PortUnderTest.StartAsync();

@@ -142,6 +142,7 @@ public sealed class LinkIdentityTests : IDisposable
 
     /// <summary>A restarted peer never comes back as the process that it was. Two that run at once do.</summary>
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData("x x y y z", 0, false)]
     [InlineData("x y x y x", 1, true)]
     [InlineData("x y x z", 1, false)]
@@ -234,6 +235,7 @@ public sealed class LinkIdentityTests : IDisposable
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData("cluster=CLUSTER&epoch=0&from=2&to=0", true, "Key")] // the certificate of replica 1 with another replica's name
     [InlineData("cluster=CLUSTER&epoch=0&from=1&to=0", false, "NoCertificate")]
     [InlineData("cluster=CLUSTER&epoch=0&from=1&to=3", true, "Replica")]

@@ -16,6 +16,7 @@ public sealed class RemovedClientTests
 
     /// <summary>f + 1 backups have a request that the primary refuses. Nobody lies, so no view should end.</summary>
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(4)]
     [InlineData(7)]
     public void Removing_a_client_costs_no_correct_primary_its_view(int replicas)

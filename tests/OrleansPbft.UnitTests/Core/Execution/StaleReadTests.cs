@@ -66,6 +66,7 @@ public sealed class StaleReadTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void Reads_never_go_back_whatever_faulty_or_slow_replicas_do()
     {
         var accepted = 0;

@@ -4,6 +4,7 @@ namespace OrleansPbft.Core.Tests;
 /// A faulty primary orders nothing, and makes two of its backups fetch the state in turn. A backup does not blame the
 /// primary for that time.
 /// </summary>
+[Trait("Category", "Long")]
 public sealed class TransferCensorTests
 {
     private const int Interval = 128; // K, as configured by default

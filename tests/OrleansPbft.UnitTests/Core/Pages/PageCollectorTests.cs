@@ -9,6 +9,7 @@ public sealed class PageCollectorTests
 
     /// <summary>The last four stable states are kept for peers.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public void Endless_overwrites_take_bounded_room_and_leave_the_kept_states_whole()
     {
         List<StateSnapshot> stable = [_cluster.StableAt(0)];

@@ -19,6 +19,7 @@ public sealed class StateTreeTests
 
     /// <summary>It grows, shrinks and grows again. Some values are larger than a leaf.</summary>
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(1, 8)]
     [InlineData(2, 60)]
     public void Random_batches_give_the_content_of_the_model(int seed, int batchSize)

@@ -49,6 +49,7 @@ public sealed class VoteTallyTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void A_digest_is_agreed_on_exactly_when_enough_replicas_voted_for_it()
     {
         var input =

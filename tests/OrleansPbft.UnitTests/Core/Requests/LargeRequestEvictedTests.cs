@@ -4,6 +4,7 @@ namespace OrleansPbft.Core.Tests;
 /// A faulty primary censors a client that sends a large request. The backups have room left, in places and in bytes.
 /// But a faulty client that has its share of the places gets the victim's only request evicted.
 /// </summary>
+[Trait("Category", "Long")]
 public sealed class LargeRequestEvictedTests
 {
     private const int Victim = 1;

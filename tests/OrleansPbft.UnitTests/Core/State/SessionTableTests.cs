@@ -177,6 +177,7 @@ public sealed class SessionTableTests
     /// as the quotas.
     /// </summary>
     [Fact]
+    [Trait("Category", "Long")]
     public void A_restored_table_decides_the_same_and_no_replay_executes_twice()
     {
         HashSet<ReplyStatus> seen = [];

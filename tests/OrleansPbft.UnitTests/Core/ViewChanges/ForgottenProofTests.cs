@@ -4,6 +4,7 @@ namespace OrleansPbft.Core.Tests;
 /// Q forgets the fifth digest at one n. The NEW-VIEW that disproves what a correct replica prepared was forgotten too,
 /// once a Byzantine replica made a later one choose it again.
 /// </summary>
+[Trait("Category", "Long")]
 public sealed class ForgottenProofTests
 {
     /// <summary>

@@ -4,6 +4,7 @@ namespace OrleansPbft.Core.Tests;
 /// Q forgets the fifth digest at one n, even if the replica's own leader pushes it out with proposals that arrive after
 /// the view was left. Then the replica notes nothing that disproves it.
 /// </summary>
+[Trait("Category", "Long")]
 public sealed class LateProposalsTests
 {
     /// <summary>

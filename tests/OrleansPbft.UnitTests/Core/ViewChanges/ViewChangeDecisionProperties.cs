@@ -7,6 +7,7 @@ namespace OrleansPbft.Core.Tests;
 /// The decision as a whole: a committed batch is chosen whatever f Byzantine replicas say and whichever replicas are
 /// heard. The correct replicas can always decide.
 /// </summary>
+[Trait("Category", "Long")]
 public sealed class ViewChangeDecisionProperties
 {
     [Fact]

@@ -161,6 +161,7 @@ public sealed class InboundPipelineTests : IDisposable
     /// for little.
     /// </summary>
     [Fact]
+    [Trait("Category", "Long")]
     public void A_peer_may_sign_as_much_as_the_primary()
     {
         var pipeline = Make(new(MaxLane, 100_000, LaneOrigin.Peer));

@@ -15,6 +15,7 @@ public sealed class LedgerStateTests
 
     /// <summary>One replica runs on. The other is often restored, with a tiny cache, and answers reads.</summary>
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(1)]
     [InlineData(2)]
     public void Random_batches_give_the_ledger_of_the_model_wherever_a_replica_is_restored(int seed)
@@ -198,6 +199,7 @@ public sealed class LedgerStateTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void Pruning_drops_the_tiles_of_all_levels_that_no_retained_proof_needs()
     {
         var (store, leaves) = (LedgerStore.Open(new())!, new List<byte[]>());

@@ -208,6 +208,7 @@ public sealed class ReceiptTests
 
     /// <summary>It has a signature to spare, which a change can turn into that of an unknown key.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public void With_any_byte_of_its_text_changed_it_is_refused_or_proves_the_same()
     {
         var bytes = Make.Bytes(_ledger.ReceiptOf(Founded, 5, size: 7, signers: [0, 1, 2, 3]).ToString());

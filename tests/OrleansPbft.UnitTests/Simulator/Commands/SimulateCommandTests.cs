@@ -8,6 +8,7 @@ namespace OrleansPbft.Simulator.Tests.Commands;
 public sealed class SimulateCommandTests
 {
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_sweep_ends_with_its_counts()
     {
         var run = await SimulatorRun.OfAsync("simulate", "--seeds", "1..6", "--byzantine", "0", "--ops", "20");
@@ -21,6 +22,7 @@ public sealed class SimulateCommandTests
 
     /// <summary>New seeds are printed before they run, so the sweep can be repeated however it ends.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task New_seeds_are_printed_first_and_differ_each_time()
     {
         var one = await SimulatorRun.OfAsync("simulate", "--new", "2", "--byzantine", "0", "--ops", "5");
@@ -40,6 +42,7 @@ public sealed class SimulateCommandTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Two_Byzantine_replicas_of_four_make_a_sweep_fail_and_the_printed_command_repeats_it()
     {
         var sweep = await SimulatorRun.OfAsync(

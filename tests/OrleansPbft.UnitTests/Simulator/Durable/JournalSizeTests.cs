@@ -5,6 +5,7 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.Simulator.Tests.Durable;
 
 /// <summary>The rule for the size of a disk in docs/guides/storage.md relies on this.</summary>
+[Trait("Category", "Long")]
 public sealed class JournalSizeTests
 {
     [Fact]

@@ -29,6 +29,7 @@ public sealed class EpochRunTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void A_member_that_loses_its_journal_or_its_disk_votes_again_with_a_new_key() =>
         Run(
             new(Seed: 1, [EpochChange.LoseJournal, EpochChange.LoseDisk, EpochChange.RenewKey]),
@@ -46,6 +47,7 @@ public sealed class EpochRunTests(ITestOutputHelper output)
         );
 
     [Fact]
+    [Trait("Category", "Long")]
     public void Members_may_fail_while_the_last_batch_commits() =>
         Run(
             new(Seed: 1, [.. Enumerable.Repeat(EpochChange.RenewKey, 4)])
@@ -57,6 +59,7 @@ public sealed class EpochRunTests(ITestOutputHelper output)
         );
 
     [Fact]
+    [Trait("Category", "Long")]
     public void Stolen_keys_deceive_nobody_who_is_two_epochs_behind() =>
         Run(
             new(
