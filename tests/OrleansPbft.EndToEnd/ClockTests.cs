@@ -76,6 +76,7 @@ public sealed partial class ClockTests
     private static async Task<List<DateTimeOffset>> BatchTimesAsync(Federation federation, int replica)
     {
         var (exitCode, output) = await Federation.RunAsync(
+            "cluster",
             "journal",
             "inspect",
             Path.Combine(federation.JournalOf(replica), "epoch-0"),

@@ -212,6 +212,7 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture)
         public async Task<(string File, long Offset, long Bytes, string Kind)[]> RecordsAsync()
         {
             var (exitCode, output) = await Federation.RunAsync(
+                "cluster",
                 "journal",
                 "inspect",
                 Path,

@@ -38,21 +38,28 @@ internal sealed class ModuleRewriter(ModuleDefinition module, TypeDefinition sub
         }
     }
 
-    // Coyote's rewriter fails on the server as a whole, and the scenarios need only these of its classes.
-    private static readonly string[] ServerClasses =
-    [
-        "MachineHost",
-        "ClientPortConnection",
-        "ClientPortMetrics",
-        "ConnectionLimiter",
-        "AskedRequests",
-        "RecentSignatures",
-        "TokenBuckets",
-    ];
+    // Of these assemblies, only the classes whose names begin like this are rewritten. Coyote's rewriter fails on the
+    // server as a whole. The session keys read the clock under their lock, so Coyote must control that lock.
+    private static readonly Dictionary<string, string[]> PartlyRewritten = new()
+    {
+        ["OrleansPbft.Server.dll"] =
+        [
+            "MachineHost",
+            "ClientPortConnection",
+            "ClientPortMetrics",
+            "ConnectionLimiter",
+            "AskedRequests",
+            "RecentSignatures",
+            "TokenBuckets",
+        ],
+        ["OrleansPbft.Security.dll"] = ["SessionKeys", "KeyExchange"],
+    };
 
     private bool IsLeftOut(TypeDefinition type) =>
-        module.Name == "OrleansPbft.Server.dll"
-        && !ServerClasses.Any(name => type.FullName.StartsWith($"OrleansPbft.Server.{name}", StringComparison.Ordinal));
+        type.DeclaringType is { } outer
+            ? IsLeftOut(outer)
+            : PartlyRewritten.TryGetValue(module.Name, out var classes)
+                && !classes.Any(name => type.Name.StartsWith(name, StringComparison.Ordinal));
 
     private void Rewrite(MethodDefinition method)
     {
@@ -66,6 +73,7 @@ internal sealed class ModuleRewriter(ModuleDefinition module, TypeDefinition sub
         {
             if (
                 instruction.Operand is MethodReference call
+                && call.DeclaringType.Scope != module // a type of ours may have the name of one of .NET
                 && _byOriginal.TryGetValue(NameOf(call), out var substitute)
             )
             {

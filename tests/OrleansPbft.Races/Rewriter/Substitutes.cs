@@ -48,6 +48,12 @@ public static class Substitutes
         return isTaken ? gate : null;
     }
 
+    [Replaces("Lock.Enter()")]
+    public static void EnterLock(object gate) => Monitor.Enter(gate);
+
+    [Replaces("Lock.Exit()")]
+    public static void ExitLock(object gate) => Monitor.Exit(gate);
+
     [Replaces("Scope.Dispose()")]
     public static void ExitScope(ref object? gate)
     {

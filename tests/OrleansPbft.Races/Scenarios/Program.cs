@@ -46,7 +46,8 @@ var schedules = report.NumOfExploredFairPaths;
 if (report.BugReports.FirstOrDefault() is { } bug)
 {
     Console.WriteLine($"Schedule {schedules} fails: {(Unlocked is null ? bug : bug.Split('\n')[0])}");
-    return Unlocked is null ? 1 : 0;
+    // A thread that blocks outside Coyote's control is a defect of the scenario, and does not count as the race.
+    return Unlocked is null || bug.StartsWith("Potential deadlock", StringComparison.Ordinal) ? 1 : 0;
 }
 
 Console.WriteLine(
