@@ -138,7 +138,7 @@ public sealed class CostCommandTests : IDisposable
             .ToHashSet();
 
         var rows = Rows(run.Output).ToArray();
-        Assert.Equal(2 * 3 * 2, rows.Length);
+        Assert.Equal(3 * 2, rows.Length); // batch sizes times cluster sizes
         Assert.All(rows, row => Assert.Contains(row, page));
         Assert.True(File.Exists(Path.Combine(Repository.Root, "docs", "images", "cost.svg")));
     }
