@@ -12,7 +12,6 @@ namespace OrleansPbft.ClientConsole.Commands;
 /// <summary>members: shows the members and the past epochs, and proposes changes of members and keys.</summary>
 internal static class MembersCommand
 {
-    /// <summary>The keys of a member.</summary>
     public static Command Create(CommandContext context)
     {
         var command = new Command("members", "Show the members; propose and approve changes.")
