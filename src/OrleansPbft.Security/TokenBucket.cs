@@ -26,15 +26,15 @@ internal sealed class TokenBucket(int burst, double perSecond, long ticksPerSeco
         return true;
     }
 
-    /// <summary>Takes a token, and goes into debt if there is none. Returns the new <see cref="WaitAt"/>.</summary>
-    public TimeSpan Take(long now)
+    /// <summary>Takes tokens, and goes into debt if there are too few. Returns the new <see cref="WaitAt"/>.</summary>
+    public TimeSpan Take(long now, long tokens = 1)
     {
         var ifFull = now - (burst * _ticksPerToken);
         var latest = now + (long)(MaxWait.TotalSeconds * ticksPerSecond);
         while (true)
         {
             var before = Volatile.Read(ref _emptyAt);
-            var after = Math.Min(Math.Max(before, ifFull) + _ticksPerToken, latest);
+            var after = Math.Min(Math.Max(before, ifFull) + (tokens * _ticksPerToken), latest);
             if (Interlocked.CompareExchange(ref _emptyAt, after, before) == before)
                 return WaitAt(now);
         }

@@ -7,6 +7,10 @@ namespace OrleansPbft.Client;
 /// <summary>
 /// The sending half of a link. Envelopes wait in a bounded queue, and each message carries many of them. Thread-safe.
 /// </summary>
+/// <remarks>
+/// A small message leaves on the thread that added it: a polling thread sends it before it waits again, with all that it
+/// has added since. Large ones are encrypted and sent on the thread pool.
+/// </remarks>
 /// <param name="messageBytes">
 /// The size up to which a message is filled. A larger frame gets a message of its own.
 /// </param>
@@ -14,6 +18,7 @@ namespace OrleansPbft.Client;
 /// Says whether more envelopes may come in a moment. A small message then waits briefly for them. Null for never.
 /// </param>
 internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMoreLikely = null)
+    : IThreadPoolWorkItem
 {
     // If more is likely, a message yields to other work this many times, or until it has this many bytes.
     private const int GatherYields = 2;
@@ -22,6 +27,7 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
     private readonly Lock _gate = new();
     private readonly OutgoingFrames _frames = new(maxBytes); // guarded by _gate
     private TaskCompletionSource? _asleep; // null while the pump is sending; guarded by _gate
+    private bool _isWoken; // somebody is about to call Execute; guarded by _gate
     private (WebSocketCloseStatus Status, string Reason)? _close; // guarded by _gate
 
     /// <summary>How many bytes wait.</summary>
@@ -47,10 +53,10 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
         {
             foreach (var replica in to)
                 any |= notice is null ? _frames.TryAdd(replica, envelope) : _frames.TryAdd(replica, envelope, notice);
-            if (any)
-                Wake();
         }
 
+        if (any)
+            Wake();
         return any;
     }
 
@@ -61,13 +67,15 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
     /// <returns>How many old envelopes were dropped.</returns>
     public int AddDroppingOldest(ReplicaId replica, ReadOnlyMemory<byte> envelope, byte[]? notice = null)
     {
+        int dropped;
         lock (_gate)
         {
-            var dropped = notice is null ? 0 : _frames.AddDroppingOldest(new(LinkNotice.Replica), notice);
+            dropped = notice is null ? 0 : _frames.AddDroppingOldest(new(LinkNotice.Replica), notice);
             dropped += _frames.AddDroppingOldest(replica, envelope);
-            Wake();
-            return dropped;
         }
+
+        Wake();
+        return dropped;
     }
 
     /// <summary>Drops the oldest envelopes until no more than <paramref name="bytes"/> wait.</summary>
@@ -85,10 +93,8 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
     public void Close(WebSocketCloseStatus status, string reason)
     {
         lock (_gate)
-        {
             _close ??= (status, reason);
-            Wake();
-        }
+        ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
     }
 
     /// <summary>
@@ -114,33 +120,46 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
             Timeout.InfiniteTimeSpan,
             Timeout.InfiniteTimeSpan
         );
+        await using var waking = cancellationToken.UnsafeRegister(
+            static pump => ThreadPool.UnsafeQueueUserWorkItem((FramePump)pump!, preferLocal: false),
+            this
+        );
         var buffer = ArrayPool<byte>.Shared.Rent(messageBytes);
         try
         {
             while (true)
             {
                 var bytes = TakeMessage(ref buffer, out var close, out var asleep);
+                cancellationToken.ThrowIfCancellationRequested();
                 if (asleep is not null)
                 {
-                    await asleep.WaitAsync(cancellationToken);
+                    await asleep;
                     if (isMoreLikely is not null)
                         await GatherAsync(isMoreLikely);
                     continue;
                 }
 
-                timer.Change(sendTimeout, Timeout.InfiniteTimeSpan);
                 if (close is { } closing)
                 {
+                    timer.Change(sendTimeout, Timeout.InfiniteTimeSpan);
                     await socket.CloseOutputAsync(closing.Status, closing.Reason, cancellationToken);
                     return;
                 }
 
-                await socket.SendAsync(
+                var sending = socket.SendAsync(
                     buffer.AsMemory(0, bytes),
                     WebSocketMessageType.Binary,
                     endOfMessage: true,
                     cancellationToken
                 );
+                if (sending.IsCompletedSuccessfully)
+                {
+                    await sending;
+                    continue;
+                }
+
+                timer.Change(sendTimeout, Timeout.InfiniteTimeSpan);
+                await sending;
                 timer.Change(Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
             }
         }
@@ -148,6 +167,15 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
         {
             ArrayPool<byte>.Shared.Return(buffer);
         }
+    }
+
+    /// <summary>Continues the sleeping pump on the calling thread.</summary>
+    public void Execute()
+    {
+        TaskCompletionSource? asleep;
+        lock (_gate)
+            (asleep, _asleep, _isWoken) = (_asleep, null, false);
+        asleep?.SetResult();
     }
 
     /// <summary>Waits briefly for more envelopes, because a message costs both sides more than a frame in it.</summary>
@@ -167,7 +195,7 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
         {
             var bytes = _frames.NextMessageBytes(messageBytes);
             close = bytes == 0 ? _close : null;
-            _asleep = bytes == 0 && close is null ? new(TaskCreationOptions.RunContinuationsAsynchronously) : null;
+            _asleep = bytes == 0 && close is null ? new() : null;
             asleep = _asleep?.Task;
             if (bytes > buffer.Length)
             {
@@ -182,7 +210,19 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
 
     private void Wake()
     {
-        _asleep?.SetResult();
-        _asleep = null;
+        bool isLarge;
+        lock (_gate)
+        {
+            if (_asleep is null || _isWoken)
+                return;
+            (_isWoken, isLarge) = (true, _frames.Bytes > messageBytes);
+        }
+
+        if (!isLarge && SocketPoller.TryDefer(this))
+            return;
+        if (!isLarge && isMoreLikely?.Invoke() == false)
+            Execute();
+        else
+            ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
     }
 }

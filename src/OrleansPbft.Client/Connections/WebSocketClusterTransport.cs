@@ -20,6 +20,9 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
 {
     private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(1);
 
+    // Replies are verified on the thread that waits for them, unless that would take more than half of its time.
+    private static readonly TokenBucket ThreadShare = PolledStream.CreateShare(0.5);
+
     // One message can answer many clients, and most of them then send another request. They are still waiting for a
     // thread while work items are pending.
     private static readonly Func<bool> IsMoreLikely = static () => ThreadPool.PendingWorkItemCount > 0;
@@ -159,8 +162,8 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
             using (var socket = new ClientWebSocket())
             {
                 var began = _time.GetTimestamp();
-                var isOpen = await TryConnectAsync(socket, connectTimeout);
-                if (isOpen && await ServeAsync(socket))
+                var (isOpen, polled) = await TryConnectAsync(socket, connectTimeout);
+                if (isOpen && await ServeAsync(socket, polled))
                     wait = _options.ReconnectAfter;
                 if (Follower is not null && _state != TransportState.Closed && IsOutdated(socket))
                     await Follower.FollowAsync(_member ?? EpochSources.OfSilo(new(Name)), _stop.Token);
@@ -225,24 +228,25 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
         }
     }
 
-    private async Task<bool> TryConnectAsync(ClientWebSocket socket, TimeSpan connectTimeout)
+    private async Task<(bool IsOpen, PolledStream? Polled)> TryConnectAsync(ClientWebSocket socket, TimeSpan connectTimeout)
     {
         socket.Options.AddSubProtocol(LinkFrame.SubprotocolWithTraces);
         socket.Options.AddSubProtocol(LinkFrame.Subprotocol);
         socket.Options.CollectHttpResponseDetails = true;
         socket.Options.KeepAliveInterval = _silos.Length > 1 ? connectTimeout / 3 : _options.MaxSilence;
         socket.Options.KeepAliveTimeout = _silos.Length > 1 ? connectTimeout * 2 / 3 : _options.MaxSilence;
-        if (Address.IsLoopback)
-            socket.Options.Proxy = null;
         using var timeout = new CancellationTokenSource(_options.ConnectTimeout, _time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, _stop.Token);
         try
         {
-            using var handler = _tls?.CreateHandler(_options.ConnectTimeout);
-            using var invoker = handler is null ? null : new HttpMessageInvoker(handler, disposeHandler: false);
+            PolledStream? polled = null;
+            using var handler = _tls?.CreateHandler(_options.ConnectTimeout) ?? new() { UseProxy = !Address.IsLoopback };
+            if (SocketPoller.IsSupported)
+                handler.ConnectCallback = async (to, token) => polled = await PolledStream.ConnectAsync(to.DnsEndPoint, token);
+            using var invoker = new HttpMessageInvoker(handler, disposeHandler: false);
             await socket.ConnectAsync(Address, invoker, either.Token);
             _acceptsTraceContext = socket.SubProtocol == LinkFrame.SubprotocolWithTraces;
-            return true;
+            return (true, polled);
         }
         catch (WebSocketException failure)
         {
@@ -253,7 +257,7 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
                 _tls is null ? DescribeSilo(socket.HttpStatusCode) : DescribeReplica(socket.HttpStatusCode, failure),
                 isFinal: isWrong && _tls is null
             );
-            return false;
+            return default;
         }
         catch (OperationCanceledException)
         {
@@ -261,7 +265,7 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
                 $"{Name} did not answer within {_options.ConnectTimeout.TotalSeconds:0.#} s.{(_tls is null ? " Is it the silo's address?" : "")}",
                 isFinal: false
             );
-            return false;
+            return default;
         }
     }
 
@@ -307,8 +311,9 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
     }
 
     /// <summary>Sends and receives until the connection is lost. Returns true if anything was received.</summary>
-    private async Task<bool> ServeAsync(ClientWebSocket socket)
+    private async Task<bool> ServeAsync(ClientWebSocket socket, PolledStream? polled)
     {
+        await using var inline = polled?.ContinueOn(SocketPoller.Shared, ThreadShare);
         var pump = new FramePump(_options.MaxOutgoingBytes, _options.MessageBytes, IsMoreLikely);
         lock (_gate)
         {

@@ -56,7 +56,7 @@ internal static class FederationHost
         // TLS must be set up by code, and then all addresses must be. A setting with addresses would only cause a
         // warning. The value here is not empty, because the server would then look for the setting elsewhere.
         builder.Configuration.AddInMemoryCollection([KeyValuePair.Create(WebHostDefaults.ServerUrlsKey, (string?)";")]);
-        builder.Services.AddSingleton<PublicRequestLimiter>();
+        builder.Services.AddSingleton<PublicRequestLimiter>().AddPbftTlsTransport();
         var listen = settings.Listen ?? folder.Address;
         builder.WebHost.ConfigureKestrel(kestrel =>
         {

@@ -30,9 +30,9 @@ internal static class StartupBanner
             );
         foreach (var address in addresses)
         {
-            if (self is not null && address.StartsWith(Uri.UriSchemeHttps, StringComparison.Ordinal))
+            if (self is not null && new Uri(address).Port == (settings.Listen ?? self.Address).Port)
             {
-                lines.Add($"  links        {address}  for peers and clients, TLS 1.3");
+                lines.Add($"  links        https://{new Uri(address).Authority}  for peers and clients, TLS 1.3");
                 continue;
             }
 

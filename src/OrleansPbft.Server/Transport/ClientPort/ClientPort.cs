@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Diagnostics.Metrics;
 using System.Net.WebSockets;
 using Microsoft.Extensions.Options;
+using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
@@ -30,6 +31,9 @@ internal sealed class ClientPort : IHostedLifecycleService
     private readonly TokenBuckets<object> _offenders; // by the owner of the connection
     private readonly TokenBuckets<ClientId> _refusals;
     private readonly RecentSignatures _signatures = new();
+
+    // What all clients together may take of the replica's thread. Beyond that, the thread pool verifies their requests.
+    private readonly TokenBucket _threadShare = PolledStream.CreateShare(0.25);
     private readonly TimeProvider _time;
     private readonly ILogger<ClientPort> _log;
     private readonly ConcurrentDictionary<ClientPortConnection, bool> _connections = new();
@@ -97,6 +101,9 @@ internal sealed class ClientPort : IHostedLifecycleService
                 KeepAliveTimeout = _options.MaxSilence,
             }
         );
+        await using var polled = gateway.Poller is { } poller
+            ? TlsConnection.PolledStreamOf(context)?.ContinueOn(poller, _threadShare)
+            : null;
         await ServeAsync(context.Connection.Id, caller, socket, gateway);
     }
 

@@ -42,6 +42,7 @@ internal static class ClientPortExtensions
         ArgumentNullException.ThrowIfNull(endpoints);
         var port = endpoints.ServiceProvider.GetRequiredService<ClientPort>();
         var pipeline = endpoints.CreateApplicationBuilder();
+        pipeline.Use(TlsConnection.BypassPipesAsync);
         pipeline.UseWebSockets();
         pipeline.Run(port.HandleAsync);
         return endpoints.Map(pattern, pipeline.Build());

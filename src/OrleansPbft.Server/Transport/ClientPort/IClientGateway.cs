@@ -1,3 +1,4 @@
+using OrleansPbft.Client;
 using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
@@ -15,6 +16,9 @@ internal interface IClientGateway
 
     /// <summary>False if the node reaches no replica in this epoch.</summary>
     bool IsServing => true;
+
+    /// <summary>The poller of the replica's thread, where connections should be read; null for the thread pool.</summary>
+    SocketPoller? Poller => null;
 
     /// <summary>Is cancelled when the node has left this epoch.</summary>
     CancellationToken Ended => CancellationToken.None;

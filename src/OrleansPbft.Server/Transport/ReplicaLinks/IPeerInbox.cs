@@ -1,8 +1,13 @@
+using OrleansPbft.Client;
+
 namespace OrleansPbft.Server;
 
 /// <summary>Takes what peers sent over their links. Thread-safe. Its methods never wait and never throw.</summary>
 internal interface IPeerInbox
 {
+    /// <summary>The poller of the replica's thread, where links should be read; null for the thread pool.</summary>
+    SocketPoller? Poller => null;
+
     /// <summary>True if there is room for more messages of this peer. Until then its link is not
     /// read, so the messages wait in the peer's own queue.</summary>
     bool HasRoom(ReplicaId from);

@@ -1,9 +1,10 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
-using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 
 namespace OrleansPbft.Server;
@@ -14,7 +15,6 @@ internal static class ReplicaLinkExtensions
     /// <summary>The path at which a silo serves its peers.</summary>
     public const string Path = ReplicaProtocol.Path;
 
-    private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>
     /// Adds the links. The host must also call <see cref="ReplicaLinks.Connect"/>,
@@ -38,12 +38,17 @@ internal static class ReplicaLinkExtensions
         return services;
     }
 
+    /// <summary>Adds the transport that <see cref="UsePbftTls"/> needs to a web server. Call it after UseKestrel.</summary>
+    public static IServiceCollection AddPbftTlsTransport(this IServiceCollection services) =>
+        services.AddSingleton<IConnectionListenerFactory, TlsListenerFactory>();
+
     /// <summary>Serves the links from peers.</summary>
     public static IEndpointConventionBuilder MapPbftReplicaLinks(this IEndpointRouteBuilder endpoints)
     {
         ArgumentNullException.ThrowIfNull(endpoints);
         var links = endpoints.ServiceProvider.GetRequiredService<ReplicaLinks>();
         var pipeline = endpoints.CreateApplicationBuilder();
+        pipeline.Use(TlsConnection.BypassPipesAsync);
         pipeline.UseWebSockets();
         pipeline.Run(links.HandleAsync);
         return endpoints.Map(ReplicaProtocol.Path, pipeline.Build());
@@ -73,10 +78,12 @@ internal static class ReplicaLinkExtensions
             services.GetRequiredService<ILogger<ReplicaLinks>>()
         );
         var guard = new ConnectionGuard(services, maxConnections);
+        var options = TlsOptionsOf(certificate);
+        services.GetServices<IConnectionListenerFactory>().OfType<TlsListenerFactory>().Single().Add(listen);
         listen.Protocols = HttpProtocols.Http1;
         listen.Use(handshakes.Around);
         listen.Use(guard.AroundHandshake);
-        listen.UseHttps(https => Pin(https, certificate));
+        listen.Use(next => TlsConnection.Handshake(next, options));
         listen.Use(guard.AfterHandshake);
         return listen;
     }
@@ -95,27 +102,29 @@ internal static class ReplicaLinkExtensions
         return listen;
     }
 
-    private static void Pin(HttpsConnectionAdapterOptions https, Func<X509Certificate2> certificate)
+    [SuppressMessage(
+        "Security",
+        "CA5359:Do not disable certificate validation",
+        Justification = "The handshake proves the key. ConnectionIdentity says whose it is."
+    )]
+    private static Func<SslServerAuthenticationOptions> TlsOptionsOf(Func<X509Certificate2> certificate)
     {
         SslStreamCertificateContext? shown = null; // making it takes a millisecond
-        https.ServerCertificate = certificate();
-        https.SslProtocols = SslProtocols.Tls13;
-        https.CheckCertificateRevocation = false;
-        https.ClientCertificateMode = ClientCertificateMode.AllowCertificate;
-        https.ClientCertificateValidation = static (_, _, _) => true;
-        https.HandshakeTimeout = HandshakeTimeout;
-        https.OnAuthenticate = (_, tls) =>
+        return () =>
         {
             var (current, context) = (certificate(), shown);
             if (!ReferenceEquals(context?.TargetCertificate, current))
-                context = shown = SslStreamCertificateContext.Create(
-                    current,
-                    additionalCertificates: null,
-                    offline: true
-                );
-            tls.ServerCertificateContext = context;
-            tls.AllowTlsResume = false; // so that every connection shows its certificate
-            tls.AllowRenegotiation = false;
+                context = shown = SslStreamCertificateContext.Create(current, additionalCertificates: null, offline: true);
+            return new()
+            {
+                ServerCertificateContext = context,
+                EnabledSslProtocols = SslProtocols.Tls13,
+                CertificateRevocationCheckMode = X509RevocationMode.NoCheck,
+                ClientCertificateRequired = true,
+                RemoteCertificateValidationCallback = static (_, _, _, _) => true, // also if there is none
+                AllowTlsResume = false, // so that every connection shows its certificate
+                AllowRenegotiation = false,
+            };
         };
     }
 }

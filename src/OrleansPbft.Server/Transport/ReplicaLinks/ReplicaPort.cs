@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Net.WebSockets;
+using OrleansPbft.Client;
 using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
@@ -121,6 +122,9 @@ internal sealed class ReplicaPort
             }
         );
         NoteProcess(peer.Value, context);
+        await using var polled = _inbox.Poller is { } poller
+            ? TlsConnection.PolledStreamOf(context)?.ContinueOn(poller, PolledStream.CreateShare(0.25))
+            : null;
         await ServeAsync(peer.Value, socket);
     }
 

@@ -219,6 +219,7 @@ public sealed class LinkIdentityTests : IDisposable
                 listen.UsePbftTls(() => self.Certificate)
             )
         );
+        builder.Services.AddPbftTlsTransport();
         await using var old = builder.Build();
         old.Run(context =>
         {

@@ -35,6 +35,7 @@ internal sealed class LinkedSilo : IPeerInbox, IAsyncDisposable
                 listen.UsePbftTls(() => self.Certificate, maxStrangers)
             )
         );
+        builder.Services.AddPbftTlsTransport();
         builder.Services.AddPbftReplicaLinks(configure);
         _app = builder.Build();
         _app.MapPbftReplicaLinks();

@@ -18,6 +18,7 @@ internal sealed class TalkativeSilo(WebApplication app) : IAsyncDisposable
                 listen.UsePbftTls(() => self.Certificate)
             )
         );
+        builder.Services.AddPbftTlsTransport();
         var app = builder.Build();
         app.UseWebSockets();
         app.Run(async context =>

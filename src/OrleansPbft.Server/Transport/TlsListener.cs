@@ -1,0 +1,212 @@
+using System.IO.Pipelines;
+using System.Net;
+using System.Net.Security;
+using System.Net.Sockets;
+using System.Security.Authentication;
+using System.Security.Cryptography.X509Certificates;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Http.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using OrleansPbft.Client;
+
+namespace OrleansPbft.Server;
+
+/// <summary>Kestrel's transport for a member's TLS port (ADR 0058).</summary>
+/// <remarks>
+/// Kestrel's own transport keeps reading a socket on its threads. This one reads only when asked. So after the HTTP
+/// upgrade, a link can take the connection and move it to the replica's thread.
+/// </remarks>
+internal sealed class TlsListenerFactory : IConnectionListenerFactory, IConnectionListenerFactorySelector
+{
+    private const int Backlog = 512;
+
+    private readonly List<IPEndPoint> _endpoints = [];
+
+    /// <summary>Has this transport serve an endpoint.</summary>
+    public void Add(ListenOptions listen) => _endpoints.Add(listen.IPEndPoint!);
+
+    // Kestrel binds "localhost" as two other addresses with the same port.
+    public bool CanBind(EndPoint endpoint) =>
+        endpoint is IPEndPoint { Port: var port }
+        && _endpoints.Exists(one => ReferenceEquals(one, endpoint) || (port != 0 && one.Port == port));
+
+    public ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default)
+    {
+        var socket = new Socket(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+        try
+        {
+            if (((IPEndPoint)endpoint).Address.Equals(IPAddress.IPv6Any))
+                socket.DualMode = true;
+            socket.Bind(endpoint);
+            socket.Listen(Backlog);
+            return new(new Listener(socket));
+        }
+        catch (SocketException failure)
+        {
+            socket.Dispose();
+            if (failure.SocketErrorCode == SocketError.AddressAlreadyInUse)
+                throw new AddressInUseException(failure.Message, failure);
+            throw;
+        }
+    }
+
+    private sealed class Listener(Socket socket) : IConnectionListener
+    {
+        private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(10);
+
+        private volatile bool _isUnbound;
+
+        public EndPoint EndPoint { get; } = socket.LocalEndPoint!;
+
+        public async ValueTask<ConnectionContext?> AcceptAsync(CancellationToken cancellationToken = default)
+        {
+            while (!_isUnbound)
+            {
+                Socket? accepted = null;
+                try
+                {
+                    accepted = await socket.AcceptAsync(cancellationToken);
+                    return new TlsConnection(accepted);
+                }
+                catch (Exception failure) when (failure is SocketException or ObjectDisposedException)
+                {
+                    // The caller has left already, the process has too many open files, or the server stops.
+                    accepted?.Dispose();
+                    if (failure is SocketException { SocketErrorCode: SocketError.TooManyOpenSockets })
+                        await Task.Delay(RetryDelay, cancellationToken);
+                }
+            }
+
+            return null;
+        }
+
+        public ValueTask UnbindAsync(CancellationToken cancellationToken = default) => DisposeAsync();
+
+        public ValueTask DisposeAsync()
+        {
+            _isUnbound = true;
+            socket.Dispose();
+            return default;
+        }
+    }
+}
+
+/// <summary>One connection of a member's TLS port. A request finds it among its features.</summary>
+internal sealed class TlsConnection : ConnectionContext, ITlsConnectionFeature, IDuplexPipe
+{
+    private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(5);
+
+    private readonly Stream _tcp;
+    private readonly SslStream _tls;
+    private readonly CancellationTokenSource _closed = new();
+
+    public TlsConnection(Socket socket)
+    {
+        (LocalEndPoint, RemoteEndPoint, socket.NoDelay) = (socket.LocalEndPoint, socket.RemoteEndPoint, true);
+        _tcp = SocketPoller.IsSupported ? new PolledStream(socket) : new NetworkStream(socket, ownsSocket: true);
+        _tls = new(_tcp);
+        Input = PipeReader.Create(_tls, new(leaveOpen: true, useZeroByteReads: true));
+        Output = PipeWriter.Create(_tls, new(leaveOpen: true));
+        (Transport, ConnectionClosed) = (this, _closed.Token);
+        Features.Set(this);
+        Features.Set<ITlsConnectionFeature>(this);
+        Features.Set<IConnectionItemsFeature>(new ItemsFeature(this));
+    }
+
+    public override string ConnectionId { get; set; } = Guid.NewGuid().ToString("N");
+
+    public override IFeatureCollection Features { get; } = new FeatureCollection();
+
+    public override IDictionary<object, object?> Items { get; set; } = new Dictionary<object, object?>();
+
+    public override IDuplexPipe Transport { get; set; }
+
+    public PipeReader Input { get; }
+
+    public PipeWriter Output { get; }
+
+    public X509Certificate2? ClientCertificate { get; set; }
+
+    /// <summary>Makes the handshake. A connection goes no further if that fails or takes too long.</summary>
+    public static ConnectionDelegate Handshake(ConnectionDelegate next, Func<SslServerAuthenticationOptions> options) =>
+        async connection =>
+        {
+            if (await connection.Features.GetRequiredFeature<TlsConnection>().TryAuthenticateAsync(options()))
+                await next(connection);
+        };
+
+    /// <summary>Has an upgraded request on this port use the TLS stream itself, without Kestrel's pipes.</summary>
+    public static Task BypassPipesAsync(HttpContext context, RequestDelegate next)
+    {
+        if (context.Features.Get<TlsConnection>() is { } connection)
+            context.Features.Set<IHttpUpgradeFeature>(
+                new Upgrade(context.Features.GetRequiredFeature<IHttpUpgradeFeature>(), connection._tls)
+            );
+        return next(context);
+    }
+
+    /// <summary>The connection of a request; null if no <see cref="SocketPoller"/> serves it.</summary>
+    public static PolledStream? PolledStreamOf(HttpContext context) =>
+        context.Features.Get<TlsConnection>()?._tcp as PolledStream;
+
+    public Task<X509Certificate2?> GetClientCertificateAsync(CancellationToken cancellationToken) =>
+        Task.FromResult(ClientCertificate);
+
+    public override void Abort(ConnectionAbortedException abortReason)
+    {
+        _tcp.Dispose();
+        _ = _closed.CancelAsync(); // Kestrel's callbacks handle their own exceptions
+    }
+
+    public override async ValueTask DisposeAsync()
+    {
+        await _tcp.DisposeAsync();
+        await _closed.CancelAsync();
+        await _tls.DisposeAsync();
+        ClientCertificate?.Dispose();
+        await base.DisposeAsync();
+    }
+
+    private async Task<bool> TryAuthenticateAsync(SslServerAuthenticationOptions options)
+    {
+        using var late = new CancellationTokenSource(HandshakeTimeout);
+        try
+        {
+            await _tls.AuthenticateAsServerAsync(options, late.Token);
+            ClientCertificate = _tls.RemoteCertificate as X509Certificate2;
+            return true;
+        }
+        catch (Exception failure)
+            when (failure
+                    is IOException
+                        or AuthenticationException
+                        or OperationCanceledException
+                        or ObjectDisposedException
+            )
+        {
+            return false; // HandshakeLog reports it
+        }
+    }
+
+    private sealed class ItemsFeature(TlsConnection connection) : IConnectionItemsFeature
+    {
+        public IDictionary<object, object?> Items
+        {
+            get => connection.Items;
+            set => connection.Items = value;
+        }
+    }
+
+    private sealed class Upgrade(IHttpUpgradeFeature kestrel, Stream tls) : IHttpUpgradeFeature
+    {
+        public bool IsUpgradableRequest => kestrel.IsUpgradableRequest;
+
+        // The other side sends nothing before it has this answer, so the pipes have read nothing beyond the request.
+        public async Task<Stream> UpgradeAsync()
+        {
+            await kestrel.UpgradeAsync();
+            return tls;
+        }
+    }
+}
