@@ -66,6 +66,9 @@ internal sealed class MemberDirectory : IDisposable
 
     public string Name { get; }
 
+    /// <summary>Where it is, for messages.</summary>
+    public string Path => _storage.Name;
+
     /// <summary>The cluster, up to the epoch that this member is in.</summary>
     public ClusterFile Cluster { get; private set; }
 
@@ -103,7 +106,7 @@ internal sealed class MemberDirectory : IDisposable
     public static IDisposable? LockForReading(DirectoryStorage storage) =>
         !storage.List().Contains(FileNames.Lock)
             ? null
-            : FileLock.TryAcquire(Path.Combine(storage.Name, FileNames.Lock), FileAccess.Read)
+            : FileLock.TryAcquire(System.IO.Path.Combine(storage.Name, FileNames.Lock), FileAccess.Read)
                 ?? throw new JournalInUseException(storage.Name, JournalDirectory.ReadOwner(storage));
 
     /// <summary>Makes the directory of a new member.</summary>
@@ -129,7 +132,7 @@ internal sealed class MemberDirectory : IDisposable
             return;
         throw new JournalMismatchException(
             $"{storage.Name} has a voting key that has not voted here, probably from an earlier attempt. Nothing was changed. "
-                + $"If 'pbft members' lists the key that 'pbft keys show {Path.Combine(storage.Name, ConfigFolder.VotingKey)}' shows, and no copy of it has ever run, start the silo with this directory. "
+                + $"If 'pbft members' lists the key that 'pbft keys show {System.IO.Path.Combine(storage.Name, ConfigFolder.VotingKey)}' shows, and no copy of it has ever run, start the silo with this directory. "
                 + "Otherwise stop its silo, rename the directory, and keep it until the replica works again. Then run this again."
         );
     }

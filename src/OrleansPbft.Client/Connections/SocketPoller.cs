@@ -104,29 +104,25 @@ internal sealed partial class SocketPoller : IDisposable
         Interlocked.Exchange(ref _state, State.Running); // a fence: the caller sees all that came before a lost Wake
     }
 
-    /// <summary>Runs deferred work now. Call it on the polling thread, before something that may take long.</summary>
-    public void RunDeferred()
-    {
-        while (_deferred.TryDequeue(out var work))
-            work.Execute();
-    }
-
     /// <summary>Ends the wait that is under way, or else the next one. Any thread may call it.</summary>
     public void Wake()
     {
         if (Interlocked.Exchange(ref _state, State.Woken) != State.Asleep)
             return;
-        if (_woken is not null)
-            _woken.Set();
-        else
-            Require(Signal(_wakeUps!, 1));
+        _woken?.Set();
+        lock (_streams)
+        {
+            if (_wakeUps is not null && !IsDisposed)
+                Require(Signal(_wakeUps, 1));
+        }
     }
 
     /// <summary>Hands its streams to <see cref="Shared"/>. Call it on the polling thread, after the last poll.</summary>
     public void Dispose()
     {
         RunDeferred();
-        _current = null;
+        if (_current == this)
+            _current = null;
         lock (_streams)
             IsDisposed = true;
         foreach (var stream in _streams.Values)
@@ -175,6 +171,12 @@ internal sealed partial class SocketPoller : IDisposable
             return result;
         var cause = new Win32Exception(Marshal.GetLastPInvokeError());
         throw new IOException($"Cannot wait for sockets: {cause.Message}.", cause);
+    }
+
+    private void RunDeferred()
+    {
+        while (_deferred.TryDequeue(out var work))
+            work.Execute();
     }
 
     private int Wait(int milliseconds)

@@ -50,8 +50,14 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     /// <summary>Takes one input, and adds what must be done to <paramref name="outbox"/>, in order.</summary>
     public void Step(Instant now, in LeaderInput input, Outbox outbox)
     {
-        _now = Instant.Max(_now, now);
-        _load.Advance(_now);
+        Take(now, input);
+        Poll(now, outbox);
+    }
+
+    /// <summary>Takes one input of several that came together. <see cref="Poll"/> must follow the last.</summary>
+    public void Take(Instant now, in LeaderInput input)
+    {
+        Advance(now);
 
         switch (input.Kind)
         {
@@ -70,15 +76,24 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
             case LeaderInputKind.Close:
                 IsClosed = true;
                 break;
-            default:
-                return;
         }
+    }
 
+    /// <summary>Proposes what is due.</summary>
+    public void Poll(Instant now, Outbox outbox)
+    {
+        Advance(now);
         while (IsTimeToPropose(outbox))
             Propose(outbox);
         Invariant.RequireAtMost(_outstanding.Count, _options.Pipeline, "the pipeline is within its limit");
         Invariant.RequireAtMost(_queue.Count, _known.Count, "a request is queued at most once");
         _load.SetIdle(_outstanding.Count == 0 && (_burst is null || _queue.Count == 0));
+    }
+
+    private void Advance(Instant now)
+    {
+        _now = Instant.Max(_now, now);
+        _load.Advance(_now);
     }
 
     private void OnOrder(Request request)

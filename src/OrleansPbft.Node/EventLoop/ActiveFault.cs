@@ -4,7 +4,7 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// A fault of one replica while it lasts. Both machines of the replica and all their threads share it.
+/// A fault of one replica while it lasts. Thread-safe.
 /// </summary>
 internal sealed class ActiveFault
 {
@@ -12,7 +12,6 @@ internal sealed class ActiveFault
     private readonly IEnvelopeSink _sink;
     private readonly Behaviour _behaviour; // gate
     private readonly DelayQueue? _delays;
-    private readonly TaskCompletionSource _over = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Lock _gate = new(); // guards what is marked "gate"
     private readonly List<PeerEnvelope> _toPeers = []; // gate
     private readonly List<ClientEnvelope> _toClients = []; // gate
@@ -31,11 +30,8 @@ internal sealed class ActiveFault
     /// <summary>The fault by its name; null if it has none.</summary>
     public Fault? Fault { get; }
 
-    /// <summary>True if the replica's machines stand still.</summary>
+    /// <summary>True if the replica's loop stands still.</summary>
     public bool IsPaused { get; }
-
-    /// <summary>Completes when the fault is over. Machines that stand still then go on.</summary>
-    public Task Over => _over.Task;
 
     /// <summary>How often the replica did something that a correct one does not.</summary>
     public long Acts
@@ -51,7 +47,7 @@ internal sealed class ActiveFault
     public bool Receives(in IncomingEnvelope envelope)
     {
         if (envelope.Origin == _self.Index)
-            return true; // from the replica's own other machine: that is no message
+            return true; // a proposal of its own leader
         if (IsPaused)
             return false;
         lock (_gate)
@@ -59,7 +55,7 @@ internal sealed class ActiveFault
         return true;
     }
 
-    /// <summary>Returns true when a machine gets to see an input.</summary>
+    /// <summary>Returns true when the replica gets to see an input.</summary>
     public bool Accepts(in Input input)
     {
         lock (_gate)
@@ -117,11 +113,7 @@ internal sealed class ActiveFault
     /// Ends the fault. What was held back leaves at once if the replica is healed, and is lost if it gets another
     /// fault.
     /// </summary>
-    public void End(bool isHealed)
-    {
-        _delays?.Close(isHealed);
-        _over.TrySetResult();
-    }
+    public void End(bool isHealed) => _delays?.Close(isHealed);
 
     private void SendToPeers(string? traceParent)
     {

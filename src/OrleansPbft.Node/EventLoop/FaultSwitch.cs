@@ -3,13 +3,16 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Makes a replica faulty, and heals it, while it runs. Its machines look here at each drain. Thread-safe.
+/// Makes a replica faulty, and heals it, while it runs. Its loop looks here in each iteration. Thread-safe.
 /// </summary>
 /// <param name="replica">The replica.</param>
 /// <param name="sink">Takes the messages that the faulty replica sends.</param>
 /// <param name="time">The clock for messages that are held back.</param>
 internal sealed class FaultSwitch(ReplicaId replica, IEnvelopeSink sink, TimeProvider time)
 {
+    public const string Disabled =
+        "Fault injection is disabled. Set Pbft:FaultInjection:Enabled to true, or run in the Development environment, and start the silo again.";
+
     private readonly Lock _gate = new();
     private volatile ActiveFault? _current;
 

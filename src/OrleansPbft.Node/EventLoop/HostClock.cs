@@ -23,7 +23,5 @@ internal sealed class HostClock
     /// <summary>What the wall clock shows. People and their machines can set it.</summary>
     public Instant WallNow => new((_time.GetUtcNow() - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond);
 
-    /// <summary>Makes a timer that is not started.</summary>
-    public ITimer CreateTimer(TimerCallback callback, object state) =>
-        _time.CreateTimer(callback, state, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+    public TimeProvider Time => _time;
 }

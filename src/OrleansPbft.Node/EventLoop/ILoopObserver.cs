@@ -3,18 +3,18 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Sees what a machine's loop does, and changes nothing. Instruments, logs and recorders do this in a silo, and
+/// Sees what a replica's loop does, and changes nothing. Instruments, logs and recorders do this in a silo, and
 /// checkers in a simulation.
 /// </summary>
-/// <remarks>Methods are called on the machine's turns, unless they say otherwise.</remarks>
+/// <remarks>Methods are called on the node's thread, unless they say otherwise.</remarks>
 internal interface ILoopObserver
 {
-    /// <summary>An envelope was verified. Called by the thread that verifies.</summary>
+    /// <summary>An envelope was verified.</summary>
     /// <param name="origin">Who handed it on.</param>
     /// <param name="inputs">What it says.</param>
     void OnVerified(int origin, IReadOnlyList<Input> inputs) { }
 
-    /// <summary>An envelope was refused when it was verified. Called by the thread that verifies.</summary>
+    /// <summary>An envelope was refused when it was verified.</summary>
     void OnRejected(int origin, RejectReason reason) { }
 
     /// <summary>An envelope was dropped before it was verified. Called by any thread.</summary>
@@ -25,7 +25,7 @@ internal interface ILoopObserver
 
     /// <summary>A step is over.</summary>
     /// <param name="now">The time that the machine was told.</param>
-    /// <param name="arrival">What it was stepped with; default for its start.</param>
+    /// <param name="arrival">What it was stepped with; default for its start, and for the leader.</param>
     /// <param name="effects">What the machine wants done. Nothing of it is performed yet.</param>
     void OnStepped(Instant now, in Arrival arrival, ReadOnlySpan<Effect> effects) { }
 
@@ -37,24 +37,26 @@ internal interface ILoopObserver
     string? OnPerforming(Instant now, in Effect effect) => null;
 
     /// <summary>
-    /// A message, or an envelope of another sender, is about to be sent to replicas. Called by the thread that
-    /// authenticates.
+    /// A message, or an envelope of another sender, is about to be sent to replicas.
     /// </summary>
     void OnSending(Instant now, ReplicaSet to, in Effect effect) { }
 
-    /// <summary>Replies to requests are about to be sent. Called by the thread that authenticates.</summary>
+    /// <summary>Replies to requests are about to be sent.</summary>
     void OnReplying(ReadOnlySpan<Reply> replies) { }
 
     /// <summary>
-    /// The replies were sent, or a fault altered or withheld them. Called by the thread that authenticates.
+    /// The replies were sent, or a fault altered or withheld them.
     /// </summary>
     /// <param name="now">When that began.</param>
     /// <param name="replies">The replies that a correct replica would have sent.</param>
     /// <param name="fate">What became of them.</param>
     void OnReplied(Instant now, ReadOnlySpan<Reply> replies, ReplyFate fate) { }
 
-    /// <summary>A drain is over: all its effects are performed.</summary>
-    void OnDrained() { }
+    /// <summary>All effects of an iteration are performed. Its messages leave next.</summary>
+    void OnPerformed() { }
+
+    /// <summary>A fault was injected, or has ended if <paramref name="fault"/> is null. Called by any thread.</summary>
+    void OnFaultSet(string? fault) { }
 
     /// <summary>The disk is full, and the machine says nothing until there is room. Or there is room again.</summary>
     /// <param name="reason">What the journal says; null if there is room again.</param>

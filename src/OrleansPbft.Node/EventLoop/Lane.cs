@@ -46,22 +46,4 @@ internal class Lane(LaneBounds bounds)
 /// <summary>How much from one origin may wait to be verified.</summary>
 /// <param name="Count">The most envelopes.</param>
 /// <param name="Bytes">The most bytes of all these envelopes.</param>
-/// <param name="Origin">Who fills the lane.</param>
-/// <param name="Main">For requests that a peer passes on: the lane of what it says itself.</param>
-internal readonly record struct LaneBounds(int Count, long Bytes, LaneOrigin Origin = LaneOrigin.Own, int? Main = null);
-
-/// <summary>Who fills a lane.</summary>
-internal enum LaneOrigin : byte
-{
-    /// <summary>This replica itself. It needs everything that it says to itself.</summary>
-    Own,
-
-    /// <summary>
-    /// One peer, which may be faulty. Its envelopes are verified no faster than a correct peer can have something to
-    /// say.
-    /// </summary>
-    Peer,
-
-    /// <summary>Any number of clients, which share the lane evenly.</summary>
-    Clients,
-}
+internal readonly record struct LaneBounds(int Count, long Bytes);

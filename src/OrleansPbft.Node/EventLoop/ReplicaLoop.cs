@@ -1,116 +1,415 @@
+using System.Collections.Concurrent;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
+using OrleansPbft.Storage;
 
 namespace OrleansPbft.Node;
 
-/// <summary>The loop of a <see cref="Replica"/>.</summary>
-internal sealed class ReplicaLoop : MachineLoop
+/// <summary>
+/// The one loop around a <see cref="Replica"/> and its <see cref="Core.Leader"/>. An iteration runs to completion: it
+/// verifies what has arrived, steps both, makes their records durable with one flush, and only then sends.
+/// </summary>
+/// <remarks>
+/// It has no thread. Its owner calls <see cref="Step"/> after <see cref="LoopContext.Wake"/> and at
+/// <see cref="WakeAt"/>: a silo on the node's thread, a simulation in virtual time (ADR 0058). Those members,
+/// <see cref="Flush"/> and <see cref="Stop"/> are for that thread. All others are thread-safe, and never wait for the disk.
+/// </remarks>
+internal sealed class ReplicaLoop
 {
-    private readonly Replica _machine;
-    private readonly ClusterSize _cluster;
-    private readonly SessionKeys? _sessions;
-    private readonly ILeaderLink _leader;
-    private volatile EpochEnd? _end;
+    /// <summary>How far the wall clock may drift from the steady clock before the machines are told again.</summary>
+    private const long WallClockSlackMicroseconds = 10_000;
 
-    /// <summary>Makes the loop.</summary>
-    /// <param name="machine">The replica.</param>
-    /// <param name="context">What the loop gets from its host.</param>
-    /// <param name="sessions">The session keys, which are told to peers at the start; null to sign everything.</param>
-    /// <param name="leader">The way to the replica's own leader.</param>
-    public ReplicaLoop(Replica machine, LoopContext context, SessionKeys? sessions, ILeaderLink leader)
-        : base(context, BoundLanes(context.Replica, context.Options, context.Verifier.Limits))
+    /// <summary>Nothing leaves during an iteration, not even a heartbeat. So it takes no more inputs after this time.</summary>
+    private static readonly TimeSpan MaxIteration = TimeSpan.FromMilliseconds(20);
+
+    private readonly Replica _replica;
+    private readonly LoopContext _context;
+    private readonly HostClock _clock;
+    private readonly ILoopObserver _observer;
+    private readonly JournaledOutbox _outbox;
+    private readonly JournaledOutbox.Performer _perform;
+    private readonly EffectSender _sender;
+    private readonly ConcurrentQueue<Input> _ofHost = new();
+    private readonly List<Input> _inputs = []; // of one envelope
+    private readonly List<IncomingEnvelope> _signedRequests = []; // of this iteration, to be verified together
+    private volatile string? _halted;
+    private volatile string? _diskFullReason;
+    private volatile bool _needsFlush;
+    private volatile bool _isClosing;
+    private volatile EpochEnd? _end;
+    private bool _hasMore = true; // the last iteration has left work, or there was none yet
+    private long? _wallAhead; // as the machines were last told; null before the start
+    private Instant _flushBegan;
+    private Instant _retryFlushAt;
+    private Instant _replicaWakeAt = Instant.Never;
+    private Instant _leaderWakeAt = Instant.Never;
+
+    public ReplicaLoop(Replica replica, LoopContext context)
     {
-        _machine = machine;
-        _cluster = context.Options.Cluster;
-        _sessions = sessions;
-        _leader = leader;
-        context.Journal.OnStateSaved = kept => Post(Input.StateSaved(kept));
+        (_replica, _context, _clock, _observer) = (replica, context, context.Clock, context.Observer);
+        (_outbox, _perform, _sender) = (new(context.Journal), Perform, new(context));
+        Leader = new(context.Replica, context.Options);
+        Inbox = new(context.Replica, context.Options, context.Verifier.Limits);
+        context.Journal.OnStateSaved = saved => Post(Input.StateSaved(saved));
     }
+
+    /// <summary>How long to wait before a full disk is tried again.</summary>
+    public static TimeSpan RetryFullDiskAfter { get; } = TimeSpan.FromSeconds(1);
+
+    public Leader Leader { get; }
+
+    public Inbox Inbox { get; }
+
+    /// <summary>Held while the machines are stepped. Whoever else reads one must hold it too.</summary>
+    public Lock Stepping { get; } = new();
+
+    /// <summary>Why it stopped for good; null while it works.</summary>
+    public string? Halted => _halted;
+
+    /// <summary>What the journal said when it found no room; null while there is. Nothing is sent meanwhile.</summary>
+    public string? DiskFullReason => _diskFullReason;
+
+    /// <summary>True while the records of an iteration are not durable, and its messages wait.</summary>
+    public bool NeedsFlush => _needsFlush && _halted is null;
+
+    /// <summary>How long the flush under way has lasted; zero if there is none.</summary>
+    public TimeSpan FlushWait => NeedsFlush ? _clock.Now.Since(_flushBegan) : TimeSpan.Zero;
+
+    /// <inheritdoc cref="EffectSender.Waiting"/>
+    public int WaitingReplies => _sender.Waiting;
 
     /// <summary>The stable checkpoint with which the epoch has ended; null until the journal leads to it.</summary>
     /// <remarks>
-    /// The machine knows it a flush earlier. A certificate made then could name a state that a crash loses.
+    /// The replica knows it a flush earlier. A certificate made then could name a state that a crash loses.
     /// </remarks>
     public EpochEnd? End => _end;
 
-    /// <summary>Returns true when there is room for more from a peer.</summary>
-    public bool HasRoom(ReplicaId from) => Inbound.HasRoom(from.Index);
+    /// <summary>When <see cref="Step"/> is due, even if nothing arrives.</summary>
+    public Instant WakeAt =>
+        NeedsFlush ? _retryFlushAt
+        : _halted is not null || IsPaused ? Instant.Never
+        : _hasMore || _sender.Waiting > 0 ? _clock.Now
+        : Instant.Min(Inbox.ThrottledUntil, Instant.Min(_replicaWakeAt, _leaderWakeAt));
 
-    /// <summary>Has the replica hand its view over, if it is the primary.</summary>
-    public void Resign() => Post(Input.Resign);
+    /// <summary>An injected crash: the loop stands still like a stopped process, and continues where it stopped.</summary>
+    private bool IsPaused => _context.Faults?.Current is { IsPaused: true };
 
-    /// <summary>Tells the replica that the process of a peer is gone.</summary>
-    public void OnGone(ReplicaId peer) => Post(Input.Gone(peer));
+    /// <summary>Takes an envelope. If there is no room, it is dropped and counted.</summary>
+    public void Deliver(in IncomingEnvelope envelope)
+    {
+        var isThrottled = false;
+        var dropped =
+            _halted is not null ? DropReason.Halted
+            : _context.Faults?.Current?.Receives(envelope) == false ? DropReason.Crashed
+            : Inbox.TryAdd(envelope, out isThrottled);
+        if (dropped is { } reason)
+            _observer.OnDropped(reason);
+        else if (!isThrottled)
+            _context.Wake();
+    }
 
     /// <summary>Drops everything that waits from a peer.</summary>
-    public void Forget(ReplicaId from)
+    public void Forget(ReplicaId peer)
     {
-        Inbound.Forget(from.Index);
-        Inbound.Forget(_cluster.Replicas + from.Index);
+        for (var dropped = Inbox.Forget(peer); dropped > 0; dropped--)
+            _observer.OnDropped(DropReason.Forgotten);
     }
 
-    // What a peer says has the lane with the number of its id. As many lanes follow for the requests that peers pass
-    // on, and then one for all clients.
-    protected override int LaneOf(in IncomingEnvelope envelope)
+    /// <summary>Gives the replica something that its own host says. No fault drops that.</summary>
+    public void Post(in Input input)
     {
-        if (envelope.Origin == IncomingEnvelope.FromClients)
-            return 2 * _cluster.Replicas;
-        if (envelope.Origin >= _cluster.Replicas)
-            return -1;
-        return EnvelopeEncoding.IsRequest(envelope.Bytes.Span) ? _cluster.Replicas + envelope.Origin : envelope.Origin;
+        if (_halted is not null)
+            return;
+        _ofHost.Enqueue(input);
+        _context.Wake();
     }
 
-    protected override void Start(Instant now, Outbox outbox)
+    /// <summary>Has the leader propose up to the next checkpoint, and nothing after it.</summary>
+    public void CloseLeader()
     {
-        _sessions?.Announce();
-        _machine.Start(now, outbox);
+        _isClosing = true;
+        Post(Input.Tick);
     }
 
-    protected override void Step(Instant now, in Arrival arrival, Outbox outbox)
+    /// <summary>Runs an iteration, as far as it can without the disk.</summary>
+    /// <returns>True if the caller must call <see cref="Flush"/> next. Nothing of the iteration has left then.</returns>
+    public bool Step()
     {
-        var isPassedOn = arrival.Input.Kind == InputKind.Request && arrival.Origin != IncomingEnvelope.FromClients;
-        _machine.Step(now, isPassedOn ? Input.Of(arrival.Input.Request, new(arrival.Origin)) : arrival.Input, outbox);
-    }
+        if (_halted is not null)
+            return false;
+        if (_needsFlush)
+            return _clock.Now >= _retryFlushAt;
+        if (IsPaused)
+            return false;
 
-    protected override void Lead(in Effect effect, string? traceParent)
-    {
-        if (effect.Kind == EffectKind.Order)
-            _leader.Order(effect.Request!, traceParent); // every Order has a request
-        else
-            _leader.Inform(effect.LeaderUpdate);
-    }
-
-    protected override void OnDrained()
-    {
-        Inbound.Primary = _cluster.PrimaryOf(_machine.View).Index;
-        _end =
-            _machine.FinalState is { } state && _machine.Stable.Sequence == state.Sequence
-                ? new(state, _machine.Stable)
-                : null;
-    }
-
-    private static LaneBounds[] BoundLanes(ReplicaId self, ProtocolOptions options, WireLimits limits)
-    {
-        // A peer's votes and proposals of two windows, and several of the largest envelopes. Then some bursts of
-        // forwarded requests, which a delay may bring together.
-        var replicas = options.Cluster.Replicas;
-        var peer = new LaneBounds(
-            (8 * options.LogWindow) + options.MaxPendingRequests,
-            (8L * limits.MaxEnvelopeBytes) + options.MaxPendingBytes,
-            LaneOrigin.Peer
-        );
-        var lanes = new LaneBounds[(2 * replicas) + 1];
-        for (var i = 0; i < replicas; i++)
+        try
         {
-            lanes[i] = i == self.Index ? peer with { Origin = LaneOrigin.Own } : peer;
-            lanes[replicas + i] =
-                i == self.Index
-                    ? default
-                    : new(8 * RequestPool.ForwardBurst, 8L * limits.MaxEnvelopeBytes, LaneOrigin.Peer, Main: i);
+            var hasStepped = _sender.HasRoom && StepMachines();
+            if (_halted is not null || (!hasStepped && _sender.Waiting == 0))
+                return false;
+            if (_outbox.Append())
+            {
+                _retryFlushAt = _flushBegan = _clock.Now;
+                return _needsFlush = true;
+            }
+
+            Send();
+        }
+        catch (Exception failure)
+        {
+            Halt(failure); // a step, a signature or the disk failed: this replica is no longer correct
         }
 
-        lanes[^1] = new(2 * options.MaxPendingRequests, options.MaxPendingBytes, LaneOrigin.Clients);
-        return lanes;
+        return false;
+    }
+
+    /// <summary>Makes the iteration's records durable, and sends. If the disk is full, a later step asks again.</summary>
+    public void Flush()
+    {
+        try
+        {
+            _outbox.Flush();
+            _needsFlush = false;
+            _observer.OnFlushed(_flushBegan, _clock.Now);
+            SetDiskFull(null);
+            if (_halted is null)
+                Send();
+        }
+        catch (JournalOutOfSpaceException full)
+        {
+            _retryFlushAt = _clock.Now.Plus(RetryFullDiskAfter);
+            SetDiskFull(full.Message);
+        }
+        catch (Exception failure)
+        {
+            Halt(failure);
+        }
+    }
+
+    /// <summary>Sends the replies that still wait. The owner calls nothing afterwards.</summary>
+    public void Stop()
+    {
+        while (_halted is null && _sender.Waiting > 0)
+            _sender.Flush(_clock.Now);
+    }
+
+    /// <summary>Stops for good, and reports it. After a violated invariant, nobody may hear what it would say.</summary>
+    public void Halt(Exception reason)
+    {
+        if (Interlocked.CompareExchange(ref _halted, $"{reason.GetType().Name}: {reason.Message}", null) is null)
+            _observer.OnHalted(reason);
+    }
+
+    /// <summary>Sends a message with this iteration's. Only for <see cref="ILoopObserver.OnPerformed"/>.</summary>
+    public void Broadcast(IPeerMessage message) => _sender.Add(_clock.Now, Effect.Broadcast(message), null);
+
+    /// <summary>Asks for an iteration at this time at the latest. Only on the loop's thread.</summary>
+    public void WakeBy(Instant at) => _replicaWakeAt = Instant.Min(_replicaWakeAt, at);
+
+    /// <summary>Steps the replica with what waits, and then the leader. Returns false if there was nothing to do.</summary>
+    private bool StepMachines()
+    {
+        var began = _clock.Now;
+        var isDue = _hasMore || began >= Instant.Min(_replicaWakeAt, _leaderWakeAt);
+        if (!isDue && _ofHost.IsEmpty && Inbox.Count == 0)
+            return false;
+
+        lock (Stepping)
+        {
+            if (_wallAhead is null)
+            {
+                _context.Sessions?.Announce();
+                _replica.Start(began, _outbox.Outbox);
+                _observer.OnStepped(began, default, _outbox.Outbox.Effects);
+            }
+
+            TellWallClock();
+            for (var left = _ofHost.Count; left > 0 && _ofHost.TryDequeue(out var input); left--)
+                StepReplica(new(input, null, _clock.Now));
+            _hasMore = !TryStepAllEnvelopes(until: began.Plus(MaxIteration));
+            StepSignedRequests();
+
+            // After the messages, which may be what a time-out waits for.
+            if (_clock.Now >= _replicaWakeAt)
+            {
+                _replicaWakeAt = Instant.Never;
+                StepReplica(new(Input.Tick, null, _clock.Now));
+            }
+
+            StepLeader();
+            return true;
+        }
+    }
+
+    /// <summary>Returns false if the iteration has reached a limit first.</summary>
+    private bool TryStepAllEnvelopes(Instant until)
+    {
+        for (var left = _context.EnvelopesPerIteration; left > 0; left--)
+        {
+            var now = _clock.Now;
+            if (now >= until && left < _context.EnvelopesPerIteration)
+                break;
+            if (!Inbox.TryTake(now, out var envelope))
+                return true;
+            if (_context.VerifiesInParallel && IsSignedRequest(envelope))
+            {
+                _signedRequests.Add(envelope);
+                continue;
+            }
+
+            var verifications = SignatureVerifier.DoneByThisThread;
+            _inputs.Clear();
+            var reason = Verify(envelope, _inputs);
+            verifications = SignatureVerifier.DoneByThisThread - verifications;
+            Inbox.Charge(envelope.Bytes.Length, (int)verifications, _inputs, _context.Options.Cluster.PrimaryOf(_replica.View));
+            StepEnvelope(envelope, reason, _inputs);
+        }
+
+        return false;
+    }
+
+    private static bool IsSignedRequest(in IncomingEnvelope envelope) =>
+        envelope is { Origin: IncomingEnvelope.FromClients, Verified: null }
+        && EnvelopeEncoding.IsRequest(envelope.Bytes.Span);
+
+    /// <summary>Verifies the requests that no client port has verified, on all cores if they are many.</summary>
+    private void StepSignedRequests()
+    {
+        if (_signedRequests.Count > 0)
+            StepSignedRequests([.. _signedRequests]);
+        _signedRequests.Clear();
+    }
+
+    private void StepSignedRequests(IncomingEnvelope[] requests)
+    {
+        var verified = new (RejectReason Reason, List<Input> Inputs)[requests.Length];
+        SignatureVerifier.ForEach(requests.Length, i => verified[i].Reason = Verify(requests[i], verified[i].Inputs = []));
+        for (var i = 0; i < requests.Length; i++)
+            StepEnvelope(requests[i], verified[i].Reason, verified[i].Inputs);
+    }
+
+    private RejectReason Verify(in IncomingEnvelope envelope, List<Input> inputs)
+    {
+        if (envelope.Verified is { } message)
+        {
+            inputs.Add(message.AsInput());
+            return RejectReason.None;
+        }
+
+        return EnvelopeEncoding.IsRepeated(envelope.Bytes.Span, envelope.Origin, _context.Replica)
+            ? RejectReason.Repeated
+            : _context.Verifier.TryVerify(envelope.Bytes, inputs);
+    }
+
+    private void StepEnvelope(in IncomingEnvelope envelope, RejectReason reason, List<Input> inputs)
+    {
+        if (reason != RejectReason.None)
+        {
+            _observer.OnRejected(envelope.Origin, reason);
+            return;
+        }
+
+        _observer.OnVerified(envelope.Origin, inputs);
+        var fault = _context.Faults?.Current;
+        foreach (var input in inputs)
+        {
+            if (fault?.Accepts(input) != false)
+                StepReplica(new(input, envelope.TraceParent, _clock.Now, envelope.Origin));
+        }
+    }
+
+    private void StepReplica(in Arrival arrival)
+    {
+        var (outbox, before) = (_outbox.Outbox, _outbox.Outbox.Count);
+        var isForwarded = arrival.Input.Kind == InputKind.Request && arrival.Origin != IncomingEnvelope.FromClients;
+        _observer.OnStepping(arrival);
+        if (isForwarded)
+            _replica.Step(arrival.At, Input.Of(arrival.Input.Request, new(arrival.Origin)), outbox);
+        else
+            _replica.Step(arrival.At, arrival.Input, outbox);
+        _observer.OnStepped(arrival.At, arrival, outbox.Effects[before..]);
+    }
+
+    /// <summary>Gives the leader all that the replica has said in this iteration, and only then lets it propose.</summary>
+    /// <remarks>
+    /// So load makes its own batches. The leader's records follow the replica's in one journal, and no proposal leaves
+    /// before the record of its view is durable.
+    /// </remarks>
+    private void StepLeader()
+    {
+        var (outbox, before, now) = (_outbox.Outbox, _outbox.Outbox.Count, _clock.Now);
+        if (_isClosing)
+            Leader.Take(now, LeaderInput.Close);
+        if (now >= _leaderWakeAt)
+        {
+            _leaderWakeAt = Instant.Never;
+            Leader.Take(now, LeaderInput.Tick);
+        }
+
+        foreach (ref readonly var effect in outbox.Effects)
+        {
+            if (effect.Kind == EffectKind.WakeAt)
+                WakeBy(effect.At);
+            else if (effect.Kind == EffectKind.Order)
+                Leader.Take(now, LeaderInput.Of(effect.Request!)); // every Order has a request
+            else if (effect.Kind == EffectKind.InformLeader)
+                Leader.Take(now, LeaderInput.Of(effect.LeaderUpdate));
+        }
+
+        Leader.Poll(now, outbox);
+        if (outbox.Count == before)
+            return;
+        foreach (ref readonly var effect in outbox.Effects[before..])
+            _leaderWakeAt = effect.Kind == EffectKind.WakeAt ? effect.At : _leaderWakeAt;
+        _observer.OnStepped(now, default, outbox.Effects[before..]);
+    }
+
+    /// <summary>Tells the machines what the wall clock shows: at the start, and when it has drifted.</summary>
+    private void TellWallClock()
+    {
+        var now = _clock.Now;
+        var ahead = _clock.WallNow.Microseconds - now.Microseconds;
+        if (_wallAhead is { } told)
+        {
+            if (Math.Abs(ahead - told) <= WallClockSlackMicroseconds)
+                return;
+
+            // This thread was held up between the two clocks: the next iteration looks again.
+            if (_clock.Now.Microseconds - now.Microseconds > WallClockSlackMicroseconds / 2)
+                return;
+        }
+
+        _wallAhead = ahead;
+        var wallTime = new Instant(now.Microseconds + ahead);
+        StepReplica(new(Input.WallClock(wallTime), null, now));
+        Leader.Take(now, LeaderInput.WallClock(wallTime));
+    }
+
+    private void Send()
+    {
+        var now = _clock.Now;
+        _outbox.Perform(now, _perform);
+        _end =
+            _replica.FinalState is { } state && _replica.Stable.Sequence == state.Sequence
+                ? new(state, _replica.Stable)
+                : null;
+        _observer.OnPerformed();
+        _sender.Flush(now);
+    }
+
+    private void Perform(Instant now, in Effect effect)
+    {
+        var traceParent = _observer.OnPerforming(now, effect);
+        if (effect.Kind is not (EffectKind.Accuse or EffectKind.Report or EffectKind.Order or EffectKind.InformLeader))
+            _sender.Add(now, effect, traceParent);
+    }
+
+    private void SetDiskFull(string? reason)
+    {
+        var hasChanged = (reason is null) != (_diskFullReason is null);
+        _diskFullReason = reason;
+        if (hasChanged)
+            _observer.OnSpaceChanged(reason);
     }
 }
 

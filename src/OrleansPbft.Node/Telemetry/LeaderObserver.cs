@@ -8,43 +8,18 @@ namespace OrleansPbft.Node;
 /// Observes the leader of one replica, and writes the "order" spans. Such a span lasts from a request's arrival to the
 /// proposal that holds it, and the proposal carries its trace context.
 /// </summary>
-/// <param name="events">The events of its replica; null if no history is kept.</param>
-internal sealed class LeaderObserver(ReplicaTimelines timelines, ReplicaEvents? events, HostClock clock) : ILoopObserver
+internal sealed class LeaderObserver(ReplicaId replica)
 {
     // After the first request of a batch, at most this many get a span in their own traces.
     private const int MaxOthers = 16;
 
-    private readonly RequestTraces _waiting = new(PbftTelemetry.SourceOf(timelines.Replica), beginsTraces: true);
-    private string? _traceParent; // for the next broadcast: a proposal is reported just before it is sent
+    private readonly RequestTraces _waiting = new(PbftTelemetry.SourceOf(replica), beginsTraces: true);
 
-    public void OnStepping(in Arrival arrival)
-    {
-        if (arrival.Update is { IsPrimary: false })
-            _waiting.Clear(); // the leader has forgotten them too
-        if (arrival.Input.Kind == InputKind.Request)
-            _waiting.OnArrived(arrival.Input.Request, arrival.TraceParent, arrival.At);
-    }
+    /// <summary>Notes that the leader got a request.</summary>
+    public void OnOrder(Request request, string? traceParent, Instant at) => _waiting.OnArrived(request, traceParent, at);
 
-    public string? OnPerforming(Instant now, in Effect effect)
-    {
-        if (effect is { Kind: EffectKind.Report, Event: { Kind: ProtocolEventKind.Proposed } proposed })
-            _traceParent = OnProposed(proposed, now);
-        if (effect.Kind != EffectKind.Broadcast)
-            return null;
-        var traceParent = _traceParent;
-        _traceParent = null;
-        return traceParent;
-    }
-
-    public void OnSending(Instant now, ReplicaSet to, in Effect effect) => timelines.OnSent(effect, now);
-
-    public void OnHalted(Exception reason) =>
-        events?.Add(
-            EventKind.Halted,
-            clock.Now,
-            timelines.View,
-            detail: $"its leader: {reason.GetType().Name}: {reason.Message}"
-        );
+    /// <summary>Notes that the replica is no longer the primary, so that the leader has forgotten all requests.</summary>
+    public void OnBackup() => _waiting.Clear();
 
     /// <summary>
     /// Writes the spans of a batch that is being proposed. Returns the trace context to send along, or null if no
@@ -54,14 +29,14 @@ internal sealed class LeaderObserver(ReplicaTimelines timelines, ReplicaEvents? 
     /// The trace of the first recorded request has the phases of the batch. The traces of the others only have an
     /// "order" span, which links to that trace.
     /// </remarks>
-    public string? OnProposed(in ProtocolEvent proposed, Instant now)
+    public string? OnProposed(PrePrepare proposed, Instant now)
     {
-        if (_waiting.Count == 0 || proposed.Batch is not { } batch)
+        if (_waiting.Count == 0)
             return null;
         Activity? first = null;
         ActivityLink[]? links = null;
         var written = 0;
-        foreach (var request in batch.Requests)
+        foreach (var request in proposed.Batch.Requests)
         {
             if (!_waiting.TryTake(request.Id, out var trace) || written > MaxOthers || (written > 0 && first is null))
                 continue;
@@ -70,12 +45,12 @@ internal sealed class LeaderObserver(ReplicaTimelines timelines, ReplicaEvents? 
                 proposed.View.Number,
                 proposed.Sequence.Value,
                 DigestStart.Of(proposed.Digest),
-                batch.Requests.Length,
+                proposed.Batch.Requests.Length,
                 trace.Arrived.Microseconds,
                 now.Microseconds
             );
             var span = SlotSpans.Write(
-                timelines.Replica,
+                replica,
                 SpanNames.Order,
                 trace.TraceParent is null ? ActivityKind.Internal : ActivityKind.Server,
                 phase,

@@ -28,11 +28,13 @@ internal sealed class ReplicaObserver : ILoopObserver
     private readonly HostClock _clock;
     private readonly ILogger _log;
     private readonly RequestTraces _requests;
+    private readonly LeaderObserver _leader;
     private readonly MaintenanceSpans _maintenance;
 
     // In the current iteration of the loop: which slots were executed, and when.
     private readonly List<(long After, long Last, long Began, long Ended)> _executions = [];
     private SequenceNumber _executedBefore; // the last executed number before the current step
+    private Instant _steppedAt; // when the last step began
     private View? _rotatesTo;
     private (Instant Began, Instant Ended)? _recovered;
 
@@ -61,15 +63,8 @@ internal sealed class ReplicaObserver : ILoopObserver
         _log = log;
         _requests = new(_source, beginsTraces: false);
         _maintenance = new(_timelines, cluster, metrics, AddLinksTo);
-        Peers = new(options.Cluster.Replicas);
-        Leader = new(_timelines, _events, clock);
+        _leader = new(id);
     }
-
-    /// <summary>Observes the replica's leader.</summary>
-    public LeaderObserver Leader { get; }
-
-    /// <summary>The progress of the peers.</summary>
-    public PeerProgress Peers { get; }
 
     // True if a history, a metric or a span needs the durations of phases.
     private bool TimesSlots => _events is not null || _metrics.TimesPhases || _source.HasListeners();
@@ -97,12 +92,14 @@ internal sealed class ReplicaObserver : ILoopObserver
             detail: $"{reason.GetType().Name}: {reason.Message}"
         );
 
+    public void OnRejected(int origin, RejectReason reason) => _metrics.OnRejected(_id.Index, reason.ToString());
+
+    public void OnDropped(DropReason reason) => _metrics.OnRejected(_id.Index, reason.ToString());
+
     public void OnStepping(in Arrival arrival)
     {
-        _executedBefore = _machine.LastExecuted;
-        if (arrival.Input.Kind != InputKind.Request)
-            Peers.OnInput(arrival.Input);
-        else if (arrival.TraceParent is not null)
+        (_executedBefore, _steppedAt) = (_machine.LastExecuted, arrival.At);
+        if (arrival is { Input.Kind: InputKind.Request, TraceParent: not null })
             _requests.OnArrived(arrival.Input.Request, arrival.TraceParent, arrival.At);
         if (TimesSlots)
             _timelines.OnArrived(arrival, _machine.View, _executedBefore);
@@ -134,7 +131,13 @@ internal sealed class ReplicaObserver : ILoopObserver
             case EffectKind.Relay:
                 return OnForwarding(effect.Request, effect.To, now);
             case EffectKind.Order:
-                return _requests.TraceParentOf(effect.Request);
+                _leader.OnOrder(effect.Request!, _requests.TraceParentOf(effect.Request), _steppedAt);
+                break;
+            case EffectKind.InformLeader when !effect.LeaderUpdate.IsPrimary:
+                _leader.OnBackup();
+                break;
+            case EffectKind.Broadcast when !effect.IsVote && effect.Message is PrePrepare proposal:
+                return _leader.OnProposed(proposal, now);
             case EffectKind.Accuse:
                 OnAccused(effect.Evidence, now);
                 break;
@@ -162,7 +165,7 @@ internal sealed class ReplicaObserver : ILoopObserver
             SlotSpans.Write(_id, SpanNames.Reply, ActivityKind.Internal, phase);
     }
 
-    public void OnDrained() => _executions.Clear();
+    public void OnPerformed() => _executions.Clear();
 
     /// <summary>Records the slots that one step executed. Their reports come later.</summary>
     public void OnExecuted(SequenceNumber after, SequenceNumber last, Instant began, Instant ended) =>

@@ -405,8 +405,16 @@ internal sealed class EnvelopeVerifier(
             return reason;
 
         var requests = envelopes.IsEmpty ? [] : new Request[envelopes.Length];
+        var parallelFrom = SignatureVerifier.DoneByThisThread + SignatureVerifier.MinParallel;
         for (var i = 0; i < requests.Length; i++)
         {
+            // MACs usually suffice. Where they do not, all cores verify the other signatures, and this finds them cached.
+            if (SignatureVerifier.DoneByThisThread >= parallelFrom && !isUnauthenticated)
+            {
+                parallelFrom = long.MaxValue;
+                CacheSignatures([.. envelopes[i..]], proof);
+            }
+
             if (
                 EnvelopeFrame.TryRead(envelopes[i], Limits, out var nested) != RejectReason.None
                 || nested.Kind != MessageKind.Request
@@ -429,6 +437,13 @@ internal sealed class EnvelopeVerifier(
         batch = new Batch(timestamp, ImmutableCollectionsMarshal.AsImmutableArray(requests), frame.Payload, digest);
         return RejectReason.None;
     }
+
+    private void CacheSignatures(ReadOnlyMemory<byte>[] requests, Proof proof) =>
+        SignatureVerifier.ForEach(requests.Length, i =>
+        {
+            if (EnvelopeFrame.TryRead(requests[i], Limits, out var frame) == RejectReason.None)
+                VerifyClient(frame, ClientAccess.Open, proof, out _, out _);
+        });
 
     private bool IsSignedByReplica(in EnvelopeFrame nested) =>
         nested.TagType == TagType.Signature && VerifyReplica(nested) == RejectReason.None;

@@ -14,6 +14,9 @@ internal sealed class SignatureVerifier(SignatureCache signatures, int maxKeys =
 {
     public const int MaxDefaultKeys = 2048;
 
+    /// <summary>Fewer verifications than this take less time than it takes to wake other threads.</summary>
+    public const int MinParallel = 4;
+
     [ThreadStatic]
     private static long _doneByThisThread;
 
@@ -29,6 +32,29 @@ internal sealed class SignatureVerifier(SignatureCache signatures, int maxKeys =
 
     /// <summary>How many imported keys are kept now.</summary>
     public int KeyCount => _keys.Count;
+
+    /// <summary>
+    /// Runs verifications on all cores if they are many, and waits for them. They count for <see cref="DoneByThisThread"/>.
+    /// </summary>
+    public static void ForEach(int count, Action<int> verify)
+    {
+        if (count < MinParallel)
+        {
+            for (var i = 0; i < count; i++)
+                verify(i);
+            return;
+        }
+
+        var total = _doneByThisThread;
+        var options = new ParallelOptions { MaxDegreeOfParallelism = Environment.ProcessorCount, TaskScheduler = TaskScheduler.Default };
+        Parallel.For(0, count, options, i =>
+        {
+            var before = _doneByThisThread;
+            verify(i);
+            Interlocked.Add(ref total, _doneByThisThread - before);
+        });
+        _doneByThisThread = total;
+    }
 
     /// <summary>
     /// Verifies a signature of 64 bytes. Returns <see cref="RejectReason.None"/>, <see cref="RejectReason.BadKey"/> or

@@ -1,5 +1,6 @@
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.Node;
 using OrleansPbft.Services;
 using OrleansPbft.Storage;
 
@@ -18,7 +19,7 @@ internal sealed record Backup(IEnumerable<ReadOnlyMemory<byte>> Pieces, StateLea
 /// </summary>
 internal sealed class BackupSource(
     CurrentEpoch epochs,
-    MachineHosts machines,
+    SiloNodes nodes,
     ReplicaFolder folder,
     IServiceProvider services,
     TimeProvider time,
@@ -33,7 +34,7 @@ internal sealed class BackupSource(
     private TimeSpan StallTimeout => 2.5 * epochs.Cluster.Options.CheckpointRequestPause;
 
     private (long Executed, long Stable) Position =>
-        machines.Own?.Gauges is { } gauges ? (gauges.LastExecuted, gauges.StableCheckpoint) : default;
+        nodes.Own?.Gauges is { } gauges ? (gauges.LastExecuted, gauges.StableCheckpoint) : default;
 
     /// <summary>
     /// Has the cluster reach a checkpoint if it can, and leases the newest state that this replica has certified.
@@ -44,9 +45,9 @@ internal sealed class BackupSource(
         var wanted = await RequestCheckpointAsync(cancellationToken);
         if (wanted is { } sequence)
             await ReachCheckpointAsync(sequence, cancellationToken);
-        if (machines.Own is not { } replica || replica.LeaseStableState() is not { State: var state } lease)
+        if (nodes.Own is not { } replica || replica.LeaseStableState() is not { State: var state } lease)
             return null;
-        var cluster = machines.Cluster;
+        var cluster = replica.Cluster!;
         var certified = CertifiedState.Of(
             cluster.Configuration!,
             lease.Certificate,

@@ -2,11 +2,10 @@ using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.Options;
 using OrleansPbft.Client;
 using OrleansPbft.Node;
-using OrleansPbft.Storage;
 
 namespace OrleansPbft.Server;
 
-/// <summary>What a silo makes anew for each epoch, besides its machines.</summary>
+/// <summary>What a silo makes anew for each epoch, besides its replica.</summary>
 [SuppressMessage(
     "Design",
     "CA1001:Types that own disposable fields should be disposable",
@@ -31,11 +30,6 @@ internal sealed class SiloEpoch(PbftCluster cluster, IServiceProvider services)
 
     public PbftCluster Cluster => cluster;
 
-    /// <summary>
-    /// What the member's voting key allows it in this epoch; null in a local cluster, and while the silo starts.
-    /// </summary>
-    public MemberStanding? Standing { get; init; }
-
     public ProtocolHistory History => _history.Value;
 
     public ReplicaGrains Replicas => _replicas.Value;
@@ -43,7 +37,8 @@ internal sealed class SiloEpoch(PbftCluster cluster, IServiceProvider services)
     /// <summary>Is cancelled when another one has replaced it.</summary>
     public CancellationToken Ended => _ended.Token;
 
-    public void End() => _ended.Cancel();
+    /// <summary>Its callbacks close all connections of clients, which is no work for the node's thread.</summary>
+    public void End() => _ended.CancelAsync().Ignore();
 }
 
 /// <summary>

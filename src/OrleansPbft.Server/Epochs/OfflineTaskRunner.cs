@@ -1,4 +1,5 @@
 using OrleansPbft.Core;
+using OrleansPbft.Node;
 using OrleansPbft.Services;
 using OrleansPbft.Storage;
 

@@ -6,6 +6,7 @@ using Microsoft.Extensions.Configuration.EnvironmentVariables;
 using Microsoft.Extensions.Configuration.Json;
 using Microsoft.Extensions.Configuration.Memory;
 using OrleansPbft.Client;
+using OrleansPbft.Node;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
 
@@ -17,7 +18,7 @@ namespace OrleansPbft.Server;
 /// <remarks>
 /// The folder may be read-only, such as a mounted secret. Its cluster file then falls behind that of the journal.
 /// </remarks>
-internal sealed class ReplicaFolder
+internal sealed class ReplicaFolder : IMemberFolder
 {
     private const string UrlsKey = "Urls";
     private const string TokenKey = $"{PbftOptions.Section}:{HttpOptions.Section}:{nameof(HttpOptions.Token)}";
@@ -41,21 +42,15 @@ internal sealed class ReplicaFolder
 
     public string Path { get; }
 
-    /// <summary>The cluster file as it was at the start.</summary>
     public ClusterFile File { get; }
 
-    /// <summary>The name of its member.</summary>
     public string Member { get; }
 
     /// <summary>The member's address as it was at the start.</summary>
     public ReplicaAddress Address { get; }
 
-    /// <summary>The member's identity key.</summary>
     public KeyPair Identity => _credentials.Key;
 
-    /// <summary>
-    /// Why the identity key that <see cref="Identity"/> has replaced is still in the folder; null if it is not.
-    /// </summary>
     public string? RetiredIdentityProblem => _credentials.NotErased;
 
     /// <summary>The key that signs operations of the HTTP API.</summary>
@@ -123,7 +118,6 @@ internal sealed class ReplicaFolder
         }
     }
 
-    /// <summary>Switches to the next identity key if an epoch names it, and erases the retired one.</summary>
     public void UseIdentityOf(ClusterConfiguration configuration)
     {
         if (configuration.Find(Member)?.IdentityKey is not { } wanted || wanted == Identity.PublicKey)
@@ -132,9 +126,6 @@ internal sealed class ReplicaFolder
         _credentials = Credentials.Load(PathOf(ConfigFolder.IdentityKey), wanted);
     }
 
-    /// <summary>
-    /// Loads the identity key that a configuration names; null if the folder lacks it. The caller disposes of it.
-    /// </summary>
     public KeyPair? LoadIdentityOf(ClusterConfiguration configuration)
     {
         var (path, wanted) = (PathOf(ConfigFolder.IdentityKey), configuration.Find(Member)?.IdentityKey);
@@ -142,6 +133,10 @@ internal sealed class ReplicaFolder
             ? KeyFile.Load(found)
             : null;
     }
+
+    public IReadOnlyDictionary<string, string>? LoadNextProgram() => NextProgram.Load(Path);
+
+    public string? TryUpdate(ClusterFile file) => file.TryUpdate(PathOf(ConfigFolder.Cluster));
 
     /// <summary>Resolves a path relative to the folder, because a silo can be started from anywhere.</summary>
     public string PathOf(string path) => System.IO.Path.GetFullPath(path, System.IO.Path.GetFullPath(Path));

@@ -1,3 +1,4 @@
+using OrleansPbft.Node;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
@@ -7,7 +8,12 @@ namespace OrleansPbft.Server;
 /// that has missed a change of members or identity keys cannot ask them for it. The file proves itself, like any other
 /// copy.
 /// </summary>
-internal sealed class SharedClusterFile(string path, ILogger<SharedClusterFile> log)
+internal sealed class SharedClusterFile(
+    string path,
+    IServiceProvider services,
+    TimeProvider time,
+    ILogger<SharedClusterFile> log
+) : PeriodicService(TimeSpan.FromMilliseconds(250), time)
 {
     private (DateTime Written, long Epoch) _seen;
     private string? _problem;
@@ -33,5 +39,21 @@ internal sealed class SharedClusterFile(string path, ILogger<SharedClusterFile> 
                 log.SharedFileNotUsed(path, _problem = failure.Message);
             return own;
         }
+    }
+
+    // Not on the node's thread, because a shared file system may hang.
+    protected override ValueTask OnTickAsync(CancellationToken stop)
+    {
+        var epochs = services.GetRequiredService<MemberHost>().Epochs;
+        try
+        {
+            epochs.Learn(Exchange(epochs.Newest));
+        }
+        catch (InvalidDataException forked)
+        {
+            log.HistoriesDiffer(forked.Message);
+        }
+
+        return default;
     }
 }

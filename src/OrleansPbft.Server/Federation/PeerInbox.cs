@@ -1,20 +1,20 @@
+using OrleansPbft.Client;
+using OrleansPbft.Node;
+
 namespace OrleansPbft.Server;
 
 /// <summary>Passes messages from the links of one epoch to this silo's replica in that epoch.</summary>
-internal sealed class PeerInbox(ReplicaHost replica, SiloEpoch epoch) : IPeerInbox
+/// <remarks>Not through its grain, whose queue a peer could fill.</remarks>
+internal sealed class PeerInbox(ReplicaHost replica, SocketPoller? poller) : IPeerInbox
 {
-    public bool HasRoom(ReplicaId from) => replica.HasRoom(from);
+    public SocketPoller? Poller => poller;
+
+    public bool HasRoom(ReplicaId from) => replica.Loop.Inbox.HasRoom(from);
 
     public void OnGone(ReplicaId peer) => replica.OnGone(peer);
 
-    public void Forget(ReplicaId from) => replica.Forget(from);
+    public void Forget(ReplicaId from) => replica.Loop.Forget(from);
 
-    public void Deliver(ReplicaId from, ReadOnlyMemory<byte> envelope, string? traceParent)
-    {
-        // Not through the grain, whose queue a peer could fill. But a call activates it.
-        if (replica.IsDriven)
-            replica.Deliver(new(envelope, from.Index, traceParent));
-        else
-            epoch.Replicas.Deliver(replica.Id, new(envelope, from.Index, traceParent));
-    }
+    public void Deliver(ReplicaId from, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+        replica.Deliver(new(envelope, from.Index, traceParent));
 }

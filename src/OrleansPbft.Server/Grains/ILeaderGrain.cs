@@ -3,12 +3,12 @@ using Orleans.Concurrency;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// The ordering role of one replica. Its grain key is the replica's id, and only that replica calls it.
+/// The ordering role of one replica. Its grain key is the replica's id.
 /// </summary>
 [Alias("OrleansPbft.ILeaderGrain")]
 internal interface ILeaderGrain : IGrainWithIntegerKey
 {
-    /// <summary>Activates the grain, because something waits for its leader.</summary>
+    /// <summary>Activates the grain, so that its leader runs.</summary>
     [OneWay]
     [Alias("Wake")]
     Task Wake();

@@ -5,11 +5,16 @@ using OrleansPbft.Admin;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// One replica of the cluster. Its grain key is the replica's id. Every message to the replica comes through here.
+/// One replica of the cluster. Its grain key is the replica's id.
 /// </summary>
 [Alias("OrleansPbft.IReplicaGrain")]
 internal interface IReplicaGrain : IGrainWithIntegerKey
 {
+    /// <summary>Activates the grain, so that its replica runs.</summary>
+    [OneWay]
+    [Alias("Wake")]
+    Task Wake();
+
     /// <summary>Delivers an envelope of a peer or a client. Never waits, never fails.</summary>
     /// <param name="envelope">
     /// The replica verifies it. If it does not prove its sender, it is dropped and counted under the reason.

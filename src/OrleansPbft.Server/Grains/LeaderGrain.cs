@@ -3,36 +3,34 @@ using Orleans.Placement;
 
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// Orders requests into batches and broadcasts them as PRE-PREPAREs, while its replica is the primary.
-/// </summary>
+/// <summary>Orders requests into batches and broadcasts them as PRE-PREPAREs, while its replica is the primary.</summary>
 /// <remarks>
-/// The work is done by <see cref="Core.Leader"/>, whose event loop the grain drives. Requests reach it from its replica
-/// without a grain call.
+/// The work is done by <see cref="Core.Leader"/>, which runs while this grain is active. It shares the loop of its
+/// replica, so requests reach it without a grain call.
 /// </remarks>
 [KeepAlive]
 [Immovable]
 [MemberSiloPlacement]
 [GrainDirectory(ReplicaDirectory.Name)]
-internal sealed class LeaderGrain(MachineHosts machines) : Grain, ILeaderGrain
+internal sealed class LeaderGrain(SiloNodes nodes) : Grain, ILeaderGrain, IDisposable
 {
-    private MachineDriver<LeaderHost> Driver =>
-        field ??= new(this, () => machines.Find(this.GetPrimaryKeyLong())?.Leader);
+    private IDisposable? _attachment;
+
+    private NodeThread? Thread => nodes.Find(this.GetPrimaryKeyLong());
 
     public override Task OnActivateAsync(CancellationToken cancellationToken) => Wake();
 
-    public override Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken) =>
-        Driver.ReleaseAsync().WaitAsync(cancellationToken);
-
     public Task Wake()
     {
-        Driver.Claim();
+        _attachment ??= Thread?.Attach(NodeRole.Leader);
         return Task.CompletedTask;
     }
 
     // Not on this turn: see ReplicaGrain.
     public Task<LeaderStatus> GetStatus() =>
-        Driver.Claim() is { } machine
-            ? Task.Run(machine.GetStatus)
+        Thread?.Node?.Replica is { } host
+            ? Task.Run(() => host.InspectLeader(leader => new LeaderStatus(host.Id.Index, leader.Queued, leader.Outstanding)))
             : throw new InvalidOperationException("This silo runs no such leader.");
+
+    public void Dispose() => Interlocked.Exchange(ref _attachment, null)?.Dispose();
 }

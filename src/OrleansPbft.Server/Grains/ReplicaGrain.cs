@@ -9,26 +9,28 @@ namespace OrleansPbft.Server;
 /// <summary>One replica: it keeps the state of each view and the message log, votes, executes and replies.</summary>
 /// <remarks>
 /// The work is done by <see cref="Core.Replica"/>, and the three phases are in <see cref="Core.Agreement"/>. The grain
-/// feeds it envelopes and drives its event loop. The state machine outlives the activation, so that a second activation
-/// cannot vote a second time (ADR 0021).
+/// feeds it envelopes, and it runs while the grain is active. It outlives the activation, on the thread of its node, so
+/// that a second activation cannot vote a second time (ADR 0058).
 /// </remarks>
 [KeepAlive]
 [Immovable]
 [MemberSiloPlacement]
 [GrainDirectory(ReplicaDirectory.Name)]
-internal sealed class ReplicaGrain(MachineHosts machines, CurrentEpoch epochs, MemberHost? member = null)
+internal sealed class ReplicaGrain(SiloNodes nodes, CurrentEpoch epochs, MemberHost? member = null)
     : Grain,
-        IReplicaGrain
+        IReplicaGrain,
+        IDisposable
 {
+    private IDisposable? _attachment;
     private long? _key;
 
     private long Key => _key ??= this.GetPrimaryKeyLong();
 
-    private MachineDriver<ReplicaHost> Driver => field ??= new(this, () => machines.Find(Key)?.Replica);
+    /// <summary>Null while this silo runs no replica.</summary>
+    private ReplicaHost? Replica => nodes.Find(Key)?.Node?.Replica;
 
-    private ReplicaHost Machine =>
-        Driver.Claim()
-        ?? throw new InvalidOperationException($"This silo runs no replica now. {epochs.Cluster.Inactive}");
+    private ReplicaHost RunningReplica =>
+        Replica ?? throw new InvalidOperationException($"This silo runs no replica now. {epochs.Cluster.Inactive}");
 
     public override Task OnActivateAsync(CancellationToken cancellationToken)
     {
@@ -36,16 +38,20 @@ internal sealed class ReplicaGrain(MachineHosts machines, CurrentEpoch epochs, M
         var cluster = epochs.Cluster;
         if (cluster.ReplicaOf(Key) is { } replica && !cluster.Hosted.Contains(replica))
             throw new InvalidOperationException($"There is no replica {replica.Index} in this process.");
-        Driver.Claim();
+        return Wake();
+    }
+
+    public Task Wake()
+    {
+        _attachment ??= nodes.Find(Key)?.Attach(NodeRole.Replica);
         return Task.CompletedTask;
     }
 
-    public override Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken) =>
-        Driver.ReleaseAsync().WaitAsync(cancellationToken);
+    public void Dispose() => Interlocked.Exchange(ref _attachment, null)?.Dispose();
 
     public Task Deliver(Envelope envelope)
     {
-        Driver.Claim()?.Deliver(envelope);
+        Replica?.Deliver(envelope.ToIncoming());
         return Task.CompletedTask;
     }
 
@@ -53,16 +59,16 @@ internal sealed class ReplicaGrain(MachineHosts machines, CurrentEpoch epochs, M
     {
         // The sender may be in another epoch. The replica refuses its envelopes then.
         var (epoch, sender) = (epochs.Value, new ReplicaId(silo));
-        if (Driver.Claim() is not { } machine || !machines.Cluster.Options.Cluster.Contains(sender))
+        if (Replica is not { } replica || !replica.Cluster!.Options.Cluster.Contains(sender))
             return Task.FromResult(true);
         foreach (ref readonly var envelope in envelopes.AsSpan())
         {
             if (envelope.Origin == Envelope.FromClients)
                 epoch.Replicas.ListenAt(sender, envelope);
-            machine.Deliver(envelope);
+            replica.Deliver(envelope.ToIncoming());
         }
 
-        return Task.FromResult(machine.HasRoom(sender));
+        return Task.FromResult(replica.Loop.Inbox.HasRoom(sender));
     }
 
     public Task<ImmutableArray<UInt128>> Answer(ImmutableArray<ClientReply> replies) =>
@@ -76,10 +82,10 @@ internal sealed class ReplicaGrain(MachineHosts machines, CurrentEpoch epochs, M
     public async Task<ReplicaStatusDocument> GetStatus()
     {
         var cluster = epochs.Cluster;
-        // Not on this turn: it waits for a step of the machine, which may be sending to other grains, and Orleans holds
+        // Not on this turn: it waits for a step of the replica, which may be sending to other grains, and Orleans holds
         // a lock of this one during its first call.
-        var status = Driver.Claim() is { } machine
-            ? await Task.Run(machine.GetStatus)
+        var status = Replica is { } replica
+            ? await Task.Run(replica.GetStatus)
             : ReplicaStatusDocument.Without(cluster.ReplicaOf(Key)?.Index ?? 0, ReplicaStatusDocument.Inactive) with
             {
                 HaltedBecause = cluster.Inactive ?? "It is entering the next epoch.",
@@ -88,7 +94,7 @@ internal sealed class ReplicaGrain(MachineHosts machines, CurrentEpoch epochs, M
         {
             Epoch = cluster.Info.Epoch,
             Member = cluster.ReplicaOf(Key) is { } id ? cluster.NameOf(id) : null,
-            Program = member?.ProgramDigest,
+            Program = member?.Epochs.ProgramDigest,
         };
     }
 
@@ -97,14 +103,14 @@ internal sealed class ReplicaGrain(MachineHosts machines, CurrentEpoch epochs, M
     public Task<TraceDocument?> GetTrace(string id) => Task.Run(() => epochs.Value.History.Find(id));
 
     public Task<FaultDocument> GetFault() =>
-        Task.FromResult(Driver.Claim()?.GetFault() ?? FaultDocument.None(epochs.Cluster.ReplicaOf(Key)?.Index ?? 0));
+        Task.FromResult(Replica?.GetFault() ?? FaultDocument.None(epochs.Cluster.ReplicaOf(Key)?.Index ?? 0));
 
     public Task<FaultDocument> SetFault(string? mode)
     {
         if (mode is null)
-            return Task.FromResult(Machine.SetFault(null));
+            return Task.FromResult(RunningReplica.SetFault(null));
         return Fault.TryParse(mode, out var fault, out var problem)
-            ? Task.FromResult(Machine.SetFault(fault))
+            ? Task.FromResult(RunningReplica.SetFault(fault))
             : throw new ArgumentException(problem);
     }
 }

@@ -7,7 +7,7 @@ namespace OrleansPbft.Server;
 /// <summary>Answers the probes of this silo, and logs what an operator should know before they fail.</summary>
 internal sealed class HealthMonitor(
     CurrentEpoch epochs,
-    MachineHosts machines,
+    SiloNodes nodes,
     TimeProvider time,
     ILogger<HealthMonitor> log
 ) : PeriodicService(HealthTracker.Interval, time)
@@ -23,7 +23,7 @@ internal sealed class HealthMonitor(
 
     /// <summary>Healthy if a replica of this silo can vote and has a quorum.</summary>
     public HealthCheckResult CheckReadiness() =>
-        machines.All.Select(static one => one.Replica.Health).MaxBy(static one => (one.IsReady, one.FaultTolerance))
+        nodes.All.Select(static one => one.Health).MaxBy(static one => (one.IsReady, one.FaultTolerance))
             is { } best
             ? new(best.IsReady ? HealthStatus.Healthy : HealthStatus.Unhealthy, best.Detail)
             : HealthCheckResult.Unhealthy(
@@ -35,8 +35,8 @@ internal sealed class HealthMonitor(
     /// </summary>
     public HealthCheckResult CheckLiveness()
     {
-        var (cluster, all) = (machines.Cluster, machines.All);
-        string[] halted = [.. all.Select(static one => one.Replica.Halted).OfType<string>()];
+        var (cluster, all) = (epochs.Cluster, nodes.All);
+        string[] halted = [.. all.Select(static one => one.Halted).OfType<string>()];
         return halted.Length > (cluster.IsLocal ? all.Length - cluster.Options.Cluster.Quorum : 0)
             ? HealthCheckResult.Unhealthy($"A replica has halted, and needs a restart. {halted[0]}")
             : HealthCheckResult.Healthy("The process answers.");
@@ -50,8 +50,8 @@ internal sealed class HealthMonitor(
     {
         var began = Time.GetTimestamp();
         while (
-            machines.Cluster.IsLocal
-            && machines.All.Any(static one => !one.Replica.Health.IsReady)
+            epochs.Cluster.IsLocal
+            && nodes.All.Any(static one => !one.Health.IsReady)
             && Time.GetElapsedTime(began) < HealthTracker.Timeout
         )
             await Task.Delay(TimeSpan.FromMilliseconds(10), Time);
@@ -59,10 +59,10 @@ internal sealed class HealthMonitor(
 
     protected override ValueTask OnTickAsync(CancellationToken stop)
     {
-        if (machines.All.Length == 1 && CheckLiveness().Status != HealthStatus.Healthy)
+        if (nodes.All.Length == 1 && CheckLiveness().Status != HealthStatus.Healthy)
             OnHalted?.Invoke();
         LogReadiness();
-        if (machines.All is [{ Replica: var replica }, ..])
+        if (nodes.All is [var replica, ..])
         {
             foreach (var finding in Doctor.ExamineMachine(replica.Id.Index, replica.Health))
                 Warn(finding);

@@ -23,7 +23,7 @@ internal sealed class EndpointServer : IHostedService, IAsyncDisposable
         typeof(GrainClasses),
         typeof(GrainMonitor),
         typeof(HealthMonitor),
-        typeof(MachineHosts),
+        typeof(SiloNodes),
         typeof(TimeProvider),
         typeof(ILoggerFactory),
     ];
@@ -43,10 +43,9 @@ internal sealed class EndpointServer : IHostedService, IAsyncDisposable
             throw PbftOptions.Invalid(settings.Problems);
 
         var services = builder.Services;
-        if (application.GetService<MemberAgent>() is { } agent)
+        if (application.GetService<MemberHost>() is { } member)
             services
-                .AddSingleton(agent)
-                .AddSingleton(application.GetRequiredService<MemberHost>())
+                .AddSingleton(member)
                 .AddSingleton(application.GetRequiredService<BackupSource>());
         services.AddSingleton<IClientGateway>(ActivatorUtilities.CreateInstance<ClientGateway>(application));
         // Resolved on first use, because it needs a cluster with grains.

@@ -1,4 +1,5 @@
 using OrleansPbft.Client;
+using OrleansPbft.Node;
 using OrleansPbft.Server;
 
 namespace OrleansPbft;

@@ -45,7 +45,7 @@ public static class PbftSiloBuilderExtensions
         builder.Services.AddSingleton(static provider =>
         {
             var options = provider.GetRequiredService<IOptions<PbftOptions>>().Value;
-            return new CurrentEpoch(PbftCluster.CreateLocal(options), provider);
+            return new CurrentEpoch(LocalKeys.CreateCluster(options), provider);
         });
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SingleSiloCheck>();
         builder.Services.AddReplicas(configure);
@@ -276,13 +276,9 @@ public static class PbftSiloBuilderExtensions
                 $"RoleAuthority must be the same for all replicas, and the cluster file has '{RoleAuthorityList.Format(authority.AsSpan())}'. "
                     + "Do not set it for a replica with a folder. 'keys init --role-authority' and 'members propose' set it."
             );
-        services.AddSingleton<MemberHost>().AddSingleton<MemberAgent>().AddSingleton<BackupSource>();
+        services.AddSingleton<MemberHost>().AddSingleton<BackupSource>();
         services.AddHostedService(static provider => provider.GetRequiredService<MemberHost>());
-        services.AddReplicas(configure);
-        // After the replica, so that they stop before it.
-        services.AddHostedService(static provider => provider.GetRequiredService<MemberAgent>());
-        services.AddHostedService<EpochWatcher>();
-    }
+        services.AddReplicas(configure);    }
 
     /// <summary>Adds what every kind of cluster needs, except its <see cref="CurrentEpoch"/>.</summary>
     private static void AddReplicas(this IServiceCollection services, Action<PbftOptions>? configure)
@@ -297,7 +293,7 @@ public static class PbftSiloBuilderExtensions
         );
         services.TryAddSingleton(TimeProvider.System);
         services.AddCurrentEpoch();
-        services.TryAddSingleton<ReplicaJournals>();
+        services.TryAddSingleton<LocalJournals>();
         services.AddSingleton<ReplyMonitor>();
         services.AddSingleton(static provider => new ReplyRouter
         {
@@ -315,7 +311,7 @@ public static class PbftSiloBuilderExtensions
         services.AddSingleton<ClusterJournals>();
         services.AddSingleton(new ServiceDescriptors(services));
         services.AddSingleton<FailureLog>();
-        services.AddSingleton<MachineHosts>();
+        services.AddSingleton<SiloNodes>();
         services.AddSingleton<FinalCheckpoint>();
         services.Insert(0, ServiceDescriptor.Singleton<IHostedService, OfflineTaskRunner>());
         services.AddHostedService<PbftStarter>();
@@ -338,6 +334,7 @@ public static class PbftSiloBuilderExtensions
         builder.Services.AddSingleton(provider =>
             ActivatorUtilities.CreateInstance<SharedClusterFile>(provider, sharedFile)
         );
+        builder.Services.AddHostedService(static provider => provider.GetRequiredService<SharedClusterFile>());
         return builder.Configure<SiloConnectionOptions>(connections =>
         {
             connections.ConfigureSiloInboundConnection(inbound => inbound.UseServerTls(TlsOf(inbound)));
@@ -358,7 +355,7 @@ public static class PbftSiloBuilderExtensions
                     TlsCertificate.TryReadKey(certificate, out var key)
                     && connections
                         .ApplicationServices.GetRequiredService<MemberHost>()
-                        .Newest.Current.Membership.TryFind(key, out _),
+                        .Epochs.Newest.Current.Membership.TryFind(key, out _),
                 // The key decides, not the name.
                 OnAuthenticateAsClient = static (_, authentication) => authentication.TargetHost = "silo",
             };

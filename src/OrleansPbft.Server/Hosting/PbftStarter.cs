@@ -8,12 +8,12 @@ namespace OrleansPbft.Server;
 /// and need not wait for a first request.
 /// </summary>
 /// <remarks>
-/// It depends on the machines, which open their journals. So a problem with a journal stops the start, and does not
+/// It depends on the nodes, which open their journals. So a problem with a journal stops the start, and does not
 /// appear later in a grain.
 /// </remarks>
 internal sealed class PbftStarter(
     CurrentEpoch epochs,
-    MachineHosts machines,
+    SiloNodes nodes,
     FinalCheckpoint final,
     IOptions<PbftOptions> options,
     IHostEnvironment environment,
@@ -35,14 +35,14 @@ internal sealed class PbftStarter(
     public override Task StartingAsync(CancellationToken cancellationToken)
     {
         if (!epochs.Cluster.IsLocal)
-            WarmUp.Run();
+            ViewChangeRehearsal.Run();
         return Task.CompletedTask;
     }
 
     /// <summary>Has a primary resign, so that its peers need not find out that it is gone.</summary>
     public override async Task StoppingAsync(CancellationToken cancellationToken)
     {
-        if (epochs.Cluster.IsLocal || machines.Own is not { } own || own.Primary != own.Id)
+        if (epochs.Cluster.IsLocal || nodes.Own is not { } own || own.Primary != own.Id)
             return;
         own.Resign();
         await Task.Delay(HandoverDelay, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -50,7 +50,7 @@ internal sealed class PbftStarter(
 
     public override async Task StartAsync(CancellationToken cancellationToken)
     {
-        await machines.ActivateAsync().WaitAsync(cancellationToken);
+        await nodes.StartAsync(cancellationToken);
         var cluster = epochs.Cluster;
         log.ClusterStarted(cluster.Id, cluster.Options.Cluster, cluster.Service, options.Value.HasJournals);
         var faults = options.Value.FaultInjection;
@@ -65,7 +65,7 @@ internal sealed class PbftStarter(
     /// an error for each call.
     /// </summary>
     /// <remarks>
-    /// A replica whose disk is full does not stop until there is space. The host then gives up after its shutdown
+    /// A replica whose disk hangs does not stop until its flush ends. The host then gives up after its shutdown
     /// time-out, which is not an error.
     /// </remarks>
     public override async Task StopAsync(CancellationToken cancellationToken)
@@ -73,6 +73,6 @@ internal sealed class PbftStarter(
         if (!epochs.Cluster.Elsewhere.IsEmpty)
             await Task.Delay(DrainDelay, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await final.SaveAsync(cancellationToken);
-        await machines.StopAsync().WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await nodes.StopAsync().WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 }

@@ -47,7 +47,7 @@ internal static class SiloHost
             await output.FlushAsync();
             await app.WaitForShutdownAsync();
             return Environment.ExitCode == SiloExitCode.Upgrade ? SiloExitCode.Upgrade
-                : hasHalted ? SiloExitCode.Failure
+                : hasHalted || Environment.ExitCode == SiloExitCode.Failure ? SiloExitCode.Failure
                 : SiloExitCode.Done;
         }
         catch (OptionsValidationException refused)

@@ -3,6 +3,7 @@ using OpenTelemetry.Metrics;
 using OpenTelemetry.Trace;
 using OrleansPbft.Admin;
 using OrleansPbft.Client;
+using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 

@@ -1,5 +1,6 @@
 using Microsoft.AspNetCore.Http.HttpResults;
 using OrleansPbft.Admin;
+using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 

@@ -92,5 +92,5 @@ internal static class FaultApi
     ) =>
         context.HttpContext.RequestServices.GetRequiredService<ReplicaFaults>().IsEnabled
             ? await next(context)
-            : ProblemMapper.Answer(StatusCodes.Status403Forbidden, "faults-disabled", FaultInjectionOptions.Disabled);
+            : ProblemMapper.Answer(StatusCodes.Status403Forbidden, "faults-disabled", FaultSwitch.Disabled);
 }

@@ -3,6 +3,7 @@ using System.Runtime.CompilerServices;
 using System.Text.Json;
 using Microsoft.AspNetCore.Http.HttpResults;
 using OrleansPbft.Client;
+using OrleansPbft.Node;
 using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;

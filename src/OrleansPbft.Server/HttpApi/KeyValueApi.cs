@@ -1,6 +1,7 @@
 using System.ComponentModel;
 using System.Text;
 using System.Text.Unicode;
+using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 

@@ -1,6 +1,7 @@
 using System.ComponentModel;
 using Microsoft.AspNetCore.Http.HttpResults;
 using OrleansPbft.Admin;
+using OrleansPbft.Node;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
@@ -73,10 +74,10 @@ internal static class LedgerApi
     }
 
     private static LedgerClient OwnLedger(HttpContext http) =>
-        new(new OwnReplica(http.RequestServices.GetRequiredService<MachineHosts>()));
+        new(new OwnReplica(http.RequestServices.GetRequiredService<SiloNodes>()));
 
     /// <summary>Asks only the most advanced replica of this silo, as its operator.</summary>
-    private sealed class OwnReplica(MachineHosts machines) : IPbftClient
+    private sealed class OwnReplica(SiloNodes nodes) : IPbftClient
     {
         public IPbftClient For(string service) => this;
 
@@ -101,7 +102,7 @@ internal static class LedgerApi
             {
                 return new(
                     OperationStatus.Done,
-                    machines.TryInspect((LedgerService ledger) => ledger.Inspect(operation.Span))
+                    nodes.TryInspect((LedgerService ledger) => ledger.Inspect(operation.Span))
                         ?? throw new OperationRejectedException("This silo runs no replica now. Ask another member.")
                 );
             }

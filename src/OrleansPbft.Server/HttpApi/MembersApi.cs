@@ -1,6 +1,7 @@
 using Microsoft.AspNetCore.Http.HttpResults;
 using Microsoft.AspNetCore.Mvc;
 using OrleansPbft.Client;
+using OrleansPbft.Node;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
@@ -51,18 +52,18 @@ internal static class MembersApi
             )
             : next(invocation);
 
-    private static JsonHttpResult<MembersDocument> Describe(PbftCluster cluster, [FromServices] MemberAgent? agent) =>
+    private static JsonHttpResult<MembersDocument> Describe(PbftCluster cluster, [FromServices] MemberHost? host) =>
         TypedResults.Json(
-            MembersDocument.Of(cluster.Configuration!, agent!.Proposals, cluster.File) with
+            MembersDocument.Of(cluster.Configuration!, host!.Node.Agent!.Proposals, cluster.File) with
             {
-                Self = agent.Member,
+                Self = host.Folder.Member,
                 Inactive = cluster.Inactive,
             },
             MembersJson.Default.MembersDocument
         );
 
     private static IResult PrepareVotingKey([FromServices] MemberHost? host, string replaces) =>
-        host!.PrepareVotingKey(replaces) is { } next
+        host!.Epochs.PrepareVotingKey(replaces) is { } next
             ? TypedResults.Json(next, EpochJson.Default.ProvenKey)
             : ProblemMapper.Answer(
                 StatusCodes.Status409Conflict,

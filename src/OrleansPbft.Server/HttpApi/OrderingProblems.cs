@@ -1,4 +1,5 @@
 using OrleansPbft.Core;
+using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 

@@ -1,4 +1,5 @@
 using OrleansPbft.Admin;
+using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 

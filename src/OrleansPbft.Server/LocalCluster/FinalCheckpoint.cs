@@ -1,3 +1,6 @@
+using System.Collections.Immutable;
+using OrleansPbft.Node;
+using OrleansPbft.Storage;
 namespace OrleansPbft.Server;
 
 /// <summary>
@@ -6,8 +9,7 @@ namespace OrleansPbft.Server;
 /// </summary>
 internal sealed class FinalCheckpoint(
     PbftCluster cluster,
-    MachineHosts machines,
-    ReplicaJournals journals,
+    SiloNodes nodes,
     ILogger<FinalCheckpoint> log
 )
 {
@@ -23,7 +25,7 @@ internal sealed class FinalCheckpoint(
     /// <param name="cancellationToken">The host's shutdown time-out.</param>
     public async Task SaveAsync(CancellationToken cancellationToken)
     {
-        if (!cluster.IsLocal || !journals.Opened.Any())
+        if (!cluster.IsLocal || nodes.All[0].Journal is not ReplicaJournal)
             return;
         try
         {
@@ -34,13 +36,13 @@ internal sealed class FinalCheckpoint(
             }
 
             await Task.WhenAll(
-                journals.Opened.Select(one =>
-                    machines.Replica(one.Replica.Index).StableState is { } state
-                        ? one.Journal.SaveAsync(state, cancellationToken)
+                nodes.All.Select(one =>
+                    one.StableState is { } state
+                        ? ((ReplicaJournal)one.Journal).SaveAsync(state, cancellationToken)
                         : Task.CompletedTask
                 )
             );
-            log.StateSaved(new(machines.Replica(0).Gauges.StableCheckpoint));
+            log.StateSaved(new(nodes.All[0].Gauges.StableCheckpoint));
         }
         catch (Exception failure) when (failure is JournalException or OperationCanceledException)
         {
@@ -56,21 +58,19 @@ internal sealed class FinalCheckpoint(
     /// <returns>Why they do not get there; null if they did.</returns>
     private async Task<string?> ReachAsync(CancellationToken cancellationToken)
     {
-        var replicas = cluster.Hosted.Select(id => machines.Replica(id.Index)).ToArray();
-        var leaders = cluster.Hosted.Select(id => machines.Leader(id.Index)).ToArray();
-        if (replicas.Any(static replica => !replica.IsDriven))
+        var replicas = nodes.All;
+        if (!nodes.AreActive)
             return "The replicas were not running.";
         foreach (var faulty in replicas.Where(static replica => replica.GetFault().Mode is not null))
             faulty.SetFault(null);
-        foreach (var leader in leaders)
-            leader.Close();
-        MachineHost[] hosts = [.. replicas, .. leaders];
+        foreach (var replica in replicas)
+            replica.Loop.CloseLeader();
         var executed = 0L;
         for (var polls = 0; ; polls++)
         {
-            if (hosts.FirstOrDefault(static one => (one.Halted ?? one.Silent) is not null) is { } stopped)
-                return $"{stopped.Id} does not work: {stopped.Halted ?? stopped.Silent}";
-            if (leaders.All(static leader => leader.IsDrained) && IsAtOneCheckpoint(replicas))
+            if (replicas.FirstOrDefault(static one => (one.Halted ?? one.DiskFullReason) is not null) is { } stopped)
+                return $"{stopped.Id} does not work: {stopped.Halted ?? stopped.DiskFullReason}";
+            if (replicas.All(IsDrained) && IsAtOneCheckpoint(replicas))
                 return null;
             var highest = replicas.Max(static replica => replica.Gauges.LastExecuted);
             if (highest > executed)
@@ -86,7 +86,10 @@ internal sealed class FinalCheckpoint(
         }
     }
 
-    private static bool IsAtOneCheckpoint(ReplicaHost[] replicas)
+    private static bool IsDrained(ReplicaHost replica) =>
+        replica.InspectLeader(static leader => leader is { IsClosed: true, Outstanding: 0 });
+
+    private static bool IsAtOneCheckpoint(ImmutableArray<ReplicaHost> replicas)
     {
         var sequence = replicas[0].Gauges.LastExecuted;
         return replicas.All(replica =>

@@ -153,9 +153,6 @@ public sealed class MonitoringOptions
 public sealed class FaultInjectionOptions
 {
     /// <summary>The error when someone asks for a fault but fault injection is off.</summary>
-    internal const string Disabled =
-        "Fault injection is disabled. Set Pbft:FaultInjection:Enabled to true, or run in the Development environment, and start the silo again.";
-
     /// <summary>Whether faults can be injected into replicas while they run.</summary>
     /// <value>True by default in the Development environment, false in every other.</value>
     public bool Enabled { get; set; }

@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 

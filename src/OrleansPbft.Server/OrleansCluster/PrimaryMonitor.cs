@@ -76,8 +76,7 @@ internal sealed class PrimaryMonitor(CurrentEpoch epochs, IServiceProvider servi
 
     private async Task CheckPrimaryAsync()
     {
-        var machines = services.GetRequiredService<MachineHosts>();
-        if ((machines.Cluster, machines.Own) is not (var cluster, { } replica))
+        if (services.GetRequiredService<SiloNodes>().Own is not { Cluster: { } cluster } replica)
             return;
         var primary = replica.Primary;
         if (

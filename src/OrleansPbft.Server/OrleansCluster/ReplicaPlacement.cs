@@ -1,5 +1,6 @@
 using Orleans.Placement;
 using Orleans.Runtime.Placement;
+using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 

@@ -1,17 +1,19 @@
 using OrleansPbft.Admin;
+using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
 /// <summary>Reports the size of the journals of this process's replicas, and how long their flushes take.</summary>
-internal sealed class ClusterJournals(ReplicaJournals journals, CurrentEpoch epochs)
+internal sealed class ClusterJournals(SiloNodes nodes, CurrentEpoch epochs)
 {
     /// <summary>Describes all journals. This lists their files, but opens none.</summary>
     public JournalListDocument Describe() =>
-        new() { Items = [.. journals.Opened.Select(one => Describe(one.Replica.Index, one.Journal, one.Directory))] };
+        new() { Items = [.. nodes.All.Where(static one => one.Journal is Storage.ReplicaJournal).Select(Describe)] };
 
-    private JournalDocument Describe(int replica, Storage.ReplicaJournal journal, string directory)
+    private JournalDocument Describe(ReplicaHost host)
     {
-        var (bytes, segments) = Measure(directory);
+        var (replica, journal) = (host.Id.Index, (Storage.ReplicaJournal)host.Journal);
+        var (bytes, segments) = Measure(journal.Directory);
         var flushes = epochs.Value.History.MeasureFlushes(replica);
         return new()
         {

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Options;
 using OrleansPbft.Admin;
+using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 

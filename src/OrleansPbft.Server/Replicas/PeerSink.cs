@@ -1,4 +1,3 @@
-using OrleansPbft.Core;
 using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
@@ -8,9 +7,6 @@ internal sealed class PeerSink(ReplicaId self, IPeers peers) : IEnvelopeSink
 {
     public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
         peers.Send(self, to, new(envelope, self.Index, traceParent));
-
-    public void ToSelf(PrePrepare proposal, string? traceParent) =>
-        peers.Send(self, self, new(proposal.Envelope, self.Index, traceParent, proposal));
 
     public void ToClient(ClientId to, ReadOnlyMemory<byte> envelope) =>
         peers.Reply(self, to, new(envelope, self.Index));

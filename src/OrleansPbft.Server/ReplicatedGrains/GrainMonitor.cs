@@ -30,7 +30,7 @@ internal sealed class GrainMonitor(IServiceProvider services, FailureLog failure
     /// <inheritdoc cref="ReplicatedGrainService.Inspect"/>
     public JsonElement Inspect(GrainCall call) =>
         services
-            .GetRequiredService<MachineHosts>()
+            .GetRequiredService<SiloNodes>()
             .TryInspect<ReplicatedGrainService, StrongBox<JsonElement>>(grains => new(grains.Inspect(call)))
             ?.Value
         ?? throw new OperationRejectedException("This silo runs no replica now. Ask another member.");

@@ -1,20 +1,24 @@
+using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.Node;
 using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Connects the client port with the replica grains of this silo, in one epoch.</summary>
-internal sealed class ClientGateway(CurrentEpoch epochs, ReplyRouter replies) : IClientGateway
+/// <summary>Connects the client port with the replicas, in one epoch.</summary>
+internal sealed class ClientGateway(CurrentEpoch epochs, SiloNodes nodes, ReplyRouter replies) : IClientGateway
 {
     private readonly SiloEpoch _epoch = epochs.Value;
 
-    public IClientGateway Current => new ClientGateway(epochs, replies);
+    public IClientGateway Current => new ClientGateway(epochs, nodes, replies);
 
     public Membership Membership => _epoch.Cluster.Membership;
 
     // The other silos of an Orleans cluster answer any member, even one that runs no replica.
     public bool IsServing =>
         _epoch.Cluster is { Inactive: null } or { Hosted.IsEmpty: false, Elsewhere.IsEmpty: false };
+
+    public SocketPoller? Poller => nodes.Poller;
 
     public CancellationToken Ended => _epoch.Ended;
 
@@ -24,13 +28,13 @@ internal sealed class ClientGateway(CurrentEpoch epochs, ReplyRouter replies) : 
 
     public bool Serves(ReplicaId replica) => _epoch.Cluster.Callable.Contains(replica);
 
-    public IClientLink Attach(IReplyReceiver receiver) => new Link(_epoch, replies, receiver);
+    public IClientLink Attach(IReplyReceiver receiver) => new Link(_epoch, nodes, replies, receiver);
 
     /// <summary>
     /// Serves one connection of clients: delivers their requests to the replicas, and gets their replies from the
     /// router.
     /// </summary>
-    private sealed class Link(SiloEpoch epoch, ReplyRouter replies, IReplyReceiver receiver) : IClientLink, IReplySink
+    private sealed class Link(SiloEpoch epoch, SiloNodes nodes, ReplyRouter replies, IReplyReceiver receiver) : IClientLink, IReplySink
     {
         public void Register(ClientId client) => replies.Register(client, this);
 
@@ -41,7 +45,14 @@ internal sealed class ClientGateway(CurrentEpoch epochs, ReplyRouter replies) : 
             ReadOnlyMemory<byte> envelope,
             string? traceParent,
             IClientMessage? verified
-        ) => epoch.Replicas.Deliver(to, new(envelope, Envelope.FromClients, traceParent, verified));
+        )
+        {
+            // A member's own replica gets it without a grain call, which would be two more hand-overs.
+            if (!epoch.Cluster.IsLocal && epoch.Cluster.Hosted.Contains(to))
+                nodes.Own?.Deliver(new(envelope, IncomingEnvelope.FromClients, traceParent, verified));
+            else
+                epoch.Replicas.Deliver(to, new(envelope, Envelope.FromClients, traceParent, verified));
+        }
 
         public void Send(ReplicaId from, in Envelope envelope)
         {

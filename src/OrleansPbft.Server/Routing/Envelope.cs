@@ -1,4 +1,5 @@
 using OrleansPbft.Core;
+using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
@@ -45,4 +46,6 @@ internal readonly struct Envelope(
     /// </summary>
     [field: NonSerialized]
     public IMessage? Verified { get; } = verified;
+
+    public IncomingEnvelope ToIncoming() => new(Bytes, Origin, TraceParent, Verified);
 }

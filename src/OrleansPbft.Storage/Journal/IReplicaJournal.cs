@@ -2,8 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>Makes the votes of one replica durable before they are sent. The replica and its leader share it, and may
-/// call it at the same time.</summary>
+/// <summary>Makes the votes of one replica durable before they are sent. The replica and its leader share it.</summary>
 internal interface IReplicaJournal
 {
     /// <summary>
@@ -28,9 +27,10 @@ internal interface IReplicaJournal
     /// </exception>
     void Append(in JournalRecord record);
 
-    /// <summary>Makes everything appended so far durable. One flush serves all effects that wait for it.</summary>
-    /// <param name="cancellationToken">Stops waiting. What was appended may or may not be durable then.</param>
-    /// <returns>Completes when everything is durable. If it fails, nothing may be sent that relies on it. After a
-    /// <see cref="JournalOutOfSpaceException"/> nothing is lost, and the flush can be asked for again.</returns>
-    ValueTask FlushAsync(CancellationToken cancellationToken);
+    /// <summary>Makes everything appended so far durable, on the calling thread.</summary>
+    /// <exception cref="JournalException">
+    /// Nothing may be sent that relies on it. After a <see cref="JournalOutOfSpaceException"/> nothing is lost, and the
+    /// flush can be tried again.
+    /// </exception>
+    void Flush();
 }

@@ -186,9 +186,9 @@ internal sealed class JournalDirectory : IDisposable
         state = state.CopyTo(pages); // before the journal leaves all writing to its flushes
         journal.OnStateSaved = _ => isSaved = true;
         journal.Append(new(JournalRecordKind.StateFetched, View.Initial, state.Sequence, state.Digest, state));
-        // Inline flushes are synchronous. The first writes the state, and the second reports a failure.
+        // The first flush writes the state, and the second reports a failure.
         for (var flushes = 0; flushes < 2; flushes++)
-            journal.FlushAsync(CancellationToken.None).AsTask().GetAwaiter().GetResult();
+            journal.Flush();
         if (!isSaved)
             throw new JournalOutOfSpaceException(storage.Name, new StorageFullException());
     }

@@ -17,7 +17,29 @@ internal sealed class JournalAccessException(string directory, Exception cause)
     : JournalException(
         $"The journal's directory {directory} cannot be used: {cause.Message.TrimEnd('.')}. Let the silo's user write there, or set JournalDirectory to another directory.",
         cause
-    );
+    )
+{
+    /// <summary>Uses a directory, and names it if the operating system refuses.</summary>
+    public static T Guard<T>(string directory, Func<T> use)
+    {
+        try
+        {
+            return use();
+        }
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or DamagedPageException)
+        {
+            throw new JournalAccessException(directory, failure);
+        }
+    }
+
+    /// <inheritdoc cref="Guard{T}"/>
+    public static void Guard(string directory, Action use) =>
+        Guard(directory, () =>
+        {
+            use();
+            return true;
+        });
+}
 
 /// <summary>Something that was durable is missing or damaged. The replica must not start from this journal.</summary>
 /// <param name="problem">What is wrong there, as the end of a sentence.</param>

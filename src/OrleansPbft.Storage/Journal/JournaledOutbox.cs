@@ -3,14 +3,14 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// The outbox of one machine, in front of its journal: nothing leaves before the records that it relies on are durable.
+/// The outbox of a replica and its leader, in front of its journal: nothing leaves before the records that it relies on are durable.
 /// </summary>
 /// <remarks>
 /// <para>A reply does not rely on the record that its batch has committed: the quorum whose COMMITs made it commit had
 /// flushed it as prepared, so it survives a crash of all replicas (ADR 0054). That record waits for the next flush,
 /// which is at the latest before the machine next sends anything to a peer.</para>
 /// <para>A silo and a simulation both perform a machine's effects through this, in three steps: <see cref="Append"/>,
-/// <see cref="FlushAsync"/> if that returned true, and <see cref="Perform"/>. One caller at a time.</para>
+/// <see cref="Flush"/> if that returned true, and <see cref="Perform"/>. One caller at a time.</para>
 /// </remarks>
 internal sealed class JournaledOutbox(IReplicaJournal journal)
 {
@@ -44,39 +44,27 @@ internal sealed class JournaledOutbox(IReplicaJournal journal)
     }
 
     /// <summary>
-    /// Waits until everything appended is durable. After a <see cref="JournalOutOfSpaceException"/> it can be called
+    /// Makes everything appended durable. After a <see cref="JournalOutOfSpaceException"/> it can be called
     /// again.
     /// </summary>
     /// <exception cref="JournalException">It is not durable, so nothing in the outbox may be performed.</exception>
-    public async ValueTask FlushAsync(CancellationToken cancellationToken)
+    public void Flush()
     {
-        await journal.FlushAsync(cancellationToken).ConfigureAwait(false);
+        journal.Flush();
         _hasUnflushed = _needsFlush = false;
     }
 
     /// <summary>Performs the effects in order, and empties the outbox.</summary>
     /// <param name="perform">Called with each effect that is neither a record nor a wake-up.</param>
-    /// <returns>When the machine last asked to be woken; null if it did not.</returns>
-    public Instant? Perform(Instant now, Performer perform)
+    public void Perform(Instant now, Performer perform)
     {
         Invariant.Require(!_needsFlush, "nothing is sent before the records that it relies on are durable");
-        Instant? wakeAt = null;
         foreach (ref readonly var effect in Outbox.Effects)
         {
-            switch (effect.Kind)
-            {
-                case EffectKind.Persist:
-                    break; // appended already
-                case EffectKind.WakeAt:
-                    wakeAt = effect.At;
-                    break;
-                default:
-                    perform(now, effect);
-                    break;
-            }
+            if (effect.Kind is not (EffectKind.Persist or EffectKind.WakeAt))
+                perform(now, effect);
         }
 
         Outbox.Clear();
-        return wakeAt;
     }
 }

@@ -25,6 +25,5 @@ internal sealed class NullJournal : IReplicaJournal
             OnStateSaved(state.Sequence);
     }
 
-    public ValueTask FlushAsync(CancellationToken cancellationToken) =>
-        cancellationToken.IsCancellationRequested ? ValueTask.FromCanceled(cancellationToken) : ValueTask.CompletedTask;
+    public void Flush() { }
 }

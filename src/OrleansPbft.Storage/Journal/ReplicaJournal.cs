@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Diagnostics.CodeAnalysis;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Storage;
@@ -8,17 +7,10 @@ namespace OrleansPbft.Storage;
 /// opens it. Thread-safe.</summary>
 /// <remarks>
 /// An append only copies into memory. A flush writes everything that was appended before it, with one write and one
-/// flush of the disk, and serves everybody who asked before it began. What is appended meanwhile waits for the next
-/// flush. Another thread saves snapshots beside this.
+/// flush of the disk, on the thread that asks for it. Another thread saves snapshots beside this.
 /// </remarks>
-[SuppressMessage(
-    "Design",
-    "CA1001:Types that own disposable fields should be disposable",
-    Justification = "It is: asynchronously."
-)]
-internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
+internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
 {
-    private readonly string _directory;
     private readonly JournalOptions _options;
     private readonly JournalMetrics _metrics;
     private readonly RecordCodec _codec;
@@ -26,15 +18,11 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     private readonly BufferedPageStorage _pages;
     private readonly SnapshotManager _snapshots;
     private readonly Lock _writing = new(); // guards what is marked "writing"; taken before the gate if both are
-    private readonly object _gate = new(); // guards what is marked "gate"
-    private readonly Thread? _thread;
+    private readonly Lock _gate = new(); // guards what is marked "gate"
     private RecordBuffer _appending = new(); // gate
     private RecordBuffer _flushing = new(); // writing; swapped under the gate too
-    private TaskCompletionSource? _nextFlush; // gate: for those who wait for the next flush
-    private TaskCompletionSource? _currentFlush; // gate: for those who wait for the flush under way
     private JournalState _state; // gate
     private Exception? _cause; // gate: why it is in this state
-    private bool _closing; // gate
     private long _recordsAppended; // gate
     private long _bytesAppended; // gate
     private long _flushesAsked; // gate
@@ -49,18 +37,17 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         JournalOptions options
     )
     {
-        _directory = storage.Name;
+        Directory = storage.Name;
         _options = options;
         _metrics = new(replica);
         _codec = new(cluster);
         _log = log;
         _pages = pages;
         _snapshots = snapshots;
-        if (options.Inline)
-            return;
-        _thread = new(FlushWhenAsked) { IsBackground = true, Name = $"journal of {replica}" };
-        _thread.Start();
     }
+
+    /// <summary>Where it is, for messages.</summary>
+    public string Directory { get; }
 
     /// <summary>Which opening of the journal this is: 1, 2, 3 ...</summary>
     public long FencingToken => _log.FencingToken;
@@ -115,36 +102,10 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         _snapshots.OnAppended(record, _log.UsedBytes);
     }
 
-    public ValueTask FlushAsync(CancellationToken cancellationToken)
+    public void Flush()
     {
-        if (cancellationToken.IsCancellationRequested)
-            return ValueTask.FromCanceled(cancellationToken);
-        Task flush;
-        lock (_gate)
-        {
-            if (HasEnded)
-                return ValueTask.FromException(Refusal());
-            _pages.HasWriter = true;
-            if (_appending.Count == 0 && _state == JournalState.Healthy && _pages.IsEmpty)
-            {
-                if (_currentFlush is null)
-                    return ValueTask.CompletedTask;
-                flush = _currentFlush.Task; // everything that was appended is in the flush under way
-            }
-            else
-            {
-                _nextFlush ??= new(TaskCreationOptions.RunContinuationsAsynchronously);
-                flush = _nextFlush.Task;
-                if (_thread is not null)
-                    Monitor.Pulse(_gate);
-            }
-
-            _flushesAsked++;
-        }
-
-        if (_thread is null)
-            FlushOnce();
-        return new(flush.IsCompleted ? flush : flush.WaitAsync(cancellationToken));
+        if (TryFlush() is { } refusal)
+            throw refusal;
     }
 
     /// <summary>
@@ -154,26 +115,40 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     public async Task SaveAsync(StateSnapshot state, CancellationToken cancellationToken)
     {
         await _snapshots.SaveAsync(state, _log.UsedBytes).WaitAsync(cancellationToken).ConfigureAwait(false);
-        await FlushAsync(cancellationToken).ConfigureAwait(false); // reports a failure
+        Flush(); // reports a failure
         if (!_snapshots.Has(state.Sequence))
-            throw new JournalOutOfSpaceException(_directory, new StorageFullException());
+            throw new JournalOutOfSpaceException(Directory, new StorageFullException());
     }
 
     /// <summary>Makes durable what was appended, marks that it is, and closes the files.</summary>
-    public async ValueTask DisposeAsync()
-    {
-        await _snapshots.StopAsync().ConfigureAwait(false);
-        await Task.Run(() => End(JournalState.Closed, cause: null)).ConfigureAwait(false);
-    }
+    public void Dispose() => End(JournalState.Closed, cause: null);
 
     /// <summary>
     /// Ends this opening, because <paramref name="newest"/> begins. What is not durable by now never will be.
     /// </summary>
-    internal void Fence(long newest)
+    internal void Fence(long newest) => End(JournalState.Fenced, new JournalFencedException(FencingToken, newest));
+
+    /// <summary>Flushes. Returns why not everything is durable; null if it is.</summary>
+    internal Exception? TryFlush()
     {
-        // Opening is synchronous, and must not begin before the last write of the opening that it ends.
-        _snapshots.StopAsync().GetAwaiter().GetResult();
-        End(JournalState.Fenced, new JournalFencedException(FencingToken, newest));
+        lock (_writing)
+        {
+            lock (_gate)
+            {
+                if (HasEnded)
+                    return Refusal();
+                _pages.HasWriter = true;
+                if (_appending.Count == 0 && _state == JournalState.Healthy && _pages.IsEmpty)
+                    return null;
+                _flushesAsked++;
+            }
+
+            // What fails after the records are durable is reported by the next flush.
+            var refusal = Attempt(WriteAll);
+            if (refusal is null)
+                Attempt(AfterFlush);
+            return refusal;
+        }
     }
 
     /// <summary>Appends the journal's own record that names a snapshot.</summary>
@@ -189,16 +164,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
     }
 
     /// <summary>Notes that something failed outside the flushes. No further flush may succeed.</summary>
-    internal void Fail(Exception failure)
-    {
-        lock (_gate)
-        {
-            if (HasEnded)
-                return;
-            (_state, _cause) = (JournalState.Failed, failure);
-            Monitor.PulseAll(_gate);
-        }
-    }
+    internal void Fail(Exception failure) => SetState(JournalState.Failed, failure);
 
     private bool HasEnded => _state is JournalState.Failed or JournalState.Fenced or JournalState.Closed;
 
@@ -207,75 +173,46 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         {
             JournalState.Fenced => _cause!,
             JournalState.Closed => new ObjectDisposedException(nameof(ReplicaJournal)),
-            JournalState.OutOfSpace => new JournalOutOfSpaceException(_directory, _cause!),
-            _ => new JournalFailedException(_directory, _cause!),
+            JournalState.OutOfSpace => new JournalOutOfSpaceException(Directory, _cause!),
+            _ => new JournalFailedException(Directory, _cause!),
         };
 
-    private void FlushWhenAsked()
+    /// <summary>Writes, and notes what became of it. Returns why the journal is not healthy; null if it is.</summary>
+    private Exception? Attempt(Action write)
     {
-        while (true)
+        try
         {
-            lock (_gate)
-            {
-                while (_nextFlush is null && !_closing && !HasEnded)
-                    Monitor.Wait(_gate);
-                if (_nextFlush is null)
-                    return;
-            }
-
-            try
-            {
-                FlushOnce();
-            }
-            catch (UnreachableException violation)
-            {
-                CompleteFlush(JournalState.Failed, violation); // halts this replica, and not the whole process
-            }
+            write();
+            return SetState(JournalState.Healthy, cause: null);
+        }
+        catch (StorageFullException full)
+        {
+            return SetState(JournalState.OutOfSpace, full);
+        }
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or UnreachableException)
+        {
+            return SetState(JournalState.Failed, failure); // never retried, see JournalFailedException
         }
     }
 
-    /// <summary>Makes one flush for everybody who asked before it began.</summary>
-    private void FlushOnce()
+    private Exception? SetState(JournalState state, Exception? cause)
     {
-        lock (_writing)
+        lock (_gate)
         {
-            try
-            {
-                WriteAll();
-                CompleteFlush(JournalState.Healthy, cause: null);
-                AfterFlush();
-            }
-            catch (StorageFullException full)
-            {
-                CompleteFlush(JournalState.OutOfSpace, full);
-            }
-            catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
-            {
-                CompleteFlush(JournalState.Failed, failure); // never retried, see JournalFailedException
-            }
+            if (!HasEnded)
+                (_state, _cause) = (state, cause);
+            return _state == JournalState.Healthy ? null : Refusal();
         }
     }
 
     private void WriteAll()
     {
-        var hasUnwritten = !_flushing.IsDone; // records that found no room before
-        lock (_gate)
-        {
-            _currentFlush = _nextFlush;
-            _nextFlush = null;
-            if (HasEnded)
-                return; // those who asked are told why
-            if (!hasUnwritten)
-                Swap();
-        }
-
-        Write();
-        _pages.WriteOut();
-        if (!hasUnwritten)
-            return;
+        if (!_flushing.IsDone) // records that found no room before
+            Write();
         lock (_gate)
             Swap();
         Write();
+        _pages.WriteOut();
     }
 
     private void Swap()
@@ -308,28 +245,8 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
             _snapshots.OnRecordDurable(named);
     }
 
-    private void CompleteFlush(JournalState state, Exception? cause)
-    {
-        TaskCompletionSource? completed;
-        Exception? refusal = null;
-        lock (_gate)
-        {
-            if (!HasEnded)
-                (_state, _cause) = (state, cause);
-            if (_state != JournalState.Healthy)
-                refusal = Refusal();
-            completed = _currentFlush;
-            _currentFlush = null;
-        }
-
-        if (refusal is null)
-            completed?.TrySetResult();
-        else
-            completed?.TrySetException(refusal);
-    }
-
     /// <summary>
-    /// Does what nobody waits for: marks that everything is durable, deletes what is no longer needed, and saves a
+    /// Marks that everything is durable, deletes what is no longer needed, and saves a
     /// snapshot if there are no threads.
     /// </summary>
     private void AfterFlush()
@@ -347,50 +264,28 @@ internal sealed class ReplicaJournal : IReplicaJournal, IAsyncDisposable
         if (_snapshots.TakeDurable() is { } named)
             _log.DeleteCovered(named);
         if (_options.Inline && _snapshots.WriteInline())
-            FlushOnce();
+        {
+            WriteAll();
+            AfterFlush();
+        }
     }
 
     private void End(JournalState state, Exception? cause)
     {
-        lock (_gate)
-        {
-            if (_state is JournalState.Fenced or JournalState.Closed)
-                return;
-            _closing = true;
-            var hasUnwritten = _appending.Count > 0 || _state == JournalState.OutOfSpace;
-            if (state == JournalState.Closed && !HasEnded && hasUnwritten)
-                _nextFlush ??= new(TaskCreationOptions.RunContinuationsAsynchronously);
-
-            Monitor.PulseAll(_gate);
-        }
-
-        if (state == JournalState.Closed && _thread is null)
-            FlushOnce();
-        if (state == JournalState.Closed)
-            _thread?.Join();
+        // The next opening must not begin before the last write of this one.
+        _snapshots.StopAsync().GetAwaiter().GetResult();
         lock (_writing) // waits for a flush under way
         {
-            var wasHealthy = State == JournalState.Healthy;
-            CompleteFlush(state, cause);
-            FailNextFlush();
+            if (State is JournalState.Fenced or JournalState.Closed)
+                return;
+            var isDurable = state == JournalState.Closed && TryFlush() is null;
+            lock (_gate)
+                (_state, _cause) = (state, cause);
             _pages.HasWriter = false;
-            if (wasHealthy && state == JournalState.Closed)
+            if (isDurable)
                 MarkAndClose();
             else
                 _log.Dispose();
-        }
-
-        if (_thread != Thread.CurrentThread)
-            _thread?.Join();
-    }
-
-    private void FailNextFlush()
-    {
-        lock (_gate)
-        {
-            _nextFlush?.TrySetException(Refusal());
-            _nextFlush = null;
-            Monitor.PulseAll(_gate);
         }
     }
 

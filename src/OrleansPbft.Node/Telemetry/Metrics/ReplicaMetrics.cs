@@ -12,8 +12,8 @@ namespace OrleansPbft.Node;
 /// <param name="Pending">Requests that wait to be executed.</param>
 /// <param name="InFlight">Sequence numbers that were proposed or voted on, and are not executed yet.</param>
 /// <param name="Received">Envelopes that wait to be verified.</param>
-/// <param name="Verified">Verified inputs that wait for the machine.</param>
-/// <param name="Outgoing">Effects that wait to be authenticated.</param>
+/// <param name="Queued">Requests that wait at the leader.</param>
+/// <param name="Outgoing">Large replies that wait for a later iteration.</param>
 internal sealed record ReplicaGauges(
     int Replica,
     string State,
@@ -24,7 +24,7 @@ internal sealed record ReplicaGauges(
     long InFlight,
     long Sessions,
     long Received,
-    long Verified,
+    long Queued,
     long Outgoing,
     PeerProgress Peers
 );
@@ -113,8 +113,7 @@ internal sealed class ReplicaMetrics : IDisposable
     public bool TimesPhases => _phases.Enabled;
 
     /// <summary>Adds the gauges, which are read on demand.</summary>
-    /// <param name="leaders">Reads how many requests wait at the leaders of this process.</param>
-    public void Observe(Func<IEnumerable<ReplicaGauges>> replicas, Func<IEnumerable<(int Replica, int Queued)>> leaders)
+    public void Observe(Func<IEnumerable<ReplicaGauges>> replicas)
     {
         Gauge("pbft.view", "{view}", "v: the view a replica is in, or changes to.", static replica => replica.View);
         Gauge("pbft.last_executed", "{sequence}", "The last sequence number executed.", static replica =>
@@ -154,12 +153,9 @@ internal sealed class ReplicaMetrics : IDisposable
         );
         Meter.CreateObservableGauge(
             "pbft.queue.depth",
-            () =>
-                replicas()
-                    .SelectMany(QueuesOf)
-                    .Concat(leaders().Select(static leader => QueueOf(leader.Replica, "order", leader.Queued))),
+            () => replicas().SelectMany(QueuesOf),
             "{item}",
-            "Queue lengths: received (to verify), verified (to process), outgoing (to sign), requests (to order)."
+            "Queue lengths: received (envelopes to verify), order (requests to propose), outgoing (replies to send)."
         );
 
         void Gauge(string name, string unit, string description, Func<ReplicaGauges, long> read) =>
@@ -318,7 +314,7 @@ internal sealed class ReplicaMetrics : IDisposable
     private static IEnumerable<Measurement<long>> QueuesOf(ReplicaGauges replica) =>
         [
             QueueOf(replica.Replica, "received", replica.Received),
-            QueueOf(replica.Replica, "verified", replica.Verified),
+            QueueOf(replica.Replica, "order", replica.Queued),
             QueueOf(replica.Replica, "outgoing", replica.Outgoing),
         ];
 

@@ -199,13 +199,8 @@ internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions 
         // else, so try until there is room.
         while (!_stopping.IsCancellationRequested)
         {
-            // The journal itself reports a failure.
-            await _journal!
-                .FlushAsync(CancellationToken.None)
-                .AsTask()
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (_journal.State != JournalState.OutOfSpace)
-                return;
+            if (_journal!.TryFlush() is not JournalOutOfSpaceException)
+                return; // the replica's next flush reports any other failure
             await Task.Delay(RetryDelay, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }

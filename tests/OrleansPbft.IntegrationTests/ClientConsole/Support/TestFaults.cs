@@ -45,7 +45,7 @@ internal sealed class TestFaults
         AreAllowed
             ? await answer()
             : Results.Problem(
-                FaultInjectionOptions.Disabled,
+                FaultSwitch.Disabled,
                 statusCode: 403,
                 extensions: new Dictionary<string, object?> { ["code"] = "faults-disabled" }
             );

@@ -1,50 +1,50 @@
 using System.Security.Cryptography;
+using Microsoft.Extensions.Logging;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
 using OrleansPbft.Storage;
 
-namespace OrleansPbft.Server;
+namespace OrleansPbft.Node;
 
 /// <summary>
 /// Submits the commands that need no administrator: which program this silo has, and that it is ready for a proposal.
 /// </summary>
-internal sealed class MemberAgent(
-    MemberHost host,
-    CurrentEpoch epochs,
-    MachineHosts machines,
-    ReplicaFolder folder,
-    IServiceProvider services,
-    IHostApplicationLifetime lifetime,
-    TimeProvider time,
-    ILogger<MemberAgent> log
-) : PeriodicService(Interval, time)
+internal sealed class MemberAgent(IMemberHost host, EpochManager epochs, NodeScheduler scheduler)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(2);
 
-    private readonly Lazy<ConfigurationClient> _client = new(() =>
-        new(services.GetRequiredService<SiloClient>(), () => epochs.Cluster.Configuration!)
-    );
     private readonly Dictionary<string, string> _lastLogged = []; // by subject, so that the log does not repeat it
     private readonly Dictionary<Digest, string?> _buildProblems = []; // by the digest of a configuration
     private bool _isSafeToStop;
 
     /// <summary>The name of this silo's member.</summary>
-    public string Member => folder.Member;
+    public string Member => Folder.Member;
 
     /// <summary>The open proposals, as this silo's replica has them.</summary>
     public Proposal[] Proposals =>
-        machines.TryInspect(
+        epochs.Replica?.InspectService(
             static (ConfigurationService service) => service.HasEnded ? [] : service.Proposals.ToArray()
         ) ?? [];
 
-    protected override async ValueTask OnTickAsync(CancellationToken stop)
+    private IMemberFolder Folder => host.Folder;
+
+    public async Task RunAsync()
+    {
+        while (true)
+        {
+            await scheduler.Delay(Interval);
+            await TryReportAsync();
+        }
+    }
+
+    private async Task TryReportAsync()
     {
         try
         {
-            await ReportAsync(epochs.Value, stop);
+            await ReportAsync(epochs.Cluster);
         }
         catch (Exception failure)
             when (failure
@@ -59,56 +59,55 @@ internal sealed class MemberAgent(
             // Refusals are usual, such as when the others have just decided without this silo.
             var isUnexpected = failure is not PbftException;
             if (IsNewMessage("", failure.Message))
-                log.ReportFailed(isUnexpected ? LogLevel.Warning : LogLevel.Debug, failure.Message);
-            await Task.Delay(RetryDelay, Time, stop);
+                host.Log.ReportFailed(isUnexpected ? LogLevel.Warning : LogLevel.Debug, failure.Message);
+            await scheduler.Delay(RetryDelay);
         }
     }
 
-    private async Task ReportAsync(SiloEpoch epoch, CancellationToken stop)
+    private async Task ReportAsync(PbftCluster cluster)
     {
-        var (cluster, current) = (epoch.Cluster, epoch.Cluster.Configuration!);
-        if (epoch.Standing == MemberStanding.Removed)
+        var current = cluster.Configuration!;
+        if (epochs.Standing == MemberStanding.Removed)
         {
-            await ReportSafeToStopAsync(cluster, stop);
+            await ReportSafeToStopAsync(cluster);
         }
         else if (current.Program.IsEmpty)
         {
-            var program = ConfigurationChanges.Of(host.OwnProgram);
-            var record = machines.TryInspect(
+            var program = ConfigurationChanges.Of(host.Program);
+            var record = epochs.Replica?.InspectService(
                 (ConfigurationService service) => service.HasEnded ? null : service.RecordOf(Member)
             );
-            if (record is not null && record.Program != host.ProgramDigest)
-                await _client.Value.SubmitAsync(DeclareProgram.Of(current, record, program, folder.Identity), stop);
+            if (record is not null && record.Program != epochs.ProgramDigest)
+                await host.Network.SubmitAsync(DeclareProgram.Of(current, record, program, Folder.Identity));
         }
         else if (cluster.Inactive is null)
         {
-            if (machines.Own?.Gauges.State == nameof(ReplicaCondition.Normal))
-                await ConfirmReadyAsync(current, Proposals.Where(AwaitsThisSilo), stop);
+            if (epochs.Replica?.Gauges.State == nameof(ReplicaCondition.Normal))
+                await ConfirmReadyAsync(current, Proposals.Where(AwaitsThisSilo));
         }
-        else if (epoch.Standing == MemberStanding.Voting)
+        else if (epochs.Standing == MemberStanding.Voting)
         {
             // It was restarted with the next program or identity key. That proposal still needs its confirmation.
-            var open = await _client.Value.ReadProposalsAsync(stop);
+            var open = await host.Network.ReadProposalsAsync();
             var runnable = open.Where(AwaitsThisSilo)
-                .Where(one => current.Next(one.Changes).DescribeDifference(host.OwnProgram) is null);
-            await ConfirmReadyAsync(current, runnable, stop);
-            await Task.Delay(RetryDelay, Time, stop);
+                .Where(one => current.Next(one.Changes).DescribeDifference(host.Program) is null);
+            await ConfirmReadyAsync(current, runnable);
+            await scheduler.Delay(RetryDelay);
         }
     }
 
     private bool AwaitsThisSilo(Proposal proposal) => proposal.Round is not null && !proposal.Ready.Contains(Member);
 
     /// <summary>Confirms all at once, so that one refusal delays no other proposal.</summary>
-    private Task<MemberRecord[]> ConfirmReadyAsync(
+    private Task ConfirmReadyAsync(
         ClusterConfiguration current,
-        IEnumerable<Proposal> proposals,
-        CancellationToken stop
+        IEnumerable<Proposal> proposals
     ) =>
         Task.WhenAll(
             proposals
                 .Select(one => TrySignReady(current, one))
                 .OfType<Respond>()
-                .Select(ready => _client.Value.SubmitAsync(ready, stop))
+                .Select(ready => host.Network.SubmitAsync(ready))
         );
 
     private Respond? TrySignReady(ClusterConfiguration current, Proposal proposal)
@@ -116,41 +115,38 @@ internal sealed class MemberAgent(
         var next = current.Next(proposal.Changes);
         if (!ConfigurationRules.Staying(current, next).Contains(Member))
             return null;
-        using var identity = folder.LoadIdentityOf(next);
+        using var identity = Folder.LoadIdentityOf(next);
         if (FindObstacle(next, identity) is not { } obstacle)
             return Respond.Of(current, Member, proposal, ProposalResponse.Ready, identity!);
         if (IsNewMessage(Proposal.ProposerOf(proposal.Id), proposal.Id + obstacle))
-            log.NotReady(proposal.Id, obstacle);
+            host.Log.NotReady(proposal.Id, obstacle);
         return null;
     }
 
     private string? FindObstacle(ClusterConfiguration next, KeyPair? identity)
     {
         if (identity is null)
-            return $"The identity key {next.Find(Member)!.IdentityKey.Fingerprint} is not in {folder.Path}. A new one belongs into {ConfigFolder.NextOf(ConfigFolder.IdentityKey)}.";
+            return $"The identity key {next.Find(Member)!.IdentityKey.Fingerprint} is not in {Folder.Path}. A new one belongs into {ConfigFolder.NextOf(ConfigFolder.IdentityKey)}.";
         if (
-            next.DescribeDifference(host.OwnProgram) is not null
-            && next.DescribeDifference(NextProgram.Load(folder.Path) ?? host.OwnProgram) is { } difference
+            next.DescribeDifference(host.Program) is not null
+            && next.DescribeDifference(Folder.LoadNextProgram() ?? host.Program) is { } difference
         )
             return $"The proposed program is not installed here: {difference}. Install it, and run 'pbft cluster upgrade check'. "
-                + $"That writes {ConfigFolder.NextProgram}, which must be in {folder.Path}.";
+                + $"That writes {ConfigFolder.NextProgram}, which must be in {Folder.Path}.";
         if (!_buildProblems.TryGetValue(next.Digest, out var problem))
-            problem = _buildProblems[next.Digest] = host.TryBuild(next, identity);
+            problem = _buildProblems[next.Digest] = epochs.TryBuild(next, identity);
         return problem;
     }
 
     /// <summary>
     /// A removed member may be the only one with the certificate, until a quorum of the new members has it.
     /// </summary>
-    private async Task ReportSafeToStopAsync(PbftCluster cluster, CancellationToken stop)
+    private async Task ReportSafeToStopAsync(PbftCluster cluster)
     {
-        if (_isSafeToStop || await host.CountWorkingAsync(cluster.File!, stop) < cluster.Options.Cluster.Quorum)
+        if (_isSafeToStop || await epochs.CountWorkingAsync(cluster.File!) < cluster.Options.Cluster.Quorum)
             return;
         _isSafeToStop = true;
-        log.SafeToStop(cluster.Info.Epoch);
-        // The others refuse its key now, and no silo can join an Orleans cluster without reaching all that are in it.
-        if (services.GetService<SharedClusterFile>() is not null)
-            lifetime.StopApplication();
+        host.Log.SafeToStop(cluster.Info.Epoch);        host.OnSafeToStop();
     }
 
     private bool IsNewMessage(string subject, string message)

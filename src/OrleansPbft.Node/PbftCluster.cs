@@ -1,14 +1,13 @@
 using System.Collections.Immutable;
 using OrleansPbft.Core;
-using OrleansPbft.Node;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
 
-namespace OrleansPbft.Server;
+namespace OrleansPbft.Node;
 
 /// <summary>
 /// One epoch of the cluster that this process takes part in: its members and options, the keys of this process's
-/// replicas, and the verifiers. <see cref="CurrentEpoch"/> has the current one.
+/// replicas, and the verifiers.
 /// </summary>
 internal sealed class PbftCluster
 {
@@ -93,25 +92,23 @@ internal sealed class PbftCluster
     /// <summary>Verifies signed envelopes of this epoch. It has no session keys, so it cannot check MACs.</summary>
     public EnvelopeVerifier Verifier { get; }
 
-    /// <summary>Makes a local cluster. With journals it has the same keys at every start, and so the same id.</summary>
-    /// <param name="keys">The keys of the replicas; by default those beside the journals, or new ones.</param>
-    public static PbftCluster CreateLocal(PbftOptions settings, ImmutableArray<KeyPair>? keys = null)
+    /// <summary>Makes a cluster without epochs, whose replicas are all in this process.</summary>
+    public static PbftCluster CreateLocal(
+        ProtocolOptions options,
+        string service,
+        ImmutableArray<KeyPair> keys,
+        ImmutableArray<ClientId> roleAuthority
+    )
     {
-        var options = settings.ToProtocolOptions();
-        var service = ILedger.AddTo(settings.Service, options);
-        var roleAuthority = RoleAuthorityList.Parse(settings.RoleAuthority);
-        keys ??= settings.HasJournals
-            ? LocalKeys.LoadOrCreate(settings.JournalDirectory, settings.Replicas, roleAuthority)
-            : [.. Enumerable.Range(0, settings.Replicas).Select(static _ => KeyPair.Create())];
         var membership = new Membership(
-            [.. keys.Value.Select(static key => key.PublicKey)],
+            [.. keys.Select(static key => key.PublicKey)],
             ClusterParameters.DigestOf(service, options, roleAuthority.AsSpan())
         );
         return new(
             new(membership, options, service),
             file: null,
             [.. options.Cluster.All],
-            [.. keys.Value],
+            [.. keys],
             options,
             isOneOrleansCluster: true
         )

@@ -1,6 +1,6 @@
 using OrleansPbft.Core;
 
-namespace OrleansPbft.Server;
+namespace OrleansPbft.Node;
 
 /// <summary>A stable state whose pages the replica keeps until this is disposed of, or its epoch ends.</summary>
 internal sealed class StateLease(StateSnapshot state, CheckpointCertificate certificate, Action release) : IDisposable

@@ -1,0 +1,56 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Node;
+
+/// <summary>Asks the other members whether there is a later epoch, for a node whose replica has not seen its own end.</summary>
+/// <remarks>
+/// A peer with an open link is in this member's epoch, and is not asked. Neither is one whose link has only just closed,
+/// as all do during a handover. Each peer is asked by itself, so none delays another.
+/// </remarks>
+internal sealed class EpochWatcher(IMemberHost host, EpochManager epochs, NodeScheduler scheduler)
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+
+    private readonly HashSet<string> _asked = []; // the members that have not answered yet
+    private (PbftCluster? Cluster, ReplicaSet Unlinked) _lastTick;
+
+    public async Task RunAsync()
+    {
+        while (true)
+        {
+            await scheduler.Delay(Interval);
+            AskUnlinkedPeers();
+        }
+    }
+
+    private void AskUnlinkedPeers()
+    {
+        var (cluster, linked) = (epochs.Cluster, host.Network.Linked);
+        var unlinked = cluster.Options.Cluster.All.Except(linked ?? default);
+        foreach (var (index, member) in cluster.Configuration!.Members.Index())
+        {
+            var peer = new ReplicaId(index);
+            var wasUnlinked = linked is null || (_lastTick.Cluster == cluster && _lastTick.Unlinked.Contains(peer));
+            if (member.Name != host.Folder.Member && unlinked.Contains(peer) && wasUnlinked && _asked.Add(member.Name))
+                scheduler.Start(() => AskAsync(cluster, peer, member.Name));
+        }
+
+        _lastTick = (cluster, unlinked);
+    }
+
+    private async Task AskAsync(PbftCluster cluster, ReplicaId peer, string name)
+    {
+        try
+        {
+            epochs.Learn(await host.Network.FollowAsync(cluster, peer));
+        }
+        catch (InvalidDataException forked)
+        {
+            host.Log.HistoriesDiffer(forked.Message);
+        }
+        finally
+        {
+            _asked.Remove(name);
+        }
+    }
+}

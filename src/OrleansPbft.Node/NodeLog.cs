@@ -1,0 +1,107 @@
+using Microsoft.Extensions.Logging;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Node;
+
+/// <summary>The log messages of a node. 1000s: its journal. 1300s: epochs. 2000s: evidence. 3000s: its loop.</summary>
+internal static partial class NodeLog
+{
+    [LoggerMessage(
+        1003,
+        LogLevel.Information,
+        "{Replica} opened its journal in {Directory}, fencing token {FencingToken}"
+    )]
+    public static partial void JournalOpened(this ILogger log, ReplicaId replica, string directory, long fencingToken);
+
+    [LoggerMessage(
+        1004,
+        LogLevel.Warning,
+        "{Replica} cut off what a crash left unfinished in {File} at byte {Offset}. Nothing from record {Record} on had been confirmed"
+    )]
+    public static partial void TornTailCut(this ILogger log, ReplicaId replica, string file, long offset, long record);
+
+    [LoggerMessage(2001, LogLevel.Warning, "{Replica} has evidence of a faulty replica: {Evidence}")]
+    public static partial void Accused(this ILogger log, ReplicaId replica, Evidence evidence);
+
+    [LoggerMessage(3001, LogLevel.Critical, "{Replica} stopped for good after an internal error")]
+    public static partial void Halted(this ILogger log, ReplicaId replica, Exception reason);
+
+    [LoggerMessage(3003, LogLevel.Warning, "Injected a fault into {Replica}: {Fault}")]
+    public static partial void MadeFaulty(this ILogger log, ReplicaId replica, Fault fault);
+
+    [LoggerMessage(3004, LogLevel.Warning, "Cleared the injected fault of {Replica}")]
+    public static partial void Healed(this ILogger log, ReplicaId replica);
+
+    [LoggerMessage(3101, LogLevel.Error, "{Replica} sends nothing: {Reason}")]
+    public static partial void OutOfSpace(this ILogger log, ReplicaId replica, string reason);
+
+    [LoggerMessage(3102, LogLevel.Warning, "{Replica} sends again, because its journal has space")]
+    public static partial void SpaceAvailable(this ILogger log, ReplicaId replica);
+
+    [LoggerMessage(
+        1301,
+        LogLevel.Information,
+        "This silo runs {Replica} of epoch {Epoch} ({Cluster}), which starts at {Start}"
+    )]
+    public static partial void EpochEntered(
+        this ILogger log,
+        long epoch,
+        ReplicaId replica,
+        ClusterSize cluster,
+        SequenceNumber start
+    );
+
+    [LoggerMessage(EventId = 1302, Message = "This silo runs no replica in epoch {Epoch}. {Reason}")]
+    public static partial void NoReplica(this ILogger log, LogLevel level, long epoch, string reason);
+
+    [LoggerMessage(1304, LogLevel.Error, "This silo cannot enter the next epoch, and tries again")]
+    public static partial void EpochNotEntered(this ILogger log, Exception reason);
+
+    [LoggerMessage(
+        1305,
+        LogLevel.Warning,
+        "Epoch {Epoch} has another program. This process ends with {ExitCode}. Start the agreed build in its place"
+    )]
+    public static partial void StopsForUpgrade(this ILogger log, long epoch, int exitCode);
+
+    [LoggerMessage(1306, LogLevel.Warning, "This silo is not ready for the proposal {Proposal}. {Reason}")]
+    public static partial void NotReady(this ILogger log, string proposal, string reason);
+
+    [LoggerMessage(
+        EventId = 1307,
+        Message = "This silo could not report its program or its readiness to the cluster, and retries. {Reason}"
+    )]
+    public static partial void ReportFailed(this ILogger log, LogLevel level, string reason);
+
+    [LoggerMessage(
+        1308,
+        LogLevel.Warning,
+        "A quorum works in epoch {Epoch} without this member. This silo is safe to stop, and its folder to delete"
+    )]
+    public static partial void SafeToStop(this ILogger log, long epoch);
+
+    [LoggerMessage(
+        1309,
+        LogLevel.Information,
+        "The cluster.json in {Folder} stays out of date. The silo needs it only if it loses its journal. Replace it with that in {Directory}. {Reason}"
+    )]
+    public static partial void ClusterFileNotUpdated(this ILogger log, string folder, string directory, string reason);
+
+    [LoggerMessage(
+        1315,
+        LogLevel.Warning,
+        "This silo uses the new identity key, but cannot erase the retired one in {Folder}. Rename identity.next.pem to identity.pem. {Reason}"
+    )]
+    public static partial void RetiredIdentityNotErased(this ILogger log, string folder, string reason);
+
+    [LoggerMessage(
+        1314,
+        LogLevel.Warning,
+        "This silo waits to enter epoch {Epoch}, where {Working} of the {Needed} replicas work that it needs. "
+            + "If its replica has halted, restart it. If this lasts after an upgrade, start it once with the previous build"
+    )]
+    public static partial void WaitsForEpoch(this ILogger log, long epoch, int working, int needed);
+
+    [LoggerMessage(1310, LogLevel.Critical, "A member proves another history than this silo has. {Reason}")]
+    public static partial void HistoriesDiffer(this ILogger log, string reason);
+}

@@ -1,0 +1,73 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Node;
+
+/// <summary>
+/// One member of a cluster: its replica, leader and journal, and the change of epochs. Silos, local clusters and the
+/// simulator all run this class, and give it clock, disk and network (ADR 0058).
+/// </summary>
+/// <remarks>
+/// It has no thread. After each wake-up, and at <see cref="WakeAt"/>, its owner runs <c>if (Step()) Flush();</c> on one
+/// thread. A simulation lets virtual time pass between the two.
+/// </remarks>
+internal sealed class PbftNode : IDisposable
+{
+    private readonly ReplicaHost? _onlyReplica;
+    private readonly NodeScheduler? _scheduler;
+
+    /// <summary>Makes a node of a cluster that has no epochs, such as a local one.</summary>
+    public PbftNode(ReplicaHost replica) => _onlyReplica = replica;
+
+    /// <summary>Makes a member's node. It has no replica until <see cref="Epochs"/> has opened its directory.</summary>
+    /// <param name="wake">Called by any thread when there is new work. It must not wait.</param>
+    public PbftNode(IMemberHost host, HostClock clock, Action wake)
+    {
+        _scheduler = new(clock, wake, host.OnFailed);
+        Epochs = new(host, _scheduler);
+        Agent = new(host, Epochs, _scheduler);
+    }
+
+    /// <summary>The replica of the current epoch; null while the member runs none. Any thread may ask.</summary>
+    public ReplicaHost? Replica => _onlyReplica ?? Epochs?.Replica;
+
+    /// <summary>Null in a cluster without epochs.</summary>
+    public EpochManager? Epochs { get; }
+
+    /// <summary>Null in a cluster without epochs.</summary>
+    public MemberAgent? Agent { get; }
+
+    /// <summary>While true, replica and leader are not stepped, and what arrives waits.</summary>
+    public bool IsSuspended { get; set; }
+
+    /// <summary>When <see cref="Step"/> is due, even if nothing arrives.</summary>
+    public Instant WakeAt =>
+        Instant.Min(_scheduler?.WakeAt ?? Instant.Never, (IsSuspended ? null : Replica)?.Loop.WakeAt ?? Instant.Never);
+
+    /// <summary>Lets a member follow the cluster from epoch to epoch. Any thread may call it, once.</summary>
+    public void FollowEpochs()
+    {
+        _scheduler!.Start(Epochs!.RunAsync);
+        _scheduler.Start(Agent!.RunAsync);
+        _scheduler.Start(new EpochWatcher(Epochs.Host, Epochs, _scheduler).RunAsync);
+    }
+
+    /// <summary>Keeps the member in its epoch from now on. Its replica goes on. Any thread may call it.</summary>
+    public void StopFollowingEpochs() => _scheduler?.Stop();
+
+    /// <inheritdoc cref="ReplicaLoop.Step"/>
+    public bool Step()
+    {
+        _scheduler?.RunDue(); // first, so that the owner has sent the last messages of an epoch before it ends
+        return !IsSuspended && Replica?.Loop.Step() == true;
+    }
+
+    /// <inheritdoc cref="ReplicaLoop.Flush"/>
+    public void Flush() => Replica!.Loop.Flush();
+
+    /// <summary>Erases the session keys, and closes a member's directory. Nobody may step it any more.</summary>
+    public void Dispose()
+    {
+        _onlyReplica?.Dispose();
+        Epochs?.Dispose();
+    }
+}

@@ -1,0 +1,42 @@
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+using OrleansPbft.Core;
+using OrleansPbft.Security;
+
+namespace OrleansPbft.Node;
+
+/// <summary>What <see cref="ReplicaHost.Create"/> needs from the process that runs the replica.</summary>
+internal sealed record ReplicaResources
+{
+    public required HostClock Clock { get; init; }
+
+    /// <summary>Reaches the peers and the clients. It gets nothing that the replica sends to itself.</summary>
+    public required IEnvelopeSink Network { get; init; }
+
+    /// <inheritdoc cref="LoopContext.Wake"/>
+    public required Action Wake { get; init; }
+
+    /// <summary>Makes the observer, once the replica has recovered.</summary>
+    public required Func<Replica, ILoopObserver> Observe { get; init; }
+
+    public ILogger Log { get; init; } = NullLogger.Instance;
+
+    public SessionKeyOptions SessionKeys { get; init; } = new();
+
+    /// <summary>How many bytes of the state's pages are kept in memory.</summary>
+    public long StateCacheBytes { get; init; }
+
+    public bool AllowsFaults { get; init; }
+
+    /// <inheritdoc cref="LoopContext.VerifiesInParallel"/>
+    public bool VerifiesInParallel { get; init; }
+
+    /// <summary>The disk of the journal; null if there is none, or nobody asks.</summary>
+    public DiskMonitor? Disk { get; init; }
+
+    /// <summary>Is told when an envelope of a peer is refused, so that the network can disconnect it.</summary>
+    public Action<ReplicaId, RejectReason>? OnRejected { get; init; }
+
+    /// <summary>Is told of the exceptions of operations, except while the journal is executed again.</summary>
+    public OperationFailureHandler? OnOperationFailed { get; init; }
+}

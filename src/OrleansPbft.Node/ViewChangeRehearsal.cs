@@ -1,0 +1,103 @@
+using System.Buffers;
+using OrleansPbft.Core;
+using OrleansPbft.Security;
+
+namespace OrleansPbft.Node;
+
+/// <summary>
+/// Plays a view change among four nodes that exist only for that, so that its code is compiled before a client waits
+/// for it (ADR 0031).
+/// </summary>
+/// <remarks>
+/// It runs on the calling thread, with keys of its own. Nothing leaves the process, and nothing is kept. Only the
+/// metrics of signatures count it.
+/// </remarks>
+internal sealed class ViewChangeRehearsal : ILoopObserver
+{
+    private readonly List<PbftNode> _nodes = [];
+    private readonly Queue<int> _woken = [];
+
+    private ViewChangeRehearsal() { }
+
+    /// <summary>Has a request executed, the primary resign, and another request executed in the next view.</summary>
+    /// <returns>Where the replicas stand afterwards.</returns>
+    /// <exception cref="InvalidOperationException">
+    /// A replica halted. The real one would fail in the same way.
+    /// </exception>
+    public static ReplicaSnapshot[] Run()
+    {
+        KeyPair[] keys = [KeyPair.Create(), KeyPair.Create(), KeyPair.Create(), KeyPair.Create()];
+        using var client = KeyPair.Create();
+        var rehearsal = new ViewChangeRehearsal();
+        try
+        {
+            var options = new ProtocolOptions { Cluster = new(keys.Length), MaxBatchDelay = TimeSpan.Zero };
+            return rehearsal.Play(PbftCluster.CreateLocal(options, nameof(Echo), [.. keys], roleAuthority: []), client);
+        }
+        finally
+        {
+            rehearsal._nodes.ForEach(static node => node.Dispose());
+            Array.ForEach(keys, static key => key.Dispose());
+        }
+    }
+
+    void ILoopObserver.OnHalted(Exception reason) =>
+        throw new InvalidOperationException("A replica halted in the rehearsal of a view change.", reason);
+
+    private ReplicaSnapshot[] Play(PbftCluster cluster, KeyPair clientKey)
+    {
+        var clock = new HostClock(TimeProvider.System);
+        foreach (var id in cluster.Hosted)
+        {
+            var resources = new ReplicaResources
+            {
+                Clock = clock,
+                Network = new Network(_nodes, id),
+                Wake = () => _woken.Enqueue(id.Index),
+                Observe = _ => this,
+            };
+            _nodes.Add(new(ReplicaHost.Create(cluster, id, [new Echo()], journal: null, resources)));
+        }
+
+        var client = new ClientSigner(cluster.Membership.Id, clientKey, cluster.Verifier.Limits);
+        var session = new SessionIdSource(cluster.Options.MaxSessionLifetime).Next(clock.WallNow, random: 1);
+        Ask(client.SignRequest(session, 1, [new byte[1]]));
+        _nodes[0].Replica!.Resign();
+        Ask(client.SignRequest(session, 2, [new byte[1]]));
+        return [.. _nodes.Select(static node => node.Replica!.Inspect(static replica => replica.Snapshot()))];
+    }
+
+    /// <summary>Gives a request to all replicas, and runs them until none is woken. Nothing is lost here.</summary>
+    private void Ask(Request request)
+    {
+        foreach (var node in _nodes)
+            node.Replica!.Deliver(new(request.Envelope, IncomingEnvelope.FromClients));
+        while (_woken.TryDequeue(out var index))
+        {
+            if (_nodes[index].Step())
+                _nodes[index].Flush();
+        }
+    }
+
+    private sealed class Network(List<PbftNode> nodes, ReplicaId self) : IEnvelopeSink
+    {
+        public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+            nodes[to.Index].Replica!.Deliver(new(envelope, self.Index));
+
+        public void ToClient(ClientId to, ReadOnlyMemory<byte> envelope) { }
+    }
+
+    private sealed class Echo : IStateMachine
+    {
+        public string Name => "Echo/1";
+
+        public StateTree State { get; } = new();
+
+        public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result) =>
+            result.Write(operation);
+
+        public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) => result.Write(operation);
+
+        public bool Restore(StateTree state) => false;
+    }
+}
