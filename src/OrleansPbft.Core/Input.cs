@@ -58,7 +58,7 @@ internal enum InputKind : byte
     /// </summary>
     WallClock,
 
-    /// <summary>The host is about to stop in good order.</summary>
+    /// <summary>The host wants another primary, as when it is about to stop in good order.</summary>
     Resign,
 
     /// <summary>The host lost its connection to a peer, and nobody listens at that peer's address now.</summary>
@@ -98,7 +98,10 @@ internal readonly struct Input
 
     public static Input Tick => new(InputKind.Tick, null);
 
-    public static Input Resign => new(InputKind.Resign, null);
+    public static Input Resign => ResignFor(SuspicionCause.PrimaryResigned);
+
+    /// <summary>Why it resigns; only of kind <see cref="InputKind.Resign"/>.</summary>
+    public SuspicionCause Cause => (SuspicionCause)_number;
 
     /// <summary>Who is gone; only of kind <see cref="InputKind.Gone"/>.</summary>
     public ReplicaId Peer => new((int)_number);
@@ -151,6 +154,8 @@ internal readonly struct Input
 
     /// <summary>The wall clock shows <paramref name="time"/> now.</summary>
     public static Input WallClock(Instant time) => new(InputKind.WallClock, null, time.Microseconds);
+
+    public static Input ResignFor(SuspicionCause cause) => new(InputKind.Resign, null, (long)cause);
 
     public static Input Gone(ReplicaId peer) => new(InputKind.Gone, null, peer.Index);
 

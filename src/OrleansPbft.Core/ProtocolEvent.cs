@@ -116,6 +116,9 @@ internal enum SuspicionCause : byte
 
     /// <summary>Nothing came from the primary for too long while a request waited.</summary>
     PrimarySilent,
+
+    /// <summary>This replica is the primary, and its flushes are much slower than those of its peers.</summary>
+    SlowDisk,
 }
 
 /// <summary>Why an input had no effect. Each reason is counted by its name.</summary>

@@ -106,14 +106,15 @@ public sealed record ProtocolOptions
     public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// How long a replica with open work waits for progress before it tells the others where it stands.
+    /// How long a replica with open work waits for progress before it tells the others where it stands, at least.
+    /// The wait grows while batches are slow or nothing is executed, up to 16 times this.
     /// </summary>
     /// <value>250 ms by default.</value>
     public TimeSpan StatusInterval { get; init; } = TimeSpan.FromMilliseconds(250);
 
     /// <summary>
-    /// How often an idle replica tells the others where it stands. One that missed the last messages learns of it this
-    /// way.
+    /// How soon an idle replica tells the others where it stands. One that missed the last messages learns of it this
+    /// way. The interval doubles while it stays idle, up to 16 times this.
     /// </summary>
     /// <value>1 s by default; at least <see cref="StatusInterval"/>.</value>
     public TimeSpan HeartbeatInterval { get; init; } = TimeSpan.FromSeconds(1);

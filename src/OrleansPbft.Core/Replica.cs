@@ -324,7 +324,7 @@ internal sealed class Replica : IReplicaState
                 _stateTransfer.OnStateSaved(input.Saved);
                 break;
             case InputKind.Resign:
-                _pacemaker.Resign();
+                _pacemaker.Resign(input.Cause);
                 break;
             case InputKind.Gone:
                 _pacemaker.OnGone(input.Peer);
@@ -356,6 +356,9 @@ internal sealed class Replica : IReplicaState
             case ReplicaEvent.CheckpointReached reached:
                 _checkpointer.OnCheckpointReached(reached.Snapshot);
                 break;
+            case ReplicaEvent.CheckpointCertified:
+                _synchronizer.ResetBackOff();
+                break;
             case ReplicaEvent.CheckpointStable:
                 _agreement.OnCheckpointStable();
                 _viewChanger.OnCheckpointStable();
@@ -386,6 +389,7 @@ internal sealed class Replica : IReplicaState
                 _leader.OnViewEntered();
                 _requests.OnPrimaryChanged();
                 _batchFetcher.OnViewEntered();
+                _synchronizer.ResetBackOff();
                 break;
 
             case ReplicaEvent.StateDiverged:
@@ -401,6 +405,7 @@ internal sealed class Replica : IReplicaState
                 _donor.OnStateRestored();
                 _agreement.Resume();
                 _viewChanger.Resume();
+                _synchronizer.ResetBackOff();
                 break;
             case ReplicaEvent.StateSaved:
                 _requests.RemoveSettled();

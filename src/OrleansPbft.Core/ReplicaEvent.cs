@@ -32,6 +32,9 @@ internal abstract record ReplicaEvent
     /// <summary>The batch at a multiple of K was executed.</summary>
     public sealed record CheckpointReached(StateSnapshot Snapshot) : ReplicaEvent;
 
+    /// <summary>A quorum has signed a later checkpoint than any known before. It may not be stable here yet.</summary>
+    public sealed record CheckpointCertified : ReplicaEvent;
+
     /// <summary>h has advanced.</summary>
     public sealed record CheckpointStable : ReplicaEvent;
 

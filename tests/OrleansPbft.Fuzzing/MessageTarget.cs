@@ -255,7 +255,7 @@ internal sealed class MessageTarget : ITarget
             new PrePrepare(new(1), new(5), batch, R1),
             new Checkpoint(new(128), digest, R1),
             MacCluster.StatusOf(1),
-            new HealthMessage(new(1), new(5), R1),
+            new HealthMessage(new(1), new(5), R1) { FlushMicroseconds = 1500 },
             new Suspect(new(1), R1),
             new StableCheckpoint(PeerMessages.Certificate(Keys), R1),
             new StableCheckpoint(CheckpointCertificate.Genesis, R1),

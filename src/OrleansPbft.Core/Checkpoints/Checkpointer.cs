@@ -107,7 +107,11 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
     public void OnCertificate(CheckpointCertificate certificate)
     {
         if (certificate.Sequence > _latest.Sequence)
+        {
             _latest = certificate;
+            Raise(new ReplicaEvent.CheckpointCertified());
+        }
+
         var isBeyondLog = certificate.Sequence > Stable.Sequence.Plus(2L * Options.LogWindow);
         if (!NeedsState && (certificate.Sequence <= Replica.LastExecuted || isBeyondLog))
             MakeStable(certificate);

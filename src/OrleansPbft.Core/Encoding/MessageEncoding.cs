@@ -21,8 +21,10 @@ internal static class MessageEncoding
     /// </summary>
     public const int StatusBodyBytes = (5 * sizeof(long)) + sizeof(byte);
 
-    /// <summary>Bytes of a HEALTH body: view ‖ last executed ‖ time ‖ heard peers ‖ condition ‖ stalled.</summary>
-    public const int HealthBodyBytes = (4 * sizeof(long)) + (2 * sizeof(byte));
+    /// <summary>
+    /// Bytes of a HEALTH body: view ‖ last executed ‖ time ‖ heard peers ‖ condition ‖ stalled ‖ flush time.
+    /// </summary>
+    public const int HealthBodyBytes = (5 * sizeof(long)) + (2 * sizeof(byte));
 
     /// <summary>Bytes of a SUSPECT body: view ‖ time ‖ final.</summary>
     public const int SuspectBodyBytes = (2 * sizeof(long)) + sizeof(byte);
@@ -351,6 +353,7 @@ internal static class MessageEncoding
             || !Enum.IsDefined((ReplicaCondition)condition)
             || !reader.TryReadByte(out var stalled)
             || stalled > 1
+            || !reader.TryReadNumber(min: 0, out var flush)
             || reader.Remaining > 0
         )
             return RejectReason.Malformed;
@@ -361,6 +364,7 @@ internal static class MessageEncoding
                 Hears = new((ulong)hears),
                 Condition = (ReplicaCondition)condition,
                 IsStalled = stalled == 1,
+                FlushMicroseconds = flush,
             }
         );
         return RejectReason.None;

@@ -16,6 +16,9 @@ internal sealed record HealthMessage(View View, SequenceNumber LastExecuted, Rep
     /// <summary>True if requests have waited for a long time, and it has executed nothing meanwhile.</summary>
     public bool IsStalled { get; init; }
 
+    /// <summary>The median time of its recent flushes; 0 if it has flushed too rarely to say.</summary>
+    public long FlushMicroseconds { get; init; }
+
     public MessageKind Kind => MessageKind.Health;
 
     public int BodyBytes => MessageEncoding.HealthBodyBytes;
@@ -30,8 +33,9 @@ internal sealed record HealthMessage(View View, SequenceNumber LastExecuted, Rep
         writer.WriteInt64((long)Hears.Bits);
         writer.WriteByte((byte)Condition);
         writer.WriteByte(IsStalled ? (byte)1 : (byte)0);
+        writer.WriteInt64(FlushMicroseconds);
     }
 
     public override string ToString() =>
-        $"HEALTH {View} {Condition}{(IsStalled ? " stalled" : "")} e:{LastExecuted} hears {Hears} from {Sender}";
+        $"HEALTH {View} {Condition}{(IsStalled ? " stalled" : "")} e:{LastExecuted} hears {Hears} flush:{FlushMicroseconds}us from {Sender}";
 }

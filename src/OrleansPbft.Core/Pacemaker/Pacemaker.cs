@@ -129,10 +129,13 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
     }
 
     /// <summary>Gives up the view if this replica leads it. That makes the others suspect it at once.</summary>
-    public void Resign(SuspicionCause cause = SuspicionCause.PrimaryResigned)
+    public void Resign(SuspicionCause cause)
     {
         if (!IsPrimary || !Replica.IsActive || Replica.IsDiverged || HasGivenUp || Cluster.Replicas == 1)
             return;
+        // The backups see only a resignation, so nobody else can report this fault.
+        if (cause == SuspicionCause.SlowDisk)
+            Report(ProtocolEventKind.Suspected, Replica.LastExecuted, about: Self, amount: (long)cause);
         GiveUpBefore(Replica.View.Next, cause);
         _repeatAt = Now;
     }

@@ -3,6 +3,8 @@ namespace OrleansPbft.Core;
 /// <summary>Exchanges STATUS messages, so that lost messages are sent again (TOCS 2002, section 5.2).</summary>
 /// <remarks>
 /// Only small messages are pushed. <see cref="BatchFetcher"/> pulls batches, and <see cref="StateTransfer"/> states.
+/// The retransmission timer follows TCP's (RFC 6298). A cluster that is merely slow stops retransmitting, and a replica
+/// with open work never waits longer than 16 status intervals (ADR 0043).
 /// </remarks>
 internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(context)
 {
@@ -14,13 +16,21 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
     /// </summary>
     private const int HeartbeatsPerTimeout = 3;
 
-    private readonly Instant[] _answeredAt =
-    [
-        .. Enumerable.Repeat(new Instant(long.MinValue / 2), context.Options.Cluster.Replicas),
-    ];
+    /// <summary>How often an interval doubles, at most.</summary>
+    private const int MaxDoublings = 4;
+
+    private static readonly Instant LongAgo = new(long.MinValue / 2);
+
+    private readonly Instant[] _answeredAt = [.. Enumerable.Repeat(LongAgo, context.Options.Cluster.Replicas)];
+    private Instant _announcedAt = LongAgo; // when it last told everybody that it has given up the view
     private Instant _statusDue = Instant.Never;
     private Instant _broadcastAt;
     private bool _wasIdle = true; // when _statusDue was set
+    private Instant _waitingSince; // when _statusDue was set
+    private TimeSpan _estimate; // twice the recent waits for a batch
+    private bool _isViewNew; // from the start of a view change to the first batch after it
+    private int _backOff; // how often the time-out is doubled
+    private int _expirations; // how often in a row _statusDue has passed
 
     public override Instant NextDue => Instant.Min(_statusDue, HeartbeatDue);
 
@@ -28,6 +38,20 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
         IsPrimary && Replica.IsActive && Cluster.Replicas > 1
             ? _broadcastAt.Plus(Options.SilenceTimeout / HeartbeatsPerTimeout)
             : Instant.Never;
+
+    private TimeSpan MaxTimeout => Options.StatusInterval * (1 << MaxDoublings);
+
+    /// <summary>The time-out before any back-off.</summary>
+    /// <remarks>
+    /// A view change takes much longer than a batch, because a NEW-VIEW has q VIEW-CHANGEs. To retransmit too early
+    /// costs most here: every peer would relay the NEW-VIEW to every replica that still waits for it.
+    /// </remarks>
+    private TimeSpan Timeout => TimeSpans.Max(_estimate * (_isViewNew ? Cluster.Quorum : 1), Options.StatusInterval);
+
+    private TimeSpan Interval =>
+        _wasIdle
+            ? Options.HeartbeatInterval * (1 << _expirations)
+            : TimeSpans.Min(Timeout * (1 << _backOff), MaxTimeout);
 
     public void Start() => _broadcastAt = Now;
 
@@ -37,12 +61,23 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
         if (Replica.IsDiverged)
             return;
         _broadcastAt = Now; // it has just voted
-        if (Replica.IsActive && !Replica.IsViewOver)
-            _statusDue = Instant.Never;
+        if (!Replica.IsActive || Replica.IsViewOver)
+            return;
+        if (!_wasIdle && _statusDue != Instant.Never)
+            AdaptTimeout(Now.Since(_waitingSince));
+        (_statusDue, _isViewNew) = (Instant.Never, false);
     }
 
     /// <summary>Postpones the next STATUS, because the VIEW-CHANGE says everything.</summary>
-    public void OnViewChangeStarted() => _statusDue = Instant.Never;
+    public void OnViewChangeStarted() => (_statusDue, _backOff, _isViewNew) = (Instant.Never, 0, true);
+
+    /// <summary>Ends the back-off, because a new view, certificate or fetched state shows that peers answer.</summary>
+    public void ResetBackOff()
+    {
+        _backOff = 0;
+        if (_statusDue != Instant.Never && Now.Plus(Interval) < _statusDue)
+            StartTimer();
+    }
 
     /// <summary>Handles a peer's STATUS. A peer is answered no more often than a correct one asks.</summary>
     public void OnStatus(Status peer)
@@ -56,9 +91,15 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
 
         answeredAt = Now;
 
-        // The sender may wait for others to give up this view too, who have not heard that we did.
-        if (Replica.WantedView > Replica.View && peer.View > Replica.View)
+        // The sender may wait for others to give up this view too, who have not heard that we did. One
+        // broadcast serves all such senders; one for each would make n³ messages.
+        var isAwaited = Replica.WantedView > Replica.View && peer.View > Replica.View;
+        if (isAwaited && Now >= _announcedAt.Plus(Options.StatusInterval / 2))
+        {
+            _announcedAt = Now;
             BroadcastStatus();
+        }
+
         Raise(new ReplicaEvent.RetransmissionRequested(peer));
     }
 
@@ -88,29 +129,52 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
     }
 
     /// <summary>
-    /// Sends our STATUS after an interval without progress, and more rarely when there is nothing to wait for.
+    /// Sends our STATUS after a time-out without progress, and more rarely when there is nothing to wait for.
     /// </summary>
     public override void Poll()
     {
         if (Cluster.Replicas == 1)
             return;
         var isIdle = !Replica.HasOpenWork;
-        var interval = isIdle ? Options.HeartbeatInterval : Options.StatusInterval;
         if (_statusDue == Instant.Never || isIdle != _wasIdle)
-            _statusDue = Now.Plus(interval);
-        _wasIdle = isIdle;
+        {
+            (_wasIdle, _expirations) = (isIdle, 0);
+            StartTimer();
+        }
+
         if (Now < NextDue)
             return;
 
         BroadcastStatus();
         if (Now < _statusDue)
             return;
-        _statusDue = Now.Plus(interval);
+        _expirations = Math.Min(_expirations + 1, MaxDoublings);
+        if (!isIdle)
+            _backOff = Math.Min(_backOff + 1, MaxDoublings);
+        else if (_expirations == MaxDoublings)
+            _backOff = 0; // its cause is long past
+        StartTimer();
         if (isIdle)
             return;
         foreach (var peer in Cluster.All.Without(Self))
             ResendVotes(peer, Replica.LastExecuted);
         Raise(new ReplicaEvent.Stalled());
+    }
+
+    private void StartTimer() => (_waitingSince, _statusDue) = (Now, Now.Plus(Interval));
+
+    /// <summary>Moves the time-out towards twice the wait for a batch.</summary>
+    /// <remarks>
+    /// It at most doubles, so one outage teaches it little. It falls by an eighth, because the batches of a pipeline
+    /// execute in bursts. A wait with a retransmission may have been longer than was measured, so the back-off stays
+    /// until a batch needs none (Karn's algorithm).
+    /// </remarks>
+    private void AdaptTimeout(TimeSpan waited)
+    {
+        var sample = TimeSpans.Min(waited, TimeSpans.Max(_estimate, Options.StatusInterval));
+        _estimate = TimeSpans.Min(TimeSpans.Max(2 * sample, _estimate * 7 / 8), MaxTimeout);
+        if (_expirations == 0)
+            _backOff = 0;
     }
 
     private void BroadcastStatus()

@@ -37,7 +37,7 @@ internal sealed class ReplicaLoop : MachineLoop
     public bool HasRoom(ReplicaId from) => Inbound.HasRoom(from.Index);
 
     /// <summary>Has the replica hand its view over, if it is the primary.</summary>
-    public void Resign() => Post(Input.Resign);
+    public void Resign(SuspicionCause cause = SuspicionCause.PrimaryResigned) => Post(Input.ResignFor(cause));
 
     /// <summary>Tells the replica that the process of a peer is gone.</summary>
     public void OnGone(ReplicaId peer) => Post(Input.Gone(peer));

@@ -96,25 +96,7 @@ public sealed class PbftOptions
 
     /// <summary>The settings of the protocol, for a local cluster of <see cref="Replicas"/>.</summary>
     /// <exception cref="ArgumentOutOfRangeException">A cluster cannot have that many replicas.</exception>
-    /// <remarks>
-    /// One machine handles all n² messages of each retransmission here. If that takes longer than the interval, nothing
-    /// else is ever done. So in a large cluster, the intervals are at least their defaults times (n / 16)².
-    /// </remarks>
-    internal ProtocolOptions ToProtocolOptions()
-    {
-        var options = Protocol with { Cluster = new(Replicas) };
-        var factor = Math.Pow(Replicas / 16.0, 2);
-        if (factor <= 1)
-            return options;
-        var defaults = new PbftOptions().Protocol;
-        return options with
-        {
-            StatusInterval = AtLeast(options.StatusInterval, defaults.StatusInterval * factor),
-            HeartbeatInterval = AtLeast(options.HeartbeatInterval, defaults.HeartbeatInterval * factor),
-        };
-
-        static TimeSpan AtLeast(TimeSpan interval, TimeSpan least) => interval > least ? interval : least;
-    }
+    internal ProtocolOptions ToProtocolOptions() => Protocol with { Cluster = new(Replicas) };
 }
 
 /// <summary>The section <c>Pbft:Telemetry</c>.</summary>

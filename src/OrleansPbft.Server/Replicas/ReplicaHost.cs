@@ -29,6 +29,7 @@ internal sealed class ReplicaHost : MachineHost
     private long _accusations;
     private long _refusedBusy;
     private long _repairs;
+    private View? _resignedIn;
     private volatile Stats _stats = new();
     private volatile DivergenceDocument? _divergence;
     private volatile LedgerDocument? _ledgerDocument;
@@ -116,7 +117,7 @@ internal sealed class ReplicaHost : MachineHost
             : "is executing its journal"
         ) with
         {
-            Disk = Disk?.Describe(_loop.FlushWait),
+            Disk = Disk?.Describe(_health.FlushTime, _loop.FlushWait),
             Divergence = _divergence,
             Storage = _hasStarted ? DescribeStorage() : null,
         };
@@ -265,7 +266,7 @@ internal sealed class ReplicaHost : MachineHost
 
     public override void OnFlushed(Instant began, Instant ended)
     {
-        Disk?.OnFlushed(ended.Since(began));
+        _health.OnFlushed(ended.Since(began));
         base.OnFlushed(began, ended);
     }
 
@@ -313,6 +314,12 @@ internal sealed class ReplicaHost : MachineHost
         );
         if (_health.OnProgress(progress) is { } health)
             _loop.Outbound.Add(Effect.Broadcast(health));
+        if (Primary == Id && _machine.IsActive && _resignedIn != _machine.View && _health.HasSlowDisk)
+        {
+            _resignedIn = _machine.View;
+            _loop.Resign(SuspicionCause.SlowDisk);
+        }
+
         _hasStarted |= !_machine.HasBatchLeft;
         if (End is not null)
             OnEnded?.Invoke();

@@ -111,22 +111,6 @@ public sealed class OptionsTests
         Assert.Equal(0.5, options.Telemetry.SampleRatio);
     }
 
-    [Theory]
-    [InlineData(16, 100, 100, 1000)]
-    [InlineData(32, 100, 1000, 4000)]
-    [InlineData(24, 900, 900, 2250)]
-    [InlineData(64, 250, 4000, 16_000)]
-    public void A_large_local_cluster_retransmits_more_rarely(int replicas, int configured, int status, int heartbeat)
-    {
-        var options = new PbftOptions { Replicas = replicas };
-        options.Protocol = options.Protocol with { StatusInterval = TimeSpan.FromMilliseconds(configured) };
-
-        var used = options.ToProtocolOptions();
-
-        Assert.Equal(TimeSpan.FromMilliseconds(status), used.StatusInterval);
-        Assert.Equal(TimeSpan.FromMilliseconds(heartbeat), used.HeartbeatInterval);
-    }
-
     [Fact]
     public void All_problems_are_listed_at_once()
     {

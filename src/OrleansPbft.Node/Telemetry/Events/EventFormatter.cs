@@ -39,6 +39,7 @@ internal static class EventFormatter
             SuspicionCause.PrimaryResigned => "its primary has resigned",
             SuspicionCause.PrimaryGone => "its primary's process is gone",
             SuspicionCause.PrimarySilent => "nothing comes from its primary",
+            SuspicionCause.SlowDisk => "it is the primary, and its disk is much slower than its peers'",
             _ => "for no known reason",
         };
 

@@ -2,36 +2,24 @@ using OrleansPbft.Admin;
 
 namespace OrleansPbft.Node;
 
-/// <summary>Tracks the flush times and the free space of one journal's disk. Thread-safe.</summary>
+/// <summary>Tracks the free space of one journal's disk. Thread-safe.</summary>
 /// <param name="directory">A directory on that disk.</param>
 internal sealed class DiskMonitor(string directory)
 {
-    private const int KeptFlushes = 9;
-
-    private readonly Queue<TimeSpan> _flushes = new(KeptFlushes); // also the lock
+    private readonly Lock _gate = new();
     private Task _measuring = Task.CompletedTask;
     private (long? Available, long? Capacity) _space = Measure(directory);
 
-    public void OnFlushed(TimeSpan took)
-    {
-        lock (_flushes)
-        {
-            if (_flushes.Count == KeptFlushes)
-                _flushes.Dequeue();
-            _flushes.Enqueue(took);
-        }
-    }
-
     /// <summary>Describes the disk. Its space is measured in the background, because a file system may hang.</summary>
-    public DiskHealthDocument Describe(TimeSpan flushWait)
+    public DiskHealthDocument Describe(TimeSpan flushTime, TimeSpan flushWait)
     {
-        lock (_flushes)
+        lock (_gate)
         {
             if (_measuring.IsCompleted)
                 _measuring = Task.Run(Refresh);
             return new()
             {
-                FlushSeconds = _flushes.Order().ElementAtOrDefault((_flushes.Count - 1) / 2).TotalSeconds,
+                FlushSeconds = flushTime.TotalSeconds,
                 FlushWaitSeconds = flushWait.TotalSeconds,
                 AvailableBytes = _space.Available,
                 CapacityBytes = _space.Capacity,
@@ -55,7 +43,7 @@ internal sealed class DiskMonitor(string directory)
     private void Refresh()
     {
         var space = Measure(directory);
-        lock (_flushes)
+        lock (_gate)
             _space = space;
     }
 }

@@ -31,9 +31,20 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
     /// <summary>A clock offset counts only if two HEALTH messages in a row agree on it this closely.</summary>
     private const double MaxJitterSeconds = 0.25;
 
+    private const int KeptFlushes = 9;
+
+    /// <summary>A disk is slow beside another if its flushes take more than this many times as long.</summary>
+    private const int SlowFlushFactor = 4;
+
+    /// <summary>Flushes up to this time are never slow, because the differences may be noise.</summary>
+    private const long SlowFlushMicroseconds = 25_000;
+
     private readonly ClusterSize _cluster = options.Cluster;
     private readonly Lock _gate = new(); // guards everything below
     private readonly Heard?[] _peers = new Heard?[options.Cluster.Replicas];
+    private readonly long[] _flushes = new long[KeptFlushes]; // a ring, in microseconds
+    private long _flushCount;
+    private long _medianFlush;
     private ReplicaProgress _own;
     private Instant _progressAt = clock.Now; // when it last executed something, or had nothing to execute
     private Instant _executedAt = clock.Now; // when it last executed something
@@ -47,6 +58,53 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
         {
             lock (_gate)
                 return _cluster.Replicas == 1 ? Instant.Never : _sendAt;
+        }
+    }
+
+    /// <summary>The median time of the recent flushes; zero before the first.</summary>
+    public TimeSpan FlushTime
+    {
+        get
+        {
+            lock (_gate)
+                return TimeSpan.FromMicroseconds(_medianFlush);
+        }
+    }
+
+    /// <summary>
+    /// True if q - 1 available peers flush much faster, so that this replica should not be the primary (ADR 0042).
+    /// </summary>
+    /// <remarks>
+    /// One of any q - 1 peers is correct. So whatever f liars say, this is false at the correct replica with the
+    /// fastest disk, and at any whose disk is about as fast. It does not allocate.
+    /// </remarks>
+    public bool HasSlowDisk
+    {
+        get
+        {
+            lock (_gate)
+            {
+                if (_cluster.Replicas == 1 || ReportedFlush <= SlowFlushMicroseconds)
+                    return false;
+                var (now, faster) = (clock.Now, 0);
+                foreach (var peer in _cluster.All)
+                    faster += FlushesMuchFaster(peer, now) ? 1 : 0;
+                return faster >= _cluster.Quorum - 1;
+            }
+        }
+    }
+
+    /// <summary>Records how long a flush of the journal took.</summary>
+    public void OnFlushed(TimeSpan took)
+    {
+        Span<long> sorted = stackalloc long[KeptFlushes];
+        lock (_gate)
+        {
+            _flushes[_flushCount++ % KeptFlushes] = took.Ticks / TimeSpan.TicksPerMicrosecond;
+            var count = (int)Math.Min(_flushCount, KeptFlushes);
+            _flushes.CopyTo(sorted);
+            sorted[..count].Sort();
+            _medianFlush = sorted[(count - 1) / 2];
         }
     }
 
@@ -71,6 +129,7 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
                 Hears = PeersWhere(peer => Recent(peer, now) is not null),
                 Condition = own.Condition,
                 IsStalled = IsStalled(now),
+                FlushMicroseconds = ReportedFlush,
             };
         }
     }
@@ -100,6 +159,7 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
             {
                 SteadyClockAhead = isSteady ? ahead : before?.SteadyClockAhead,
                 ExecutedAt = before?.Health.LastExecuted == health.LastExecuted ? before.ExecutedAt : now,
+                OwnFlush = ReportedFlush,
             };
         }
     }
@@ -175,6 +235,9 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
     private IEnumerable<ReplicaId> Others =>
         _cluster.All.Without(self).ToIndexes().Select(static index => new ReplicaId(index));
 
+    /// <summary>The median flush in microseconds; 0 until there are five, which three writes cause.</summary>
+    private long ReportedFlush => _flushCount > KeptFlushes / 2 ? _medianFlush : 0;
+
     // Not a TimeSpan, which a liar's time would overflow.
     private static double SecondsBetween(Instant from, Instant to) =>
         ((double)to.Microseconds - from.Microseconds) / 1e6;
@@ -191,6 +254,16 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
         Recent(peer, now) is { Health.Condition: ReplicaCondition.Normal } heard
         && heard.Health.LastExecuted < _own.LastExecuted
         && heard.At.Since(Instant.Max(heard.ExecutedAt, _executedAt)) > StallTimeout;
+
+    /// <remarks>
+    /// This replica must have been slow already when the report came. Otherwise, if all disks slow down together, each
+    /// would compare its new time with the old times of the others.
+    /// </remarks>
+    private bool FlushesMuchFaster(ReplicaId peer, Instant now) =>
+        IsInSync(peer, now)
+        && StateOf(peer, now) == PeerHealthDocument.Available
+        && _peers[peer.Index] is { Health.FlushMicroseconds: > 0 and var theirs } heard
+        && Math.Min(heard.OwnFlush, ReportedFlush) / SlowFlushFactor > theirs;
 
     private bool IsInSync(ReplicaId peer, Instant now) =>
         Recent(peer, now)
@@ -253,5 +326,8 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
 
         /// <summary>When its last executed sequence number changed.</summary>
         public Instant ExecutedAt { get; init; }
+
+        /// <summary>This replica's <see cref="ReportedFlush"/> when it arrived.</summary>
+        public long OwnFlush { get; init; }
     }
 }

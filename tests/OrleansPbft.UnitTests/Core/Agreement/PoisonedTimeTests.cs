@@ -77,7 +77,7 @@ public sealed class PoisonedTimeTests
         for (var n = 2; n <= 4; n++)
             cluster.Submit(Make.Request(n - 1));
         Assert.True(
-            cluster.Pass(TimeSpan.FromSeconds(2), () =>
+            cluster.Pass(TimeSpan.FromSeconds(16), () =>
                 cluster[5].Replica is { View.Number: 0, LastExecuted.Value: 4 }
             ),
             $"{cluster}"

@@ -388,7 +388,7 @@ public sealed class CheckpointTests
         TransferTests.Certify(backup, Claims.Held(16)); // h + 2L
         for (var n = 1; n <= 3; n++)
         {
-            backup.Tick(backup.Options.StatusInterval * 0.9);
+            backup.Tick(backup.Options.StatusInterval * 0.5); // longer waits would raise the time-out
             backup.Execute(Make.PrePrepare(n, Make.Request(n)));
         }
 

@@ -22,6 +22,22 @@ public sealed class AbsenceTests
     }
 
     [Fact]
+    public void A_primary_that_resigns_for_its_disk_reports_that_once()
+    {
+        var cluster = Working(4);
+
+        cluster.Give(0, Input.ResignFor(SuspicionCause.SlowDisk));
+        cluster.Give(0, Input.ResignFor(SuspicionCause.SlowDisk));
+        cluster.Settle();
+
+        Assert.All(cluster.Members, static member => Assert.Equal(new View(1), member.Replica.View));
+        Assert.Equal(
+            SuspicionCause.SlowDisk,
+            Assert.Single(cluster.Events(0, ProtocolEventKind.Suspected)).SuspicionCause
+        );
+    }
+
+    [Fact]
     public void A_resignation_that_was_lost_is_said_again()
     {
         var cluster = Working();

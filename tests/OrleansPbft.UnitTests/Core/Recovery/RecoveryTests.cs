@@ -116,7 +116,7 @@ public sealed class RecoveryTests
 
         Assert.Equal((new View(1), false), (again.Replica.View, again.Replica.IsActive));
         again.Tick(again.Options.StatusInterval);
-        again.Tick(again.Options.StatusInterval);
+        again.Tick(again.Options.StatusInterval * 2);
         Assert.True(Assert.Single(again.Broadcast<ViewChange>()).HasSameContent(said));
         again.Step(Proposals[4]);
         Assert.Empty(again.Votes); // the proposal is for a view that it left

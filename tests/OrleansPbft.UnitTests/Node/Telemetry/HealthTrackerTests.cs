@@ -1,11 +1,10 @@
 using OrleansPbft.Admin;
 using OrleansPbft.Core;
-using OrleansPbft.Node;
 using OrleansPbft.Tests;
 
-namespace OrleansPbft.Server.Tests;
+namespace OrleansPbft.Node.Tests.Telemetry;
 
-/// <summary>The rules of readiness, with trackers that exchange their messages in virtual time.</summary>
+/// <summary>The rules of readiness and slow disks, with trackers that exchange their messages in virtual time.</summary>
 public sealed class HealthTrackerTests
 {
     private readonly ManualTime _time = new();
@@ -276,6 +275,117 @@ public sealed class HealthTrackerTests
         }
 
         long Any() => random.Next(2) == 0 ? 0 : WireLimits.MaxNumber - random.Next(3);
+    }
+
+    /// <param name="milliseconds">How long the flushes of each replica take.</param>
+    [Theory]
+    [InlineData(new[] { 100, 2, 2, 2 }, new[] { 0 })]
+    [InlineData(new[] { 100, 100, 2, 2 }, new[] { 0, 1 })]
+    [InlineData(new[] { 100, 100, 100, 2 }, new int[0])] // a quorum would wait for a slow disk anyway
+    [InlineData(new[] { 25, 1, 1, 1 }, new int[0])]
+    [InlineData(new[] { 26, 1, 1, 1 }, new[] { 0 })]
+    [InlineData(new[] { 100, 25, 25, 25 }, new int[0])]
+    [InlineData(new[] { 101, 25, 25, 25 }, new[] { 0 })]
+    [InlineData(new[] { 100, 100, 100, 2, 2, 2, 2 }, new[] { 0, 1, 2 })]
+    [InlineData(new[] { 100, 100, 2, 2, 2 }, new[] { 0, 1 })]
+    [InlineData(new[] { 100 }, new int[0])]
+    public void A_disk_is_slow_if_the_rest_of_a_quorum_is_much_faster(int[] milliseconds, int[] slow)
+    {
+        Start(milliseconds.Length);
+
+        Flush(times: 5, milliseconds);
+        Run(seconds: 1);
+
+        Assert.Equal(slow, SlowDisks());
+    }
+
+    [Fact]
+    public void Five_flushes_change_the_verdict_however_rare_they_are()
+    {
+        Start(4);
+        Flush(times: 20, 2, 2, 2, 2);
+        foreach (var (milliseconds, becomesSlow) in new[] { (100, true), (2, false) })
+        {
+            for (var flush = 1; flush <= 9; flush++)
+            {
+                Flush(times: 1, milliseconds, 2, 2, 2);
+                Run(seconds: 60);
+                Assert.Equal(flush >= 5 == becomesSlow, _nodes[0].Tracker.HasSlowDisk);
+            }
+        }
+    }
+
+    [Fact]
+    public void Replicas_that_have_hardly_flushed_are_neither_slow_nor_fast()
+    {
+        Start(4);
+        Flush(times: 4, 100, 100, 2, 2);
+        Flush(times: 1, 100);
+        Run(seconds: 1);
+        Assert.Empty(SlowDisks());
+        Assert.Equal(TimeSpan.FromMilliseconds(100), _nodes[1].Tracker.FlushTime);
+
+        foreach (var node in _nodes[2..])
+            node.Tracker.OnFlushed(TimeSpan.FromMilliseconds(2));
+        Run(seconds: 1);
+        Assert.Equal([0], SlowDisks());
+    }
+
+    [Fact]
+    public void No_disk_is_slow_if_all_slow_down_together()
+    {
+        Start(4);
+        Flush(times: 9, 2, 2, 2, 2);
+        Run(seconds: 1);
+
+        Flush(times: 9, 100, 100, 100, 100);
+        Assert.Empty(SlowDisks());
+        Run(seconds: 1);
+        Assert.Empty(SlowDisks());
+    }
+
+    [Fact]
+    public void A_disk_is_not_slow_beside_peers_that_cannot_take_over()
+    {
+        Start(4);
+        Flush(times: 5, 100, 2, 2, 2);
+        _nodes[3].Progress = _nodes[3].Progress with { Condition = ReplicaCondition.Behind };
+        Run(seconds: 1);
+        Assert.Equal([0], SlowDisks());
+
+        _passes = static (_, to) => to != 2;
+        Run(seconds: 7);
+        Assert.Empty(SlowDisks());
+    }
+
+    [Theory]
+    [InlineData(4)]
+    [InlineData(5)]
+    [InlineData(7)]
+    public void Liars_neither_make_a_disk_slow_nor_hide_a_slow_one(int replicas)
+    {
+        Start(replicas);
+        var (claimed, correct) = (1L, replicas - ((replicas - 1) / 3));
+        _alters = health => health.Sender.Index < correct ? health : health with { FlushMicroseconds = claimed };
+        Flush(times: 9, [.. Enumerable.Repeat(100, replicas)]);
+        Run(seconds: 1);
+        Assert.Empty(SlowDisks());
+
+        claimed = WireLimits.MaxNumber;
+        Flush(times: 9, 1000);
+        Run(seconds: 1);
+        Assert.Equal([0], SlowDisks());
+    }
+
+    private int[] SlowDisks() => [.. Enumerable.Range(0, _nodes.Length).Where(i => _nodes[i].Tracker.HasSlowDisk)];
+
+    private void Flush(int times, params int[] milliseconds)
+    {
+        foreach (var (node, took) in _nodes.Zip(milliseconds))
+        {
+            for (var i = 0; i < times; i++)
+                node.Tracker.OnFlushed(TimeSpan.FromMilliseconds(took));
+        }
     }
 
     private void Start(int replicas)
