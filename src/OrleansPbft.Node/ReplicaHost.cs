@@ -39,6 +39,7 @@ internal sealed class ReplicaHost : ILoopObserver, IDisposable
     private volatile bool _hasStepped;
     private volatile bool _hasStarted;
     private volatile bool _isDisposed;
+    private View? _resignedIn; // because its disk is slow
     private bool _lacksState; // it has started without any page, which operators do on purpose, and has not fetched one
 
     /// <summary>Puts a replica into a loop. It must recover before the first step.</summary>
@@ -113,7 +114,7 @@ internal sealed class ReplicaHost : ILoopObserver, IDisposable
             : "is executing its journal"
         ) with
         {
-            Disk = Disk?.Describe(Loop.FlushWait),
+            Disk = Disk?.Describe(_health.FlushTime, Loop.FlushWait),
             Divergence = _divergence,
             Storage = _hasStarted ? DescribeStorage() : null,
         };
@@ -339,7 +340,7 @@ internal sealed class ReplicaHost : ILoopObserver, IDisposable
 
     void ILoopObserver.OnFlushed(Instant began, Instant ended)
     {
-        Disk?.OnFlushed(ended.Since(began));
+        _health.OnFlushed(ended.Since(began));
         _observer.OnFlushed(began, ended);
     }
 
@@ -411,6 +412,12 @@ internal sealed class ReplicaHost : ILoopObserver, IDisposable
         if (_health.OnProgress(progress) is { } health)
             Loop.Broadcast(health);
         Loop.WakeBy(_health.SendAt);
+        if (Primary == Id && _machine.IsActive && _resignedIn != _machine.View && _health.HasSlowDisk)
+        {
+            _resignedIn = _machine.View;
+            Loop.Post(Input.ResignFor(SuspicionCause.SlowDisk));
+        }
+
         _hasStarted |= !_machine.HasBatchLeft;
         _hasStepped = true;
         if (Loop.End is not null)
