@@ -84,7 +84,16 @@ internal sealed class ReplicatedState
     public bool IsLost => Pages.FailedLoads != _failedLoads;
 
     /// <summary>The bytes that count against the quota: those of all services but the ledger.</summary>
-    public long Size => _trees.Skip(1).Where((_, i) => _services[i] is not ILedger).Sum(static tree => tree.Size);
+    public long Size
+    {
+        get
+        {
+            var size = 0L;
+            for (var i = 0; i < _services.Length; i++)
+                size += ReferenceEquals(_services[i], _ledger) ? 0 : _trees[i + 1].Size;
+            return size;
+        }
+    }
 
     public SequenceNumber LastExecuted { get; private set; }
 

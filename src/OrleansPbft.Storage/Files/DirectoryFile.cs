@@ -6,6 +6,12 @@ namespace OrleansPbft.Storage;
 /// <summary>A file of a <see cref="DirectoryStorage"/>.</summary>
 internal sealed class DirectoryFile : IJournalFile
 {
+    /// <summary>
+    /// A file grows in pieces of this size. Linux caches what one call writes as one large folio, and each later flush
+    /// of a single record would walk through all of its blocks.
+    /// </summary>
+    private const int GrowthBytes = 16 << 10;
+
     private readonly SafeFileHandle _handle;
     private readonly string _path;
 
@@ -51,7 +57,9 @@ internal sealed class DirectoryFile : IJournalFile
     {
         try
         {
-            RandomAccess.Write(_handle, bytes, offset);
+            var piece = offset < Length ? bytes.Length : GrowthBytes;
+            for (var at = 0; at < bytes.Length; at += piece)
+                RandomAccess.Write(_handle, bytes.Slice(at, Math.Min(piece, bytes.Length - at)), offset + at);
         }
         catch (IOException failure) when (DirectoryStorage.IsFull(failure))
         {
