@@ -12,13 +12,19 @@ internal sealed class ReadAdmission(ProtocolOptions options)
     /// <summary>The fixed cost of an operation: as much as this many bytes.</summary>
     public const int OperationCost = 1024;
 
+    /// <summary>The budget is so many times as large while no write needs the replica's time.</summary>
+    public const int IdleFactor = 3;
+
     private const int MaxBlockedPeriods = 16;
 
-    private readonly long _budget = (long)options.MaxPendingRequests * OperationCost;
     private readonly Dictionary<ClientId, long> _byClient = [];
     private readonly Dictionary<ClientId, Instant> _blockedUntil = [];
     private Instant _until = new(long.MinValue);
+    private long _budget;
     private long _spent;
+
+    /// <summary>True if there have been no writes lately. It counts from the next period on.</summary>
+    public bool HasNoWrites { get; set; }
 
     /// <summary>The cost of a read before it is answered.</summary>
     public static long CostOf(Read read) => ((long)read.Operations.Length * OperationCost) + read.Envelope.Length;
@@ -34,7 +40,7 @@ internal sealed class ReadAdmission(ProtocolOptions options)
             BlockOverspenders(now);
             _until = now.Plus(options.BusyRetryAfter);
             _byClient.Clear();
-            _spent = 0;
+            (_budget, _spent) = ((long)options.MaxPendingRequests * OperationCost * (HasNoWrites ? IdleFactor : 1), 0);
         }
 
         if (_blockedUntil.ContainsKey(client))

@@ -9,6 +9,7 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
     private readonly ReadAdmission _admission = new(context.Options);
     private readonly Queue<(Read Read, SequenceNumber Prepared)> _waiting = [];
     private long _waitingBytes;
+    private (SequenceNumber Executed, Instant At)? _lastWrite;
 
     /// <summary>
     /// False once the epoch has ended, because the next one may have changed the state. Every quorum of readers then
@@ -56,6 +57,10 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
     /// </summary>
     public override void Poll()
     {
+        if (Replica.HasPendingRequests || _lastWrite?.Executed != state.LastExecuted)
+            _lastWrite = (state.LastExecuted, Now);
+        _admission.HasNoWrites = Now >= _lastWrite!.Value.At.Plus(Options.HeartbeatInterval);
+
         while (_waiting.TryPeek(out var waiting) && (!CanAnswer || waiting.Prepared <= state.LastExecuted))
         {
             var (read, prepared) = _waiting.Dequeue();
