@@ -28,7 +28,8 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
     private readonly OutgoingFrames _frames = new(maxBytes); // guarded by _gate
     private TaskCompletionSource? _asleep; // null while the pump is sending; guarded by _gate
     private bool _isWoken; // somebody is about to call Execute; guarded by _gate
-    private (WebSocketCloseStatus Status, string Reason)? _close; // guarded by _gate
+    private bool _isComplete; // guarded by _gate
+    private (WebSocketCloseStatus Status, string Reason)? _close; // written once, under _gate
 
     /// <summary>How many bytes wait.</summary>
     public int Bytes
@@ -94,12 +95,19 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
     {
         lock (_gate)
             _close ??= (status, reason);
+        Complete();
+    }
+
+    /// <summary>Ends the run once everything that waits has been sent.</summary>
+    public void Complete()
+    {
+        lock (_gate)
+            _isComplete = true;
         ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
     }
 
     /// <summary>
-    /// Sends until the link is closed or the socket fails. After a failure it can run again with another socket, and
-    /// sends what still waits. The message that was being sent is lost. Only one call can run at a time.
+    /// Sends WebSocket messages until <see cref="Close"/> or until the socket fails. A pump runs only once.
     /// </summary>
     /// <param name="socket">An open socket that nobody else sends on.</param>
     /// <param name="sendTimeout">How long the other side may leave one message unread.</param>
@@ -120,6 +128,27 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
             Timeout.InfiniteTimeSpan,
             Timeout.InfiniteTimeSpan
         );
+        await RunAsync(SendAsync, cancellationToken);
+        timer.Change(sendTimeout, Timeout.InfiniteTimeSpan);
+        await socket.CloseOutputAsync(_close!.Value.Status, _close.Value.Reason, cancellationToken);
+
+        async Task SendAsync(ReadOnlyMemory<byte> message)
+        {
+            var sending = socket.SendAsync(message, WebSocketMessageType.Binary, endOfMessage: true, cancellationToken);
+            var isSlow = !sending.IsCompletedSuccessfully;
+            if (isSlow)
+                timer.Change(sendTimeout, Timeout.InfiniteTimeSpan);
+            await sending;
+            if (isSlow)
+                timer.Change(Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        }
+    }
+
+    /// <summary>Sends until <see cref="Complete"/> or until <paramref name="send"/> throws.</summary>
+    /// <param name="send">Sends one message of whole frames. Its bytes are overwritten afterwards.</param>
+    /// <exception cref="OperationCanceledException">The token was cancelled.</exception>
+    public async Task RunAsync(Func<ReadOnlyMemory<byte>, Task> send, CancellationToken cancellationToken)
+    {
         await using var waking = cancellationToken.UnsafeRegister(
             static pump => ThreadPool.UnsafeQueueUserWorkItem((FramePump)pump!, preferLocal: false),
             this
@@ -129,38 +158,21 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
         {
             while (true)
             {
-                var bytes = TakeMessage(ref buffer, out var close, out var asleep);
+                if (!Thread.CurrentThread.IsThreadPoolThread && Bytes > messageBytes)
+                    await Task.Yield();
+                var bytes = TakeMessage(ref buffer, out var asleep);
                 cancellationToken.ThrowIfCancellationRequested();
-                if (asleep is not null)
+                if (bytes > 0)
                 {
-                    await asleep;
-                    if (isMoreLikely is not null)
-                        await GatherAsync(isMoreLikely);
+                    await send(buffer.AsMemory(0, bytes));
                     continue;
                 }
 
-                if (close is { } closing)
-                {
-                    timer.Change(sendTimeout, Timeout.InfiniteTimeSpan);
-                    await socket.CloseOutputAsync(closing.Status, closing.Reason, cancellationToken);
+                if (asleep is null)
                     return;
-                }
-
-                var sending = socket.SendAsync(
-                    buffer.AsMemory(0, bytes),
-                    WebSocketMessageType.Binary,
-                    endOfMessage: true,
-                    cancellationToken
-                );
-                if (sending.IsCompletedSuccessfully)
-                {
-                    await sending;
-                    continue;
-                }
-
-                timer.Change(sendTimeout, Timeout.InfiniteTimeSpan);
-                await sending;
-                timer.Change(Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+                await asleep;
+                if (isMoreLikely is not null)
+                    await GatherAsync(isMoreLikely);
             }
         }
         finally
@@ -185,17 +197,12 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
             await Task.Yield();
     }
 
-    private int TakeMessage(
-        ref byte[] buffer,
-        out (WebSocketCloseStatus Status, string Reason)? close,
-        out Task? asleep
-    )
+    private int TakeMessage(ref byte[] buffer, out Task? asleep)
     {
         lock (_gate)
         {
             var bytes = _frames.NextMessageBytes(messageBytes);
-            close = bytes == 0 ? _close : null;
-            _asleep = bytes == 0 && close is null ? new() : null;
+            _asleep = bytes == 0 && !_isComplete ? new() : null;
             asleep = _asleep?.Task;
             if (bytes > buffer.Length)
             {

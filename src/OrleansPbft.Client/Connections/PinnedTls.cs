@@ -23,26 +23,30 @@ internal sealed class PinnedTls(PublicKey? pin, string holder, X509Certificate2?
     public string? Problem => _problem;
 
     /// <summary>Makes an HTTP handler for one connection. The caller disposes it.</summary>
-    public SocketsHttpHandler CreateHandler(TimeSpan connectTimeout)
-    {
-        _problem = null;
-        var options = new SslClientAuthenticationOptions
-        {
-            EnabledSslProtocols = SslProtocols.Tls13,
-            CertificateRevocationCheckMode = X509RevocationMode.NoCheck,
-            AllowRenegotiation = false,
-            AllowTlsResume = false, // so that each connection shows its certificate
-            RemoteCertificateValidationCallback = (_, certificate, _, _) => Accepts(certificate as X509Certificate2),
-        };
-        if (_own is not null)
-            options.ClientCertificateContext = _own;
-        return new()
+    public SocketsHttpHandler CreateHandler(TimeSpan connectTimeout) =>
+        new()
         {
             UseProxy = false,
             UseCookies = false,
             AllowAutoRedirect = false,
             ConnectTimeout = connectTimeout,
-            SslOptions = options,
+            SslOptions = CreateOptions(host: null),
+        };
+
+    /// <summary>Makes the options of one handshake.</summary>
+    /// <param name="host">The server name to send, for proxies that route by it.</param>
+    public SslClientAuthenticationOptions CreateOptions(string? host)
+    {
+        _problem = null;
+        return new()
+        {
+            TargetHost = host,
+            ClientCertificateContext = _own,
+            EnabledSslProtocols = SslProtocols.Tls13,
+            CertificateRevocationCheckMode = X509RevocationMode.NoCheck,
+            AllowRenegotiation = false,
+            AllowTlsResume = false, // so that each connection shows its certificate
+            RemoteCertificateValidationCallback = (_, certificate, _, _) => Accepts(certificate as X509Certificate2),
         };
     }
 

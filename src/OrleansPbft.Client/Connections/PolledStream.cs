@@ -52,14 +52,27 @@ internal sealed class PolledStream : Stream
         set => throw new NotSupportedException();
     }
 
+    /// <summary>True if bytes have arrived that nobody has read yet.</summary>
+    public bool HasUnreadBytes
+    {
+        get
+        {
+            lock (_gate)
+                return !_isDisposed && _socket.Available > 0;
+        }
+    }
+
     /// <summary>Makes a share of a polling thread's time, in microseconds, for <see cref="ContinueOn"/>.</summary>
     /// <param name="fraction">How much of that time, in the long run. After a pause there are 10 ms at once.</param>
     public static TokenBucket CreateShare(double fraction) => new(10_000, fraction * 1e6, Stopwatch.Frequency);
 
     /// <summary>Connects to the first address of a host that accepts.</summary>
+    /// <returns>A <see cref="PolledStream"/>; a <see cref="NetworkStream"/> on systems that have none.</returns>
     /// <exception cref="SocketException">None does, or the name is unknown.</exception>
-    public static async ValueTask<PolledStream> ConnectAsync(DnsEndPoint host, CancellationToken cancellationToken)
+    public static async ValueTask<Stream> ConnectAsync(DnsEndPoint host, CancellationToken cancellationToken)
     {
+        if (!SocketPoller.IsSupported)
+            return await ConnectUnpolledAsync(host, cancellationToken);
         var error = SocketError.HostNotFound;
         foreach (var address in await Dns.GetHostAddressesAsync(host.Host, cancellationToken))
         {
@@ -194,6 +207,21 @@ internal sealed class PolledStream : Stream
         Fail(_reader, new IOException("The connection was closed by this side."));
         Fail(_writer, new IOException("The connection was closed by this side."));
         base.Dispose(disposing);
+    }
+
+    private static async Task<Stream> ConnectUnpolledAsync(DnsEndPoint host, CancellationToken cancellationToken)
+    {
+        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        try
+        {
+            await socket.ConnectAsync(host, cancellationToken);
+            return new NetworkStream(socket, ownsSocket: true);
+        }
+        catch
+        {
+            socket.Dispose();
+            throw;
+        }
     }
 
     private static void RequireWouldBlock(SocketError error)

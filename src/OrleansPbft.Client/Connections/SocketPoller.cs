@@ -116,10 +116,17 @@ internal sealed partial class SocketPoller : IDisposable
     {
         if (Interlocked.Exchange(ref _state, State.Woken) != State.Asleep)
             return;
-        if (_woken is not null)
-            _woken.Set();
-        else
-            Require(Signal(_wakeUps!, 1));
+        try
+        {
+            if (_woken is not null)
+                _woken.Set();
+            else
+                Require(Signal(_wakeUps!, 1));
+        }
+        catch (ObjectDisposedException)
+        {
+            // Something else has ended that wait meanwhile, and it was the last.
+        }
     }
 
     /// <summary>Hands its streams to <see cref="Shared"/>. Call it on the polling thread, after the last poll.</summary>

@@ -239,14 +239,13 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
         using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, _stop.Token);
         try
         {
-            PolledStream? polled = null;
+            Stream? tcp = null;
             using var handler = _tls?.CreateHandler(_options.ConnectTimeout) ?? new() { UseProxy = !Address.IsLoopback };
-            if (SocketPoller.IsSupported)
-                handler.ConnectCallback = async (to, token) => polled = await PolledStream.ConnectAsync(to.DnsEndPoint, token);
+            handler.ConnectCallback = async (to, token) => tcp = await PolledStream.ConnectAsync(to.DnsEndPoint, token);
             using var invoker = new HttpMessageInvoker(handler, disposeHandler: false);
             await socket.ConnectAsync(Address, invoker, either.Token);
             _acceptsTraceContext = socket.SubProtocol == LinkFrame.SubprotocolWithTraces;
-            return (true, polled);
+            return (true, tcp as PolledStream);
         }
         catch (WebSocketException failure)
         {

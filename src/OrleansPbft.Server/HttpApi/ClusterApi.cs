@@ -29,7 +29,7 @@ internal static class ClusterApi
             group
                 .MapGet("/v1/links", () => links.GetStatus())
                 .WithSummary(
-                    "The links with each peer of the federation, and what is wrong with those that are closed."
+                    "The link with each peer of the federation, and what is wrong with those that are closed."
                 );
         }
 

@@ -146,6 +146,14 @@ internal sealed class TlsConnection : ConnectionContext, ITlsConnectionFeature, 
         return next(context);
     }
 
+    /// <summary>Answers an upgrade on this port with 101, and returns the streams of its connection.</summary>
+    public static async Task<(Stream Tcp, SslStream Tls)> UpgradeAsync(HttpContext context)
+    {
+        var connection = context.Features.GetRequiredFeature<TlsConnection>();
+        await context.Features.GetRequiredFeature<IHttpUpgradeFeature>().UpgradeAsync();
+        return (connection._tcp, connection._tls);
+    }
+
     /// <summary>The connection of a request; null if no <see cref="SocketPoller"/> serves it.</summary>
     public static PolledStream? PolledStreamOf(HttpContext context) =>
         context.Features.Get<TlsConnection>()?._tcp as PolledStream;

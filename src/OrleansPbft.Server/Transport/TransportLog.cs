@@ -18,18 +18,15 @@ internal static partial class TransportLog
     [LoggerMessage(3202, LogLevel.Warning, "{Problem}")]
     public static partial void NoLink(this ILogger log, string problem);
 
-    [LoggerMessage(3203, LogLevel.Information, "The link from replica {Peer} is open")]
-    public static partial void PeerLinkOpened(this ILogger log, int peer);
-
-    [LoggerMessage(3204, LogLevel.Information, "The link from replica {Peer} ended: {End}")]
-    public static partial void PeerLinkClosed(this ILogger log, int peer, LinkEnd end);
+    [LoggerMessage(EventId = 3204, Message = "{Problem}")]
+    public static partial void LinkEnded(this ILogger log, LogLevel level, string problem);
 
     [LoggerMessage(
         3205,
         LogLevel.Warning,
-        "The link from replica {Peer} was closed for misconduct: {End}. The replica is refused for a while"
+        "Disconnected replica {Peer}: {Detail} ({Reason}). Reconnects are refused for {Seconds} s"
     )]
-    public static partial void PeerMisconduct(this ILogger log, int peer, LinkEnd end);
+    public static partial void PeerMisconduct(this ILogger log, int peer, string detail, LinkEnd reason, double seconds);
 
     [LoggerMessage(
         3206,

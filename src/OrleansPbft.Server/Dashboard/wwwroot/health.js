@@ -51,7 +51,7 @@ function showLinks(links) {
   show(byId('link-table'), links !== null);
   setText(byId('link-note'), links === null ? 'There are no links, because all replicas are in this process.' : '');
   replace(byId('link-rows'), ...(links ?? []).map((link) => {
-    const line = row(link.peer, link.address, link.isSending ? 'open' : 'closed', link.isReceiving ? 'open' : 'closed', bytes(link.queuedBytes), count(link.dropped));
+    const line = row(link.peer, link.address, link.isOpen ? 'open' : 'closed', bytes(link.queuedBytes), count(link.dropped));
     line.append(el('td', {}, [link.problem, link.refusal].filter(Boolean).join(' ')));
     return line;
   }));

@@ -1,52 +1,56 @@
-using System.Net.WebSockets;
-
 namespace OrleansPbft.Server;
 
-/// <summary>Why an open link from a peer ended. The names appear in metrics, and the peer is told the name.</summary>
-internal enum LinkEnd
+/// <summary>Why a link ended. The names appear in metrics, and the numbers in the notice that closes a link.</summary>
+internal enum LinkEnd : byte
 {
     /// <summary>The peer closed the link.</summary>
-    ByPeer,
+    ByPeer = 0,
 
-    /// <summary>The connection broke, or the peer answered no ping.</summary>
-    Lost,
+    /// <summary>The connection broke.</summary>
+    Lost = 1,
+
+    /// <summary>Nothing arrived for too long.</summary>
+    Silent = 2,
+
+    /// <summary>The peer left a write unread for too long.</summary>
+    NotReading = 3,
 
     /// <summary>The peer opened a new link.</summary>
-    Replaced,
+    Replaced = 4,
 
     /// <summary>The silo is stopping.</summary>
-    Shutdown,
+    Shutdown = 5,
 
-    /// <summary>The silo has left the link's epoch.</summary>
-    EpochEnded,
+    /// <summary>The silo runs no replica now, or its next epoch has other keys or another address for the link.</summary>
+    EpochEnded = 6,
 
-    /// <summary>A message was too long.</summary>
-    MessageTooLarge,
+    /// <summary>A frame was too long.</summary>
+    FrameTooLarge = 7,
 
-    /// <summary>A message was text.</summary>
-    NotBinary,
-
-    /// <summary>A message did not consist of whole frames for this silo's replica.</summary>
-    BadFrame,
+    /// <summary>A frame was neither an envelope for this silo's replica nor a valid notice.</summary>
+    BadFrame = 8,
 
     /// <summary>Too many envelopes were invalid.</summary>
-    TooManyRejects,
+    TooManyRejects = 9,
 }
 
 /// <summary>What each cause means for the peer.</summary>
 internal static class LinkEnds
 {
-    /// <summary>True if a correct peer never causes this.</summary>
-    public static bool IsMisconduct(this LinkEnd end) => end >= LinkEnd.MessageTooLarge;
+    /// <summary>True if the connection still works, so that the peer is told the cause.</summary>
+    public static bool IsTold(this LinkEnd end) => end >= LinkEnd.Replaced;
 
-    public static WebSocketCloseStatus Status(this LinkEnd end) =>
+    /// <summary>True if a correct peer never causes this.</summary>
+    public static bool IsMisconduct(this LinkEnd end) => end >= LinkEnd.FrameTooLarge;
+
+    /// <summary>Explains the cause with which the peer has closed a link.</summary>
+    public static string DescribeAsTold(this LinkEnd end) =>
         end switch
         {
-            LinkEnd.MessageTooLarge => WebSocketCloseStatus.MessageTooBig,
-            LinkEnd.NotBinary => WebSocketCloseStatus.InvalidMessageType,
-            LinkEnd.BadFrame => WebSocketCloseStatus.InvalidPayloadData,
-            LinkEnd.TooManyRejects => WebSocketCloseStatus.PolicyViolation,
-            LinkEnd.Shutdown => WebSocketCloseStatus.EndpointUnavailable,
-            _ => WebSocketCloseStatus.NormalClosure,
+            LinkEnd.Replaced => "another process has connected with this silo's identity key. Stop one of the two",
+            LinkEnd.Shutdown => "the peer is stopping",
+            LinkEnd.EpochEnded => "the peer has left this epoch",
+            _ when end.IsMisconduct() => $"the peer closed it because of what this silo sent ({end})",
+            _ => "the peer closed it",
         };
 }

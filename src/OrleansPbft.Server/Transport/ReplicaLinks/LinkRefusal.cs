@@ -1,12 +1,10 @@
-using System.Collections.Immutable;
-
 namespace OrleansPbft.Server;
 
 /// <summary>Why a silo refuses a link. Both sides log the reason, and the names appear in metrics.</summary>
 internal enum LinkRefusal
 {
-    /// <summary>The request does not open a WebSocket.</summary>
-    NotWebSocket,
+    /// <summary>The request is not an HTTP upgrade.</summary>
+    NotUpgrade,
 
     /// <summary>The peer does not support this silo's version of the protocol.</summary>
     Version,
@@ -31,50 +29,48 @@ internal enum LinkRefusal
 
     /// <summary>The silo is stopping.</summary>
     Stopping,
+
+    /// <summary>Both sides have dialed, and the other connection is used.</summary>
+    Duplicate,
 }
 
 /// <summary>Refusals as HTTP status codes and as sentences.</summary>
 internal static class LinkRefusals
 {
-    private static readonly ImmutableArray<LinkRefusal> All = [.. Enum.GetValues<LinkRefusal>()];
-
     public static int Status(this LinkRefusal refusal) =>
         refusal switch
         {
-            LinkRefusal.NotWebSocket or LinkRefusal.Version => StatusCodes.Status400BadRequest,
+            LinkRefusal.NotUpgrade or LinkRefusal.Version => StatusCodes.Status400BadRequest,
             LinkRefusal.Cluster or LinkRefusal.Replica => StatusCodes.Status421MisdirectedRequest,
             LinkRefusal.Penalty or LinkRefusal.Stopping or LinkRefusal.Epoch => StatusCodes.Status503ServiceUnavailable,
+            LinkRefusal.Duplicate => StatusCodes.Status409Conflict,
             _ => StatusCodes.Status403Forbidden,
         };
 
-    /// <summary>
-    /// Says in a sentence why a peer refused this silo. Null if the reason is unknown. The peer's own words are never
-    /// logged.
-    /// </summary>
-    /// <param name="reason">The reason in the peer's header. It may be any text.</param>
-    /// <param name="peer">For example <c>replica 2 at example.org:7002</c>.</param>
-    /// <param name="self">The silo's replica, for example <c>replica 1</c>.</param>
-    public static string? Describe(string? reason, string peer, string self)
+    /// <summary>Says in a sentence why a peer refused this silo. Null if that is no problem.</summary>
+    /// <param name="reason">The reason in the peer's header. It may be any text, so it is never logged.</param>
+    public static string? Describe(int status, string? reason, LinkRoute route)
     {
-        var index = All.IndexOf(All.FirstOrDefault(one => one.ToString() == reason, (LinkRefusal)(-1)));
-        return index < 0
-            ? null
-            : All[index] switch
-            {
-                LinkRefusal.Version =>
-                    $"{peer} speaks no version of the protocol that this silo supports ({ReplicaProtocol.Subprotocol}). Update the older of the two.",
-                LinkRefusal.Cluster =>
-                    $"{peer} belongs to another cluster: it has another founding document. Compare the cluster.json of both.",
-                LinkRefusal.Replica => $"{peer} says that it is another replica. Is its address in cluster.json right?",
-                LinkRefusal.NoCertificate => $"{peer} got no certificate from this silo.",
-                LinkRefusal.Key =>
-                    $"{peer} does not accept this silo's key: its cluster.json has another one for {self}.",
-                LinkRefusal.Epoch =>
-                    $"{peer} is in another epoch than this silo, or runs no replica. Whoever is behind follows by itself.",
-                LinkRefusal.Penalty =>
-                    $"{peer} closed the last link because of what this silo sent, and accepts no new one for a while.",
-                LinkRefusal.Stopping => $"{peer} is stopping.",
-                _ => null,
-            };
+        var peer = route.PeerName;
+        return reason switch
+        {
+            nameof(LinkRefusal.Duplicate) => null,
+            nameof(LinkRefusal.Version) =>
+                $"{peer} speaks no version of the protocol that this silo supports ({ReplicaProtocol.Version}). Update the older of the two.",
+            nameof(LinkRefusal.Cluster) =>
+                $"{peer} belongs to another cluster: it has another founding document. Compare the cluster.json of both.",
+            nameof(LinkRefusal.Replica) =>
+                $"{peer} says that it is another replica. Is its address in cluster.json right?",
+            nameof(LinkRefusal.NoCertificate) => $"{peer} got no certificate from this silo.",
+            nameof(LinkRefusal.Key) =>
+                $"{peer} does not accept this silo's key: its cluster.json has another one for replica {route.Self.Replica.Index}.",
+            nameof(LinkRefusal.Epoch) =>
+                $"{peer} is in another epoch than this silo ({route.Epoch}), or runs no replica. Whoever is behind follows by itself.",
+            nameof(LinkRefusal.Penalty) =>
+                $"{peer} closed the last link because of what this silo sent, and accepts no new one for a while.",
+            nameof(LinkRefusal.Stopping) => $"{peer} is stopping.",
+            _ =>
+                $"{peer} answers {status} to GET {ReplicaProtocol.Path}: it is not an OrleansPbft silo, or has another version.",
+        };
     }
 }

@@ -1,293 +1,429 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Net;
+using System.Net.Security;
 using System.Net.Sockets;
-using System.Net.WebSockets;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// The link to one peer. This silo connects, sends what is for that peer, and reconnects for ever. Thread-safe.
-/// </summary>
-internal sealed class ReplicaLink
+/// <summary>The link with one peer: at most one connection, which either side dials. Thread-safe.</summary>
+/// <remarks>
+/// <para>
+/// Each side takes part in one greeting at a time, and asks for a connection only while it has none. So an accepted
+/// greeting always replaces the current connection. If two greetings cross, the lower replica refuses the other's, and
+/// the higher one waits for that answer before it accepts. Only one of them opens (ADR 0012).
+/// </para>
+/// <para>
+/// A link outlives an epoch if its keys and the peer's address stay. Envelopes flow only while both sides have
+/// announced the same epoch.
+/// </para>
+/// </remarks>
+[SuppressMessage("Design", "CA1001", Justification = "A semaphore holds nothing unless its wait handle is used.")]
+internal sealed class ReplicaLink(
+    LinkRoute first,
+    ReplicaLinkOptions options,
+    ReplicaLinkMetrics metrics,
+    TimeProvider time,
+    ILogger log
+)
 {
-    private const string Direction = "to-peer";
-
     // When a link that worked is lost, the waits begin this much shorter. A refusal then tells soon that the peer is
     // gone.
     private const int FirstDialsSooner = 16;
+
+    // How many connections the peer may open per second, and how many at once. The next one has to wait.
+    private const int AcceptsPerSecond = 4;
+    private static readonly TimeSpan MaxPaceWait = TimeSpan.FromSeconds(2);
 
     // How long to wait for a peer in another epoch. Each attempt costs both sides a TLS handshake, during a handover
     // for which all clients wait. Whoever is behind connects as soon as it has followed.
     private static readonly TimeSpan OtherEpochWait = TimeSpan.FromSeconds(2);
 
-    private readonly LinkIdentity _self;
-    private readonly ReplicaId _peer;
-    private readonly ReplicaLinkOptions _options;
-    private readonly ReplicaLinkMetrics _metrics;
-    private readonly TimeProvider _time;
-    private readonly ILogger _log;
-    private readonly string _peerName;
-    private readonly Uri _address;
-    private readonly PinnedTls _tls;
-    private readonly FramePump _pump;
-    private readonly Action<ReplicaId> _onGone;
-    private readonly Lock _gate = new();
-    private TaskCompletionSource _isWanted = new(TaskCreationOptions.RunContinuationsAsynchronously); // gate
-    private volatile bool _isOpen;
-    private volatile bool _isClosing;
-    private volatile string? _problem;
-    private bool _wasOpen; // only for the loop that dials
+    private readonly TokenBucket _pace = new(AcceptsPerSecond, AcceptsPerSecond, time.TimestampFrequency);
+    private readonly SemaphoreSlim _greeting = new(1);
+    private readonly Lock _gate = new(); // guards the writing of all other fields
+    private volatile LinkRoute _route = first;
+    private volatile LinkConnection? _connection;
+    private volatile bool _isOpen; // the connection sends from _pump
+    private FramePump _pump = first.CreatePump(options);
+    private TaskCompletionSource? _dialer; // ends the wait of RunAsync
+    private long _peerEpoch;
     private long _dropped;
+    private int _rejects;
+    private TimeSpan? _openedAt;
+    private TimeSpan _dialAt;
+    private TimeSpan _backoff = options.ReconnectAfter;
+    private TimeSpan _refusedUntil;
+    private TimeSpan _penalty = options.Penalty;
+    private LinkEnd? _end;
+    private string? _problem;
+    private string? _refusal;
+    private string? _twins;
+    private (string? Id, IPAddress? Address) _process; // of the peer's last accepted greeting
+    private string? _formerProcess;
 
-    public ReplicaLink(
-        LinkIdentity self,
-        ReplicaId peer,
-        ReplicaLinkOptions options,
-        ReplicaLinkMetrics metrics,
-        TimeProvider time,
-        ILogger log,
-        Action<ReplicaId> onGone
-    )
-    {
-        _onGone = onGone;
-        _self = self;
-        _peer = peer;
-        _options = options;
-        _metrics = metrics;
-        _time = time;
-        _log = log;
-        var address = self.Addresses[peer.Index];
-        _peerName = $"replica {peer.Index} at {address}";
-        _address = ReplicaProtocol.AddressOf(address, self, peer);
-        _tls = new(self.Membership.Identities[peer.Index], _peerName, self.Certificate);
-        var maxQueueBytes = Math.Max(options.MaxQueueBytes, LinkFrame.BytesOf(self.Limits.MaxEnvelopeBytes));
-        _pump = new(maxQueueBytes, options.PackedBytes);
-    }
-
-    public ReplicaId Peer => _peer;
+    public LinkRoute Route => _route;
 
     public bool IsOpen => _isOpen;
 
-    /// <summary>How many bytes wait for the peer.</summary>
-    public (int Peer, int Bytes) Queue => (_peer.Index, _pump.Bytes);
+    /// <summary>What the peer may take of the replica's thread, over all its connections.</summary>
+    public TokenBucket ThreadShare { get; } = PolledStream.CreateShare(0.25);
 
-    public LinkStatus GetStatus(bool isReceiving, string? refusal) =>
-        new(
-            _peer.Index,
-            _self.Addresses[_peer.Index].ToString(),
-            _isOpen,
-            isReceiving,
-            _pump.Bytes,
-            Interlocked.Read(ref _dropped),
-            _problem
-                ?? (
-                    isReceiving || refusal is not null
-                        ? null
-                        : $"Replica {_peer.Index} has no link to this silo. Check that its machine can reach {_self.Addresses[_self.Replica.Index]}."
-                ),
-            refusal
-        );
+    /// <summary>The highest limit of all its epochs, because the peer may still be in an earlier one.</summary>
+    public int MaxEnvelopeBytes { get; private set; } = first.Self.Limits.MaxEnvelopeBytes;
+
+    /// <summary>How much longer the peer is refused for misconduct; zero or less if it is not.</summary>
+    public TimeSpan PenaltyLeft
+    {
+        get
+        {
+            lock (_gate)
+                return _refusedUntil - Now;
+        }
+    }
+
+    private TimeSpan Now => time.GetElapsedTime(startingTimestamp: 0);
+
+    public LinkStatus GetStatus()
+    {
+        lock (_gate)
+        {
+            var problem =
+                _connection is null ? _problem
+                : _isOpen ? null
+                : $"{_route.PeerName} is in epoch {_peerEpoch}, but this silo is in epoch {_route.Epoch}. Whoever is behind follows by itself.";
+            var (peer, address) = (_route.Peer.Index, _route.Address.ToString());
+            return new(peer, address, _isOpen, _pump.Bytes, _dropped, problem, _refusal ?? _twins);
+        }
+    }
 
     /// <summary>Queues an envelope. If there is no room, the oldest ones are dropped.</summary>
     public void Send(ReadOnlyMemory<byte> envelope, string? traceParent)
     {
-        var dropped = _pump.AddDroppingOldest(
-            _peer,
-            envelope,
-            traceParent is null ? null : LinkNotice.OfTrace(traceParent)
-        );
-        if (!_isOpen)
-            dropped += _pump.DropOldest(_options.MaxOfflineQueueBytes);
-        _metrics.OnSent();
-        if (dropped == 0)
-            return;
-        Interlocked.Add(ref _dropped, dropped);
-        _metrics.OnDropped(_peer.Index, dropped);
+        int dropped;
+        var notice = traceParent is null ? null : LinkNotice.OfTrace(traceParent);
+        lock (_gate)
+        {
+            dropped = _pump.AddDroppingOldest(_route.Peer, envelope, notice);
+            if (!_isOpen)
+                dropped += _pump.DropOldest(options.MaxOfflineQueueBytes);
+            _dropped += dropped;
+        }
+
+        metrics.OnSent();
+        if (dropped > 0)
+            metrics.OnDropped(_route.Peer.Index, dropped);
     }
 
-    /// <summary>Ends the wait before the next attempt to connect, because the peer is known to be up.</summary>
-    public void DialNow()
+    public void Deliver(LinkRoute route, byte[] envelope, string? traceParent)
+    {
+        route.Inbox.Deliver(route.Peer, envelope, traceParent);
+        metrics.OnReceived(LinkFrame.BytesOf(envelope.Length));
+    }
+
+    /// <summary>Notes that an envelope was rejected, for a reason that a correct peer never gives.</summary>
+    public void OnRejected()
     {
         lock (_gate)
-            _isWanted.TrySetResult();
-    }
-
-    /// <summary>Starts to close the link, after what is waiting was sent. <see cref="RunAsync"/> ends
-    /// when the peer answers, or when it is told to stop.</summary>
-    public void BeginClose()
-    {
-        _isClosing = true;
-        _pump.Close(WebSocketCloseStatus.EndpointUnavailable, nameof(LinkEnd.Shutdown));
-    }
-
-    /// <summary>Keeps the link open until it is told to stop.</summary>
-    public async Task RunAsync(CancellationToken stop)
-    {
-        var wait = _options.ReconnectAfter;
-        while (!stop.IsCancellationRequested && !_isClosing)
         {
-            using (var socket = new ClientWebSocket())
-            using (var handler = _tls.CreateHandler(_options.ConnectTimeout))
-            using (var invoker = new HttpMessageInvoker(handler, disposeHandler: false))
+            if (_connection is null || ++_rejects <= options.MaxRejects)
+                return;
+            var why = $"it sent {_rejects} invalid envelopes, but the limit is {options.MaxRejects}";
+            Close(_connection, LinkEnd.TooManyRejects, why);
+        }
+
+        _route.Inbox.Forget(_route.Peer);
+    }
+
+    /// <summary>Notes why a greeting of the peer was refused.</summary>
+    public void OnRefused(string detail)
+    {
+        lock (_gate)
+            _refusal = $"The link from replica {_route.Peer.Index} is refused: {detail}";
+    }
+
+    /// <summary>Moves to a later epoch. What waits on an open link is still sent.</summary>
+    public void Enter(LinkRoute next)
+    {
+        lock (_gate)
+        {
+            MaxEnvelopeBytes = Math.Max(MaxEnvelopeBytes, next.Self.Limits.MaxEnvelopeBytes);
+            (_route, _pump, _isOpen, _rejects) = (next, next.CreatePump(options), false, 0);
+            _connection?.Notify(ReplicaProtocol.NoticeOf(next.Epoch));
+            OpenOrSuspend();
+            (_dialAt, _backoff) = (Now, options.ReconnectAfter);
+            _dialer?.TrySetResult();
+        }
+    }
+
+    public void OnPeerEpoch(LinkConnection connection, long epoch)
+    {
+        lock (_gate)
+        {
+            if (connection != _connection)
+                return;
+            _peerEpoch = epoch;
+            OpenOrSuspend();
+        }
+    }
+
+    /// <summary>Ends the link for good, after what is waiting was sent.</summary>
+    public void End(LinkEnd end)
+    {
+        lock (_gate)
+        {
+            _end ??= end;
+            Close(_connection, end, end == LinkEnd.Shutdown ? "this silo is stopping" : "this silo has left the epoch");
+            _dialer?.TrySetResult();
+        }
+    }
+
+    /// <summary>Closes a connection, unless it is closed already.</summary>
+    /// <param name="why">The cause as a clause, with its numbers.</param>
+    public void Close(LinkConnection? connection, LinkEnd end, string why)
+    {
+        lock (_gate)
+        {
+            if (connection is null || connection != _connection)
+                return;
+            _connection = null;
+            OpenOrSuspend();
+            connection.Close(end);
+            _problem = $"The link to {_route.PeerName} ended: {why}.";
+
+            // A link that closed soon after it opened counts as a failure, so that the waits still grow.
+            if (Now - _openedAt > 5 * options.ReconnectAfter)
+                _backoff = options.ReconnectAfter / FirstDialsSooner;
+            PostponeDial();
+            metrics.OnClosed(end);
+            if (end.IsMisconduct())
             {
-                var began = _time.GetTimestamp();
-                var isOpen = await TryDialAsync(socket, invoker, stop);
-                if (isOpen || !stop.IsCancellationRequested)
-                    _metrics.OnDialled(_peer.Index, isOpen);
-                if (isOpen)
-                {
-                    await ServeAsync(socket, stop);
-
-                    // A link that closed soon after it opened counts as a failure, so that the waits still grow.
-                    if (_time.GetElapsedTime(began) > 5 * _options.ReconnectAfter)
-                        wait = _options.ReconnectAfter / FirstDialsSooner;
-                }
-
-                if (wait < OtherEpochWait && IsInOtherEpoch(socket))
-                    wait = OtherEpochWait;
+                _refusedUntil = Now + _penalty;
+                log.PeerMisconduct(_route.Peer.Index, why, end, _penalty.TotalSeconds);
+                _penalty = TimeSpans.Min(2 * _penalty, options.MaxPenalty);
             }
-
-            // Waits differ at random, by a factor of 0.5 to 1.5, so that peers that lost each other do not all
-            // reconnect at once.
-            var isWanted = await WaitAsync(wait * (0.5 + Random.Shared.NextDouble()), stop);
-            var next = isWanted ? _options.ReconnectAfter : wait * 2;
-            wait = next < _options.MaxReconnectAfter ? next : _options.MaxReconnectAfter;
+            else
+            {
+                log.LinkEnded(end.IsTold() ? LogLevel.Information : LogLevel.Warning, _problem);
+            }
         }
     }
 
-    /// <summary>Waits for the given time, or until the peer is known to be up. True in the latter case.</summary>
-    private async Task<bool> WaitAsync(TimeSpan wait, CancellationToken stop)
+    /// <summary>Accepts a valid greeting, and serves its connection to the end.</summary>
+    /// <param name="epoch">The epoch of the greeting.</param>
+    /// <returns>False if it crossed a greeting of this silo that goes first. It is not answered then.</returns>
+    public async Task<bool> TryAcceptAsync(HttpContext context, long epoch, Action onAccepted)
     {
-        Task wanted;
-        lock (_gate)
-            wanted = _isWanted.Task;
-        using var over = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        await Task.WhenAny(Task.Delay(wait, _time, over.Token), wanted); // a cancelled delay also ends this
-        await over.CancelAsync();
-        lock (_gate)
-        {
-            if (!_isWanted.Task.IsCompleted)
-                return false;
-            _isWanted = new(TaskCreationOptions.RunContinuationsAsynchronously);
-            return true;
-        }
-    }
-
-    private async Task<bool> TryDialAsync(ClientWebSocket socket, HttpMessageInvoker invoker, CancellationToken stop)
-    {
-        socket.Options.AddSubProtocol(ReplicaProtocol.Subprotocol);
-        socket.Options.CollectHttpResponseDetails = true;
-        socket.Options.KeepAliveInterval = _options.MaxSilence / 2;
-        socket.Options.KeepAliveTimeout = _options.MaxSilence;
-        using var late = new CancellationTokenSource(_options.ConnectTimeout, _time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(late.Token, stop);
+        var now = time.GetTimestamp();
+        var wait = TimeSpans.Min(_pace.WaitAt(now), MaxPaceWait);
+        _pace.Take(now);
+        await Task.Delay(wait, time);
+        var goesFirst = _route.Self.Replica.Index < _route.Peer.Index;
+        if (!await _greeting.WaitAsync(goesFirst ? TimeSpan.Zero : Timeout.InfiniteTimeSpan))
+            return false;
+        LinkConnection connection;
         try
         {
-            await socket.ConnectAsync(_address, invoker, either.Token);
-            return true;
+            context.Response.Headers.Upgrade = ReplicaProtocol.Version;
+            var (tcp, tls) = await TlsConnection.UpgradeAsync(context);
+            NoteProcess(context.Request.Query["process"].ToString(), Caller.Of(context).Address);
+            onAccepted();
+            connection = Open(tcp, tls, epoch);
         }
-        catch (WebSocketException failure)
+        finally
         {
-            if (
-                _wasOpen
-                && failure.GetBaseException() is SocketException { SocketErrorCode: SocketError.ConnectionRefused }
-            )
-                _onGone(_peer);
-            Note(
-                _tls.Problem
-                    ?? DescribeRefusal(socket)
-                    ?? $"{_peerName} cannot be reached: {failure.GetBaseException().Message.TrimEnd('.')}."
+            _greeting.Release();
+        }
+
+        await connection.RunAsync(epoch);
+        return true;
+    }
+
+    /// <summary>Dials whenever there is no connection, until <see cref="End"/>.</summary>
+    public async Task RunAsync()
+    {
+        while (true)
+        {
+            Task changed;
+            TimeSpan? wait;
+            lock (_gate)
+            {
+                if (_end is not null)
+                    return;
+                changed = (_dialer = new(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
+                wait = _connection is null ? TimeSpans.Max(_dialAt, _refusedUntil) - Now : null;
+            }
+
+            if (wait < TimeSpan.FromMilliseconds(1)) // timers count whole milliseconds
+                await DialAsync(_route);
+            else
+                await changed
+                    .WaitAsync(wait ?? Timeout.InfiniteTimeSpan, time)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    /// <summary>Makes one attempt to connect. If it succeeds, serves the connection to the end.</summary>
+    private async Task DialAsync(LinkRoute route)
+    {
+        using var late = new CancellationTokenSource(options.ConnectTimeout, time);
+        PinnedTls? pinned = null;
+        try
+        {
+            await using var tcp = await PolledStream.ConnectAsync(
+                new(route.Address.Host, route.Address.Port),
+                late.Token
             );
-        }
-        catch (OperationCanceledException) when (!stop.IsCancellationRequested)
-        {
-            Note($"{_peerName} did not answer within {_options.ConnectTimeout.TotalSeconds:0.#} s.");
+            await using var tls = new SslStream(tcp);
+            pinned = new(route.PeerKey, route.PeerName, route.Self.Certificate);
+            await tls.AuthenticateAsClientAsync(pinned.CreateOptions(route.Address.Host), late.Token);
+            if (await GreetAsync(route, tcp, tls, late.Token) is { } connection)
+                await connection.RunAsync(route.Epoch);
         }
         catch (OperationCanceledException)
         {
-            // The silo is stopping.
+            OnDialFailed(route, $"{route.PeerName} did not answer within {options.ConnectTimeout.TotalSeconds:0.#} s.");
         }
-
-        return false;
+        catch (Exception failure) when (LinkConnection.IsFailure(failure))
+        {
+            var isRefused = failure is SocketException { SocketErrorCode: SocketError.ConnectionRefused };
+            if (isRefused && _openedAt is not null && _connection is null)
+                route.Inbox.OnGone(route.Peer);
+            var cause = failure.GetBaseException().Message.TrimEnd('.');
+            OnDialFailed(route, pinned?.Problem ?? $"{route.PeerName} cannot be reached: {cause}.");
+        }
     }
 
-    private static string? RefusalOf(ClientWebSocket socket) =>
-        socket.HttpResponseHeaders?.TryGetValue(ReplicaProtocol.RefusedHeader, out var values) == true
-            ? values.FirstOrDefault()
-            : null;
-
-    private static bool IsInOtherEpoch(ClientWebSocket socket) =>
-        socket.CloseStatusDescription == nameof(LinkEnd.EpochEnded) || RefusalOf(socket) == nameof(LinkRefusal.Epoch);
-
-    private string? DescribeRefusal(ClientWebSocket socket)
+    private async Task<LinkConnection?> GreetAsync(LinkRoute route, Stream tcp, SslStream tls, CancellationToken late)
     {
-        if (socket.HttpStatusCode == 0)
-            return null; // nobody answered
-        return LinkRefusals.Describe(RefusalOf(socket), _peerName, $"replica {_self.Replica.Index}")
-            ?? $"{_peerName} answers {(int)socket.HttpStatusCode} to GET {ReplicaProtocol.Path}: it is not an OrleansPbft silo, or has another version.";
-    }
-
-    /// <summary>Remembers why there is no link. Logs it, unless it is the same reason as before.</summary>
-    private void Note(string problem)
-    {
-        if (_problem == problem)
-            return;
-        _problem = problem;
-        _log.NoLink(problem);
-    }
-
-    private async Task ServeAsync(ClientWebSocket socket, CancellationToken stop)
-    {
-        _isOpen = _wasOpen = true;
-        _problem = null;
-        _metrics.OnOpened(Direction);
-        _log.LinkOpened(_peerName);
-        using var lost = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        var sending = SendAllAsync(socket, lost);
-        var end = await ReceiveToTheEndAsync(socket, lost.Token);
-        _isOpen = false;
-        await lost.CancelAsync();
-        await sending;
-        _metrics.OnEnded(Direction);
-        if (!stop.IsCancellationRequested && !_isClosing)
-            Note(end);
-    }
-
-    private async Task SendAllAsync(ClientWebSocket socket, CancellationTokenSource lost)
-    {
+        await _greeting.WaitAsync(late);
         try
         {
-            await _pump.RunAsync(socket, _options.MaxSilence, _time, onSendTimeout: lost.Cancel, lost.Token);
-        }
-        catch (Exception e) when (e is WebSocketException or OperationCanceledException)
-        {
-            await lost.CancelAsync(); // ends the reader, too
-        }
-    }
-
-    /// <summary>Waits for the end of the link, and says in a sentence why it ended. A correct peer
-    /// sends nothing on this link but a close message.</summary>
-    private async Task<string> ReceiveToTheEndAsync(ClientWebSocket socket, CancellationToken lost)
-    {
-        var buffer = new byte[256];
-        try
-        {
-            var received = await socket.ReceiveAsync(buffer.AsMemory(), lost);
-            if (received.MessageType != WebSocketMessageType.Close)
-                return $"{_peerName} answered on a link that has one direction. No correct silo does that.";
-            return (Enum.TryParse<LinkEnd>(socket.CloseStatusDescription, out var end) ? end : LinkEnd.ByPeer) switch
+            // It greets also if it needs no link any more, or the peer would log that its certificate was refused.
+            var isWithdrawn = _connection is not null || _end is not null;
+            var query = ReplicaProtocol.QueryOf(route.Self, route.Peer, isWithdrawn);
+            var (status, refusal) = await ReplicaProtocol.GreetAsync(tls, route.Address, query, late);
+            if (status == StatusCodes.Status101SwitchingProtocols)
             {
-                LinkEnd.Replaced =>
-                    $"{_peerName} closed the link, because another process has connected with this silo's identity key. Stop one of the two.",
-                LinkEnd.Shutdown => $"{_peerName} closed the link: it is stopping.",
-                LinkEnd.EpochEnded => $"{_peerName} closed the link: it has left this epoch.",
-                _ when end.IsMisconduct() => $"{_peerName} closed the link because of what this silo sent ({end}).",
-                _ => $"{_peerName} closed the link.",
-            };
+                metrics.OnDialled(route.Peer.Index, isOpen: true);
+                return Open(tcp, tls, route.Epoch);
+            }
+
+            var atLeast = refusal == nameof(LinkRefusal.Epoch) ? OtherEpochWait : TimeSpan.Zero;
+            OnDialFailed(route, LinkRefusals.Describe(status, refusal, route), atLeast);
+            return null;
         }
-        catch (Exception e) when (e is WebSocketException or OperationCanceledException)
+        finally
         {
-            return $"The link to {_peerName} was lost.";
+            _greeting.Release();
         }
     }
+
+    /// <param name="problem">Is logged, unless it is the same as before. Null if the peer's own dial goes first.</param>
+    private void OnDialFailed(LinkRoute route, string? problem, TimeSpan atLeast = default)
+    {
+        lock (_gate)
+        {
+            if (_connection is not null || _end is not null || route != _route)
+                return;
+            PostponeDial(atLeast);
+            if (problem is null)
+                return;
+            metrics.OnDialled(route.Peer.Index, isOpen: false);
+            if (Interlocked.Exchange(ref _problem, problem) != problem)
+                log.NoLink(problem);
+        }
+    }
+
+    /// <summary>Waits vary by a factor of 0.5 to 1.5, so that peers that lost each other do not dial at once.</summary>
+    private void PostponeDial(TimeSpan atLeast = default)
+    {
+        _dialAt = Now + (TimeSpans.Max(_backoff, atLeast) * (0.5 + Random.Shared.NextDouble()));
+        _backoff = TimeSpans.Min(2 * _backoff, options.MaxReconnectAfter);
+        _dialer?.TrySetResult();
+    }
+
+    private LinkConnection Open(Stream tcp, SslStream tls, long epoch)
+    {
+        var connection = new LinkConnection(this, tcp, tls, options.MaxSilence, time);
+        lock (_gate)
+        {
+            Close(_connection, LinkEnd.Replaced, "the peer has opened a new one");
+            (_connection, _peerEpoch, _openedAt, _rejects, _refusal) = (connection, epoch, Now, 0, null);
+            if (epoch != _route.Epoch)
+                connection.Notify(ReplicaProtocol.NoticeOf(_route.Epoch));
+            OpenOrSuspend();
+            metrics.OnOpened();
+            log.LinkOpened(_route.PeerName);
+            if (_end is { } end)
+                End(end); // it came during the greeting
+        }
+
+        return connection;
+    }
+
+    /// <summary>Hands the queue to the connection if both sides are in one epoch, and else begins a new one.</summary>
+    private void OpenOrSuspend()
+    {
+        var isOpen = _connection is not null && _peerEpoch == _route.Epoch;
+        if (isOpen && !_isOpen)
+            _connection!.Send(_pump);
+        else if (_isOpen && !isOpen)
+            _pump = _route.CreatePump(options);
+        _isOpen = isOpen;
+    }
+
+    /// <summary>Reports a peer that runs twice: a process whose link another one has replaced connects again.</summary>
+    private void NoteProcess(string id, IPAddress address)
+    {
+        lock (_gate)
+        {
+            if (id == _process.Id)
+                return;
+            if (id != _formerProcess)
+            {
+                _twins = null; // a restart
+            }
+            else if (_twins is null)
+            {
+                _twins =
+                    $"Two processes run as replica {_route.Peer.Index}, from {address} and {_process.Address}. Together they count as one faulty replica. Stop one of them.";
+                log.PeerRunsTwice(_twins);
+            }
+
+            (_formerProcess, _process) = (_process.Id, (id, address));
+        }
+    }
+}
+
+/// <summary>The two ends of a link in one epoch, and where its envelopes go.</summary>
+internal sealed class LinkRoute(LinkIdentity self, ReplicaId peer, IPeerInbox inbox)
+{
+    public LinkIdentity Self => self;
+
+    public ReplicaId Peer => peer;
+
+    public IPeerInbox Inbox => inbox;
+
+    public long Epoch => self.Membership.Epoch;
+
+    public ReplicaAddress Address => self.Addresses[peer.Index];
+
+    public PublicKey PeerKey => self.Membership.Identities[peer.Index];
+
+    public string PeerName => $"replica {peer.Index} at {Address}";
+
+    private PublicKey OwnKey => self.Membership.Identities[self.Replica.Index];
+
+    /// <summary>True if what a connection has proven in the earlier epoch holds in this one. Ids may differ.</summary>
+    public bool Continues(LinkRoute earlier) =>
+        Epoch > earlier.Epoch
+        && self.Membership.ClusterId == earlier.Self.Membership.ClusterId
+        && (OwnKey, PeerKey, Address) == (earlier.OwnKey, earlier.PeerKey, earlier.Address);
+
+    public FramePump CreatePump(ReplicaLinkOptions options) =>
+        new(Math.Max(options.MaxQueueBytes, LinkFrame.BytesOf(self.Limits.MaxEnvelopeBytes)), options.PackedBytes);
 }

@@ -3,7 +3,6 @@ using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Connections;
-using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 
@@ -14,7 +13,6 @@ internal static class ReplicaLinkExtensions
 {
     /// <summary>The path at which a silo serves its peers.</summary>
     public const string Path = ReplicaProtocol.Path;
-
 
     /// <summary>
     /// Adds the links. The host must also call <see cref="ReplicaLinks.Connect"/>,
@@ -47,11 +45,7 @@ internal static class ReplicaLinkExtensions
     {
         ArgumentNullException.ThrowIfNull(endpoints);
         var links = endpoints.ServiceProvider.GetRequiredService<ReplicaLinks>();
-        var pipeline = endpoints.CreateApplicationBuilder();
-        pipeline.Use(TlsConnection.BypassPipesAsync);
-        pipeline.UseWebSockets();
-        pipeline.Run(links.HandleAsync);
-        return endpoints.Map(ReplicaProtocol.Path, pipeline.Build());
+        return endpoints.Map(ReplicaProtocol.Path, new RequestDelegate(links.HandleAsync)).ExcludeFromDescription();
     }
 
     /// <summary>

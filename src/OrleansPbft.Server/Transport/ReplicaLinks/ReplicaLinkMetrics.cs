@@ -18,7 +18,7 @@ internal sealed class ReplicaLinkMetrics
     public ReplicaLinkMetrics(IMeterFactory meters)
     {
         var meter = _meter = meters.Create("OrleansPbft");
-        _open = meter.CreateUpDownCounter<long>("pbft.link.connections", "{connection}", "Open links, by direction.");
+        _open = meter.CreateUpDownCounter<long>("pbft.link.connections", "{connection}", "Connections with peers.");
         _refused = meter.CreateCounter<long>(
             "pbft.link.connections.refused",
             "{connection}",
@@ -27,7 +27,7 @@ internal sealed class ReplicaLinkMetrics
         _closed = meter.CreateCounter<long>(
             "pbft.link.connections.closed",
             "{connection}",
-            "Links from peers that ended, by cause."
+            "Links that ended, by cause."
         );
         _sent = meter.CreateCounter<long>("pbft.link.envelopes.sent", "{envelope}", "Envelopes queued for a peer.");
         _received = meter.CreateCounter<long>(
@@ -38,7 +38,7 @@ internal sealed class ReplicaLinkMetrics
         _receivedBytes = meter.CreateCounter<long>(
             "pbft.link.received",
             "By",
-            "Bytes of messages received from peers."
+            "Bytes of envelopes received from peers."
         );
         _dials = meter.CreateCounter<long>(
             "pbft.link.dials",
@@ -74,17 +74,16 @@ internal sealed class ReplicaLinkMetrics
             new KeyValuePair<string, object?>("pbft.outcome", isOpen ? "Opened" : "Failed")
         );
 
-    public void OnOpened(string direction) =>
-        _open.Add(1, new KeyValuePair<string, object?>("pbft.direction", direction));
-
-    public void OnEnded(string direction) =>
-        _open.Add(-1, new KeyValuePair<string, object?>("pbft.direction", direction));
+    public void OnOpened() => _open.Add(1);
 
     public void OnRefused(LinkRefusal reason) =>
         _refused.Add(1, new KeyValuePair<string, object?>("pbft.reason", reason.ToString()));
 
-    public void OnClosed(LinkEnd cause) =>
+    public void OnClosed(LinkEnd cause)
+    {
+        _open.Add(-1);
         _closed.Add(1, new KeyValuePair<string, object?>("pbft.reason", cause.ToString()));
+    }
 
     public void OnSent() => _sent.Add(1);
 

@@ -17,7 +17,7 @@ internal sealed class ReplicaLinkOptions
     /// <summary>The same without a connection. It is small, so that a peer that returns gets few old votes.</summary>
     public int MaxOfflineQueueBytes { get; set; } = 256 << 10;
 
-    /// <summary>When many envelopes wait, they are packed into messages of about this size.</summary>
+    /// <summary>When many envelopes wait, they are packed into writes of about this size.</summary>
     public int PackedBytes { get; set; } = 64 << 10;
 
     public TimeSpan ConnectTimeout { get; set; } = TimeSpan.FromSeconds(5);
@@ -25,10 +25,10 @@ internal sealed class ReplicaLinkOptions
     /// <summary>The average wait before the first attempt to reconnect. It doubles with every failure.</summary>
     public TimeSpan ReconnectAfter { get; set; } = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>The longest wait between attempts. When the peer itself connects, this silo tries at once.</summary>
+    /// <summary>The longest wait between attempts. A peer that comes back dials at once.</summary>
     public TimeSpan MaxReconnectAfter { get; set; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long a peer may leave a message unread, or a ping unanswered, before its link is closed.</summary>
+    /// <summary>How long a peer may send nothing, or leave a write unread, before its link is closed.</summary>
     public TimeSpan MaxSilence { get; set; } = TimeSpan.FromSeconds(5);
 
     /// <summary>How many envelopes that no correct peer sends a link may bring before it is closed.</summary>

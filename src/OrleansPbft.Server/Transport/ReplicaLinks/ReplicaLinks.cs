@@ -6,17 +6,16 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// All links of one replica: one to each peer and one from each, over mutually authenticated TLS. Each epoch has links
-/// of its own. Thread-safe.
+/// The links of one replica: one with each peer, over mutually authenticated TLS. Thread-safe. The methods that the
+/// replica calls never wait.
 /// </summary>
 internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
 {
-    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(1);
-
     private readonly ReplicaLinkOptions _options;
     private readonly ReplicaLinkMetrics _metrics;
     private readonly TimeProvider _time;
     private readonly ILogger _log;
+    private readonly ReplicaPort _port;
     private readonly CancellationTokenRegistration _started;
     private readonly Lock _gate = new();
     private volatile OfEpoch? _current; // written under _gate
@@ -25,11 +24,6 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     private bool _isStopping; // gate
 
     /// <summary>Makes the links' service. There are none before <see cref="Connect"/>.</summary>
-    /// <param name="options">The options of the links.</param>
-    /// <param name="meters">Makes the meter <c>OrleansPbft</c>.</param>
-    /// <param name="lifetime">Says when the host has started.</param>
-    /// <param name="time">The clock.</param>
-    /// <param name="log">The log.</param>
     public ReplicaLinks(
         IOptions<ReplicaLinkOptions> options,
         IMeterFactory meters,
@@ -39,56 +33,69 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     )
     {
         (_options, _metrics, _time, _log) = (options.Value, new(meters), time, log);
-        _metrics.Observe(() => Links.Select(static link => link.Queue));
+        _port = new(_metrics, time, log);
+        _metrics.Observe(() => GetStatus().Select(static link => (link.Peer, link.QueuedBytes)));
 
-        // Not earlier: a peer that sees a link connects back at once, so the server must be listening by then.
+        // Not earlier: a peer that loses a link dials at once, and takes a refused connection for a crash.
         _started = lifetime.ApplicationStarted.Register(OnStarted);
     }
 
     /// <summary>This silo's replica and its peers; null while it runs none.</summary>
     public LinkIdentity? Identity => _current?.Self;
 
-    /// <summary>The peers that this replica can send to now.</summary>
+    /// <summary>The peers that are connected and in this replica's epoch.</summary>
     public ReplicaSet Linked =>
-        Links.Where(static link => link.IsOpen).Aggregate(ReplicaSet.Empty, static (all, link) => all.With(link.Peer));
+        Links
+            .Where(static link => link.IsOpen)
+            .Aggregate(ReplicaSet.Empty, static (all, link) => all.With(link.Route.Peer));
 
     private IEnumerable<ReplicaLink> Links => _current?.Links.OfType<ReplicaLink>() ?? [];
 
     /// <summary>Makes the links of an epoch. They do nothing before <see cref="Connect"/>.</summary>
     /// <param name="self">This silo's replica, and its peers.</param>
     /// <param name="inbox">Takes the peers' envelopes.</param>
-    public OfEpoch Create(LinkIdentity self, IPeerInbox inbox)
-    {
-        ImmutableArray<ReplicaLink?> links =
-        [
-            .. Enumerable
-                .Range(0, self.Membership.Cluster.Replicas)
-                .Select(i =>
-                    i == self.Replica.Index
-                        ? null
-                        : new ReplicaLink(self, new(i), _options, _metrics, _time, _log, inbox.OnGone)
-                ),
-        ];
-        return new(
+    public OfEpoch Create(LinkIdentity self, IPeerInbox inbox) =>
+        new(
             self,
-            links,
-            new(self, inbox, _options, _metrics, _time, _log, onOpened: peer => links[peer.Index]!.DialNow())
+            inbox,
+            [
+                .. Enumerable
+                    .Range(0, self.Membership.Cluster.Replicas)
+                    .Select(i =>
+                        i == self.Replica.Index
+                            ? null
+                            : new ReplicaLink(new(self, new(i), inbox), _options, _metrics, _time, _log)
+                    ),
+            ]
         );
-    }
 
-    /// <summary>Replaces the links by those of another epoch. They connect once the host has started.</summary>
+    /// <summary>
+    /// Moves to another epoch. A link stays if both keys and the peer's address do. The others are closed, after what
+    /// is waiting was sent. New ones connect once the host has started.
+    /// </summary>
     public void Connect(OfEpoch epoch)
     {
         lock (_gate)
         {
-            var last = _current;
-            Disconnect();
             if (_isStopping)
                 return;
-            _current = epoch;
+            var (last, before) = (_current, Links.ToArray());
+            _current = epoch with { Links = [.. epoch.Links.Select(KeepOrStart)] };
+            foreach (var link in before.Except(Links))
+                link.End(LinkEnd.EpochEnded);
             last?.Replaced.SetResult();
-            if (_hasStarted)
-                Dial(_current);
+
+            ReplicaLink? KeepOrStart(ReplicaLink? next)
+            {
+                if (next is null)
+                    return null;
+                var kept = Array.Find(before, link => next.Route.Continues(link.Route));
+                if (kept is not null)
+                    kept.Enter(next.Route);
+                else if (_hasStarted)
+                    Start(next);
+                return kept ?? next;
+            }
         }
     }
 
@@ -97,7 +104,8 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     {
         lock (_gate)
         {
-            _current?.Close(LinkEnd.EpochEnded);
+            foreach (var link in Links)
+                link.End(LinkEnd.EpochEnded);
             _current = null;
         }
     }
@@ -133,36 +141,19 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
                 or RejectReason.OldSessionKey
                 or RejectReason.TooManySessionKeys;
         if (!isOfCorrectPeers)
-            _current?.Port.OnRejected(peer);
+            _current?.Links.ElementAtOrDefault(peer.Index)?.OnRejected();
     }
 
-    /// <summary>The state of the links with each peer.</summary>
-    public LinkStatus[] GetStatus() =>
-        _current is var (_, links, port)
-            ?
-            [
-                .. links
-                    .Select((link, i) => link?.GetStatus(port.IsOpen(new(i)), port.RefusalOf(new(i))))
-                    .OfType<LinkStatus>(),
-            ]
-            : [];
+    /// <summary>The state of the link with each peer.</summary>
+    public LinkStatus[] GetStatus() => [.. Links.Select(static link => link.GetStatus())];
 
-    /// <summary>Serves one link from a peer until it ends.</summary>
+    /// <summary>Refuses the greeting of a peer, or serves its connection to the end.</summary>
     public async Task HandleAsync(HttpContext context)
     {
         ArgumentNullException.ThrowIfNull(context);
         if (_current is { } ending)
             await EpochParameter.WaitIfNextAsync(context, ending.Self.Membership.Epoch, ending.Replaced.Task, _time);
-        if (_current is { } current)
-        {
-            await current.Port.HandleAsync(context);
-            return;
-        }
-
-        context.Response.Headers[ReplicaProtocol.RefusedHeader] = nameof(LinkRefusal.Epoch);
-        await TypedResults
-            .Problem("This silo runs no replica now.", statusCode: LinkRefusal.Epoch.Status())
-            .ExecuteAsync(context);
+        await _port.HandleAsync(context, _current);
     }
 
     /// <inheritdoc/>
@@ -188,55 +179,46 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <inheritdoc/>
-    public Task StopAsync(CancellationToken cancellationToken) => Stop().WaitAsync(cancellationToken);
+    public async Task StopAsync(CancellationToken cancellationToken) =>
+        // It does not wait for dials that nobody answers.
+        await await Task.WhenAny(Stop(), Task.Delay(LinkConnection.CloseTimeout, _time, cancellationToken));
 
     /// <inheritdoc/>
-    public void Dispose() => _started.Dispose();
+    public void Dispose()
+    {
+        _started.Dispose();
+        Stop();
+    }
 
     private void OnStarted()
     {
         lock (_gate)
         {
             _hasStarted = true;
-            if (_current is { } current)
-                Dial(current);
+            foreach (var link in Links)
+                Start(link);
         }
     }
 
-    private void Dial(OfEpoch epoch) =>
-        _running = Task.WhenAll(
-            epoch
-                .Links.OfType<ReplicaLink>()
-                .Select(link => Task.Run(() => link.RunAsync(epoch.Stop.Token), CancellationToken.None))
-                .Append(_running)
-        );
+    private void Start(ReplicaLink link) => _running = Task.WhenAll(_running, Task.Run(link.RunAsync));
 
-    /// <returns>Completes when no link is left.</returns>
+    /// <returns>Completes when no dial is left, and no connection that one has opened.</returns>
     private Task Stop()
     {
         lock (_gate)
         {
             _isStopping = true;
-            _current?.Close(LinkEnd.Shutdown);
+            _port.Stop();
+            foreach (var link in Links)
+                link.End(LinkEnd.Shutdown);
             return _running;
         }
     }
 
     /// <summary>The links of one epoch, indexed by the peers' ids; null for this replica.</summary>
-    internal sealed record OfEpoch(LinkIdentity Self, ImmutableArray<ReplicaLink?> Links, ReplicaPort Port)
+    internal sealed record OfEpoch(LinkIdentity Self, IPeerInbox Inbox, ImmutableArray<ReplicaLink?> Links)
     {
-        public CancellationTokenSource Stop { get; } = new(); // it holds nothing once its timer has fired
-
         /// <summary>Completes when the links of a later epoch are in its place.</summary>
         public TaskCompletionSource Replaced { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
-
-        public void Close(LinkEnd reason)
-        {
-            Port.Stop(reason);
-            foreach (var link in Links)
-                link?.BeginClose();
-            // Ends links whose peer does not answer the close message, and attempts to connect.
-            Stop.CancelAfter(StopTimeout);
-        }
     }
 }

@@ -1,28 +1,79 @@
+using System.Buffers.Binary;
+using System.Globalization;
+using System.Text;
+using OrleansPbft.Services;
+
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// How a replica introduces itself to a peer: with the HTTP request that opens the WebSocket
-/// (docs/reference/wire-format.md).
-/// </summary>
+/// <summary>The greeting and the notices of a link between replicas (docs/reference/wire-format.md).</summary>
 /// <remarks>
-/// The request names the version (as the subprotocol), the cluster, the epoch, the sender, its process and the
-/// receiver. The certificate proves the sender. A refusal gives its reason in a header, because WebSocket clients do
-/// not get the body.
+/// The greeting is an HTTP/1.1 upgrade, so that peers and clients share one port. It names the version, the cluster,
+/// the epoch, the dialer, its process and the receiver. The certificate proves the dialer. Frames follow in both
+/// directions.
 /// </remarks>
 internal static class ReplicaProtocol
 {
     /// <summary>The path at which a silo serves its peers.</summary>
     public const string Path = "/pbft/v1/replica";
 
-    /// <summary>The name of this version of the protocol. Version 3 added epochs (ADR 0049).</summary>
-    public const string Subprotocol = "orleans-pbft.replica.v3";
+    /// <summary>The name of this version of the protocol, in the header <c>Upgrade</c>.</summary>
+    public const string Version = "orleans-pbft.replica.v4";
 
     /// <summary>The header with the reason for a refusal.</summary>
     public const string RefusedHeader = "Pbft-Refused";
 
-    /// <summary>The address at which to connect to a peer.</summary>
-    public static Uri AddressOf(Services.ReplicaAddress address, LinkIdentity self, OrleansPbft.ReplicaId to) =>
-        new(
-            $"wss://{address}{Path}?cluster={self.Membership.ClusterId}&epoch={self.Membership.Epoch}&from={self.Replica.Index}&to={to.Index}&process={self.Process}"
+    // The kinds of notices. They continue those of LinkNotice.
+    public const byte KeepAlive = 3;
+    public const byte Epoch = 4;
+    public const byte Close = 5;
+
+    private const int MaxAnswerBytes = 4 << 10;
+
+    /// <param name="isWithdrawn">True to ask for a refusal, because the peer's own dial was faster.</param>
+    public static string QueryOf(LinkIdentity self, ReplicaId to, bool isWithdrawn) =>
+        $"cluster={self.Membership.ClusterId}&epoch={self.Membership.Epoch}&from={self.Replica.Index}&to={to.Index}"
+        + $"&process={self.Process}{(isWithdrawn ? "&withdrawn" : "")}";
+
+    /// <summary>Sends the greeting, and reads the head of the answer. Frames follow the status 101.</summary>
+    /// <returns>The HTTP status, and the text of <see cref="RefusedHeader"/> if there is one.</returns>
+    /// <exception cref="IOException">The connection ended, or the answer is not HTTP.</exception>
+    public static async Task<(int Status, string? Refusal)> GreetAsync(
+        Stream tls,
+        ReplicaAddress host,
+        string query,
+        CancellationToken cancellationToken
+    )
+    {
+        var request =
+            $"GET {Path}?{query} HTTP/1.1\r\nHost: {host}\r\nConnection: Upgrade\r\nUpgrade: {Version}\r\n\r\n";
+        await tls.WriteAsync(Encoding.ASCII.GetBytes(request), cancellationToken);
+        var answer = new byte[MaxAnswerBytes];
+        var length = 0;
+        while (!answer.AsSpan(0, length).EndsWith("\r\n\r\n"u8))
+        {
+            if (length == MaxAnswerBytes)
+                throw new IOException($"The head of its answer has more than {MaxAnswerBytes} bytes.");
+            await tls.ReadExactlyAsync(answer.AsMemory(length++, 1), cancellationToken); // leaves the frames unread
+        }
+
+        var lines = Encoding.ASCII.GetString(answer, 0, length).Split("\r\n");
+        if (
+            lines[0].Split(' ') is not ["HTTP/1.1", var code, ..]
+            || !int.TryParse(code, CultureInfo.InvariantCulture, out var status)
+        )
+            throw new IOException("Its answer is not HTTP/1.1.");
+        var refusal = Array.Find(lines, static line =>
+            line.StartsWith(RefusedHeader + ':', StringComparison.OrdinalIgnoreCase)
         );
+        return (status, refusal?[(RefusedHeader.Length + 1)..].Trim());
+    }
+
+    /// <summary>Makes the notice that the sender is now in a later epoch.</summary>
+    public static byte[] NoticeOf(long epoch)
+    {
+        var notice = new byte[1 + sizeof(long)];
+        notice[0] = Epoch;
+        BinaryPrimitives.WriteInt64LittleEndian(notice.AsSpan(1), epoch);
+        return notice;
+    }
 }

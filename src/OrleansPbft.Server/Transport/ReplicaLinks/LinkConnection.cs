@@ -1,0 +1,247 @@
+using System.Buffers.Binary;
+using System.Net.Security;
+using System.Net.Sockets;
+using System.Runtime.CompilerServices;
+using System.Security.Authentication;
+using System.Security.Cryptography;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Server;
+
+/// <summary>One connection of a <see cref="ReplicaLink"/>, after the greeting: frames in both directions.</summary>
+/// <remarks>
+/// The link calls <see cref="Send"/>, <see cref="Notify"/> and <see cref="Close"/> under its lock, and they do no
+/// work on the calling thread. Reads and writes have no token or timer: a tick closes the socket if they take too long.
+/// </remarks>
+internal sealed class LinkConnection
+{
+    /// <summary>How long the peer has to read what was queued before the link was closed.</summary>
+    public static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(1);
+
+    private const string WasLost = "the connection was lost";
+    private const int MaxNoticeBytes = 64;
+    private const int TicksBeforeKeepAlive = 2;
+
+    // The inbox slows only the envelopes that it gets. So the reader pauses after 64 KiB of other frames in a row. Each
+    // counts as at least 1 KiB.
+    private const int IgnoredBytesPerPause = 64 << 10;
+    private const int MinIgnoredBytes = 1 << 10;
+
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(2);
+    private static readonly byte[] KeepAlive = [ReplicaProtocol.KeepAlive];
+
+    private readonly ReplicaLink _link;
+    private readonly Stream _tcp;
+    private readonly SslStream _tls;
+    private readonly TimeSpan _maxSilence;
+    private readonly TimeSpan _tick;
+    private readonly TimeProvider _time;
+    private readonly ITimer _timer;
+    private volatile FramePump? _pump;
+    private volatile Task _writing = Task.CompletedTask;
+    private volatile bool _isWriting;
+    private volatile bool _isClosed;
+    private int _ticksSinceRead;
+    private int _ticksSinceWrite;
+    private int _ignoredBytes;
+
+    public LinkConnection(ReplicaLink link, Stream tcp, SslStream tls, TimeSpan maxSilence, TimeProvider time)
+    {
+        (_link, _tcp, _tls, _maxSilence, _time) = (link, tcp, tls, maxSilence, time);
+        _tick = TimeSpans.Min(TimeSpan.FromSeconds(1), maxSilence / 5); // the peer may allow less silence than we do
+        _timer = time.CreateTimer(static self => ((LinkConnection)self!).OnTick(), this, _tick, _tick);
+    }
+
+    /// <summary>True for what a connection throws if it breaks, is closed, or the other side violates TLS.</summary>
+    public static bool IsFailure(Exception exception) =>
+        exception
+            is IOException
+                or SocketException
+                or AuthenticationException
+                or CryptographicException
+                or InvalidOperationException;
+
+    /// <summary>Sends what still waits in the current pump, and then from <paramref name="next"/>.</summary>
+    public void Send(FramePump next, bool isLast = false)
+    {
+        _pump?.Complete();
+        _pump = next;
+        _writing = WriteAllAsync(_writing, next, isLast);
+    }
+
+    /// <summary>Sends what still waits, and then a notice. It has a pump of its own, so it is never dropped.</summary>
+    public void Notify(byte[] notice, bool isLast = false)
+    {
+        var pump = new FramePump(maxBytes: 4 << 10, MaxNoticeBytes);
+        pump.AddDroppingOldest(new(LinkNotice.Replica), notice);
+        Send(pump, isLast);
+    }
+
+    /// <summary>Delivers nothing more. If the connection still works, the peer gets what waits, and the cause.</summary>
+    public void Close(LinkEnd end)
+    {
+        _timer.Change(CloseTimeout, Timeout.InfiniteTimeSpan);
+        _isClosed = true;
+        if (end.IsTold())
+            Notify([ReplicaProtocol.Close, (byte)end], isLast: true);
+        else
+            _tcp.Dispose();
+        _pump?.Complete();
+    }
+
+    /// <summary>Reads until the connection has ended. It returns on the thread pool.</summary>
+    /// <param name="peerEpoch">The epoch of the greeting.</param>
+    public async Task RunAsync(long peerEpoch)
+    {
+        try
+        {
+            if (await ReadAllAsync(peerEpoch) is var (end, why))
+                _link.Close(this, end, why);
+
+            // A socket that is closed with unread bytes resets the connection, and the peer may miss the last notice.
+            var rest = new byte[16 << 10];
+            for (int read; (read = await _tls.ReadAsync(rest)) > 0; )
+                await IgnoreAsync(read);
+        }
+        catch (Exception failure) when (IsFailure(failure))
+        {
+            // Handled below. If the link has closed this connection, that cause counts.
+        }
+        finally
+        {
+            _link.Close(this, LinkEnd.Lost, WasLost);
+            await _tcp.DisposeAsync();
+            await _writing;
+            await _timer.DisposeAsync();
+        }
+    }
+
+    /// <returns>Why the connection must be closed; null if it is closed already.</returns>
+    private async Task<(LinkEnd End, string Why)?> ReadAllAsync(long peerEpoch)
+    {
+        await using var onReplicaThread = _link.Route.Inbox.Poller is { } poller
+            ? (_tcp as PolledStream)?.ContinueOn(poller, _link.ThreadShare)
+            : null;
+        var frame = new byte[LinkFrame.BytesOf(MaxNoticeBytes)];
+        string? traceParent = null;
+        while (!_isClosed)
+        {
+            await ReadAsync(frame.AsMemory(0, LinkFrame.HeaderBytes));
+            var (length, to) = (BinaryPrimitives.ReadUInt32LittleEndian(frame), frame[sizeof(uint)]);
+            var maxLength = to == LinkNotice.Replica ? MaxNoticeBytes : _link.MaxEnvelopeBytes;
+            if (length > maxLength)
+                return (LinkEnd.FrameTooLarge, $"it sent a frame of {length} bytes, but the limit is {maxLength}");
+            if (to == LinkNotice.Replica)
+            {
+                await ReadAsync(frame.AsMemory(LinkFrame.HeaderBytes, (int)length));
+                var notice = frame.AsMemory(0, LinkFrame.BytesOf((int)length));
+                if (OnNotice(notice, ref peerEpoch, out traceParent) is { } end)
+                    return end;
+                await IgnoreAsync(notice.Length);
+                continue;
+            }
+
+            var envelope = GC.AllocateUninitializedArray<byte>((int)length);
+            await ReadAsync(envelope);
+            var route = _link.Route;
+            if (route.Epoch != peerEpoch || _isClosed)
+            {
+                await IgnoreAsync(envelope.Length);
+                continue;
+            }
+
+            if (to != route.Self.Replica.Index)
+                return (LinkEnd.BadFrame, $"it sent a frame for replica {to} to replica {route.Self.Replica.Index}");
+            _link.Deliver(route, envelope, traceParent);
+            (traceParent, _ignoredBytes) = (null, 0);
+            while (!route.Inbox.HasRoom(route.Peer) && route == _link.Route && !_isClosed)
+            {
+                Volatile.Write(ref _ticksSinceRead, 0); // the peer is not silent: this side does not read
+                await Task.Delay(Pause, _time);
+            }
+        }
+
+        return null;
+    }
+
+    private (LinkEnd End, string Why)? OnNotice(ReadOnlyMemory<byte> frame, ref long peerEpoch, out string? traceParent)
+    {
+        var reader = new WireReader(frame);
+        if (LinkNotice.TryReadTrace(ref reader, out traceParent))
+            return null;
+        var notice = frame.Span[LinkFrame.HeaderBytes..];
+        switch (notice)
+        {
+            case [ReplicaProtocol.KeepAlive]:
+                return null;
+            case [ReplicaProtocol.Close, var cause]:
+                return (LinkEnd.ByPeer, ((LinkEnd)cause).DescribeAsTold());
+            case [ReplicaProtocol.Epoch, .. { Length: sizeof(long) } number]:
+                var epoch = BinaryPrimitives.ReadInt64LittleEndian(number);
+                if (epoch <= peerEpoch)
+                    return (LinkEnd.BadFrame, $"it announced epoch {epoch} after epoch {peerEpoch}");
+                _link.OnPeerEpoch(this, peerEpoch = epoch);
+                return null;
+            default:
+                return (LinkEnd.BadFrame, $"it sent the unknown notice '{Convert.ToHexString(notice)}'");
+        }
+    }
+
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
+    private async ValueTask ReadAsync(Memory<byte> buffer)
+    {
+        while (!buffer.IsEmpty)
+        {
+            var read = await _tls.ReadAsync(buffer);
+            buffer = read > 0 ? buffer[read..] : throw new EndOfStreamException();
+            Volatile.Write(ref _ticksSinceRead, 0);
+        }
+    }
+
+    private Task IgnoreAsync(int bytes)
+    {
+        _ignoredBytes += Math.Max(bytes, MinIgnoredBytes);
+        (var pauses, _ignoredBytes) = Math.DivRem(_ignoredBytes, IgnoredBytesPerPause);
+        return Task.Delay(pauses * Pause, _time);
+    }
+
+    private async Task WriteAllAsync(Task before, FramePump pump, bool isLast)
+    {
+        await before.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        try
+        {
+            await pump.RunAsync(WriteAsync, CancellationToken.None);
+            if (isLast)
+                await _tls.ShutdownAsync();
+        }
+        catch (Exception failure) when (IsFailure(failure))
+        {
+            _link.Close(this, LinkEnd.Lost, WasLost);
+        }
+    }
+
+    private async Task WriteAsync(ReadOnlyMemory<byte> frames)
+    {
+        Volatile.Write(ref _ticksSinceWrite, 0);
+        _isWriting = true;
+        await _tls.WriteAsync(frames);
+        _isWriting = false;
+    }
+
+    private void OnTick()
+    {
+        if (_tcp is PolledStream { HasUnreadBytes: true })
+            Volatile.Write(ref _ticksSinceRead, 0); // the replica's thread is busy, perhaps with a slow flush
+        var sinceRead = Interlocked.Increment(ref _ticksSinceRead);
+        var sinceWrite = Interlocked.Increment(ref _ticksSinceWrite);
+        if (_isClosed)
+            _tcp.Dispose();
+        else if (sinceRead * _tick > _maxSilence)
+            _link.Close(this, LinkEnd.Silent, $"nothing arrived for {_maxSilence.TotalSeconds:0.#} s");
+        else if (_isWriting && sinceWrite * _tick > _maxSilence)
+            _link.Close(this, LinkEnd.NotReading, $"the peer left a write unread for {_maxSilence.TotalSeconds:0.#} s");
+        else if (!_isWriting && sinceWrite >= TicksBeforeKeepAlive && _pump is { Bytes: 0 } idle)
+            idle.AddDroppingOldest(new(LinkNotice.Replica), KeepAlive);
+    }
+}
