@@ -28,7 +28,7 @@ internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certific
     {
         var bytes = new byte[64 << 10];
         new Random(1).NextBytes(bytes);
-        return stop => AgainAsync(clientPort, LinkFrame.Subprotocol, [bytes], stop);
+        return stop => AgainAsync([bytes], stop);
     }
 
     /// <summary>Requests with invalid signatures.</summary>
@@ -45,7 +45,7 @@ internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certific
                 return (ReadOnlyMemory<byte>)envelope;
             });
         var messages = Pack(envelopes, to: 0);
-        return stop => AgainAsync(clientPort, LinkFrame.Subprotocol, messages, stop);
+        return stop => AgainAsync(messages, stop);
     }
 
     /// <summary>Different valid requests at full speed, and then all of them again.</summary>
@@ -57,7 +57,7 @@ internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certific
             Enumerable.Range(1, Prepared).Select(i => signer.SignRequest(session, i, [Put]).Envelope),
             to: 0
         );
-        return stop => AgainAsync(clientPort, LinkFrame.Subprotocol, messages, stop);
+        return stop => AgainAsync(messages, stop);
     }
 
     /// <summary>
@@ -73,7 +73,7 @@ internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certific
             to: 0
         );
         return stop =>
-            Task.WhenAll(messages.Chunk(4).Select(own => AgainAsync(clientPort, LinkFrame.Subprotocol, own, stop)));
+            Task.WhenAll(messages.Chunk(4).Select(own => AgainAsync(own, stop)));
     }
 
     /// <summary>Valid requests, each of which begins a new session.</summary>
@@ -84,7 +84,7 @@ internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certific
             Enumerable.Range(1, Prepared).Select(i => signer.SignRequest(NewSession(), 1, [Put]).Envelope),
             to: 0
         );
-        return stop => AgainAsync(clientPort, LinkFrame.Subprotocol, messages, stop);
+        return stop => AgainAsync(messages, stop);
     }
 
     /// <summary>
@@ -131,7 +131,7 @@ internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certific
                         {
                             try
                             {
-                                using var socket = await ConnectAsync(clientPort, LinkFrame.Subprotocol, stop);
+                                using var socket = await ConnectAsync(stop);
                                 await socket.SendAsync(
                                     new byte[(1 << 20) - 1],
                                     WebSocketMessageType.Binary,
@@ -189,11 +189,9 @@ internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certific
                     {
                         if (to == self.Index)
                             return Task.CompletedTask;
-                        var link = new Uri(
-                            $"wss://{address}{ReplicaLinkExtensions.Path}?cluster={cluster.Id}&epoch={cluster.Epoch}&from={self.Index}&to={to}"
-                        );
+                        var query = $"cluster={cluster.Id}&epoch={cluster.Epoch}&from={self.Index}&to={to}";
                         var messages = what == "garbage" ? [new byte[64 << 10]] : Pack(envelopes, to);
-                        return AgainAsync(link, "orleans-pbft.replica.v3", messages, stop);
+                        return AgainAsPeerAsync(address, query, messages, stop);
                     }
                 )
             );
@@ -221,13 +219,13 @@ internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certific
         ];
 
     /// <summary>Sends messages again and again. If it is disconnected, it connects again at once.</summary>
-    private async Task AgainAsync(Uri address, string subprotocol, byte[][] messages, CancellationToken stop)
+    private async Task AgainAsync(byte[][] messages, CancellationToken stop)
     {
         while (!stop.IsCancellationRequested)
         {
             try
             {
-                using var socket = await ConnectAsync(address, subprotocol, stop);
+                using var socket = await ConnectAsync(stop);
                 var reading = DrainAsync(socket, stop);
                 for (var i = 0; !stop.IsCancellationRequested && socket.State == WebSocketState.Open; i++)
                 {
@@ -245,6 +243,29 @@ internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certific
             catch (Exception e) when (e is WebSocketException or OperationCanceledException or IOException)
             {
                 await Task.Delay(1, CancellationToken.None); // disconnected or refused: it tries again at once
+            }
+        }
+    }
+
+    /// <summary>The same as <see cref="AgainAsync"/>, on a link between replicas.</summary>
+    private async Task AgainAsPeerAsync(ReplicaAddress peer, string query, byte[][] messages, CancellationToken stop)
+    {
+        while (!stop.IsCancellationRequested)
+        {
+            try
+            {
+                await using var tcp = new NetworkStream(await DialAsync(new($"https://{peer}"), stop), true);
+                await using var tls = new SslStream(tcp);
+                await tls.AuthenticateAsClientAsync(TlsOptions(), stop);
+                if ((await ReplicaProtocol.GreetAsync(tls, peer, query, stop)).Refusal is not null)
+                    continue;
+                var reading = tls.CopyToAsync(Stream.Null, stop); // ends when the peer closes the link
+                for (var i = 0; !reading.IsCompleted; i++)
+                    await tls.WriteAsync(messages[i % messages.Length], stop);
+            }
+            catch (Exception e) when (e is OperationCanceledException || LinkConnection.IsFailure(e))
+            {
+                await Task.Delay(1, CancellationToken.None); // disconnected: it tries again at once
             }
         }
     }
@@ -285,25 +306,28 @@ internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certific
         }
     }
 
-    private async Task<ClientWebSocket> ConnectAsync(Uri address, string subprotocol, CancellationToken stop)
+    private SslClientAuthenticationOptions TlsOptions() =>
+        new()
+        {
+            // An attacker accepts any server.
+            RemoteCertificateValidationCallback = static (_, shown, _, _) => shown is not null,
+            ClientCertificateContext = certificate is null
+                ? null
+                : SslStreamCertificateContext.Create(certificate, null, offline: true),
+        };
+
+    private async Task<ClientWebSocket> ConnectAsync(CancellationToken stop)
     {
         var socket = new ClientWebSocket();
-        socket.Options.AddSubProtocol(subprotocol);
+        socket.Options.AddSubProtocol(LinkFrame.Subprotocol);
         using var handler = new SocketsHttpHandler
         {
-            SslOptions = new SslClientAuthenticationOptions
-            {
-                // An attacker accepts any server.
-                RemoteCertificateValidationCallback = static (_, shown, _, _) => shown is not null,
-                ClientCertificateContext = certificate is null
-                    ? null
-                    : SslStreamCertificateContext.Create(certificate, null, offline: true),
-            },
+            SslOptions = TlsOptions(),
             ConnectCallback = async (_, cancelled) =>
-                new NetworkStream(await DialAsync(address, cancelled), ownsSocket: true),
+                new NetworkStream(await DialAsync(clientPort, cancelled), ownsSocket: true),
         };
         using var invoker = new HttpMessageInvoker(handler);
-        await socket.ConnectAsync(address, invoker, stop);
+        await socket.ConnectAsync(clientPort, invoker, stop);
         return socket;
     }
 }

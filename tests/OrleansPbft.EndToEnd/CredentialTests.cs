@@ -1,7 +1,8 @@
 using System.Net;
-using System.Net.WebSockets;
 using System.Security.Cryptography.X509Certificates;
+using OrleansPbft.Client;
 using OrleansPbft.Security;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
@@ -61,20 +62,17 @@ public sealed class CredentialTests
 
         foreach (var (own, reason) in ((X509Certificate2?, string)[])[(certificate, "Key"), (null, "NoCertificate")])
         {
-            using var socket = new ClientWebSocket();
-            socket.Options.AddSubProtocol("orleans-pbft.replica.v3");
-            socket.Options.CollectHttpResponseDetails = true;
-            socket.Options.RemoteCertificateValidationCallback = static (_, certificate, _, _) =>
-                certificate is not null;
-            if (own is not null)
-                socket.Options.ClientCertificates.Add(own);
-            var address = new Uri(
-                $"wss://{federation.File.Current.Members[0].Address}/pbft/v1/replica?cluster={federation.File.Id}&epoch=0&from=2&to=0"
+            using var http = new HttpClient(new PinnedTls(pin: null, "replica 0", own).CreateHandler(SafetyNet.Limit));
+            using var greeting = new HttpRequestMessage(
+                HttpMethod.Get,
+                $"https://{federation.File.Current.Members[0].Address}/pbft/v1/replica?cluster={federation.File.Id}&epoch=0&from=2&to=0"
             );
+            greeting.Headers.Connection.Add("Upgrade");
+            greeting.Headers.Add("Upgrade", "orleans-pbft.replica.v4");
 
-            await Assert.ThrowsAsync<WebSocketException>(() => socket.ConnectAsync(address, Cancelled));
+            using var answer = await http.SendAsync(greeting, Cancelled);
 
-            Assert.Equal(HttpStatusCode.Forbidden, socket.HttpStatusCode);
+            Assert.Equal(HttpStatusCode.Forbidden, answer.StatusCode);
             await federation[0].SaidAsync("Refused a link from replica 2", $"({reason})");
         }
     }

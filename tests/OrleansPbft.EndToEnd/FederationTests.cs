@@ -54,11 +54,11 @@ public sealed class FederationTests
         Assert.Equal((0, true), Brief(await federation.AskAsync("put", "a", "1"), "a = 1"));
 
         federation[0].Signal(ProgramProcess.Stop);
-        await UntilAsync(async () => !await IsSendingAsync(two, to: 0));
+        await UntilAsync(async () => !await IsLinkedAsync(two, to: 0));
         Assert.Equal((0, true), Brief(await federation.AskAsync("put", "a", "2"), "a = 2"));
         federation[0].Signal(ProgramProcess.Continue);
 
-        await UntilAsync(async () => await IsSendingAsync(two, to: 0));
+        await UntilAsync(async () => await IsLinkedAsync(two, to: 0));
         await SettleAsync(federation);
         Assert.Equal((0, true), Brief(await federation.AskAsync("get", "a"), "a = 2"));
     }
@@ -216,13 +216,13 @@ public sealed class FederationTests
         Assert.True(status.IsSuccessStatusCode);
     }
 
-    private static async Task<bool> IsSendingAsync(HttpClient silo, int to)
+    private static async Task<bool> IsLinkedAsync(HttpClient silo, int to)
     {
         var links = await silo.GetFromJsonAsync<JsonElement>("/v1/links", Cancelled);
         return links
             .EnumerateArray()
             .Single(link => link.GetProperty("peer").GetInt32() == to)
-            .GetProperty("isSending")
+            .GetProperty("isOpen")
             .GetBoolean();
     }
 

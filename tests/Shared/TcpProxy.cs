@@ -17,7 +17,8 @@ internal sealed class TcpProxy(int target) : IAsyncDisposable
     private readonly HashSet<TcpClient> _open = []; // guarded by _gate
     private readonly List<Task> _connections = []; // guarded by _gate
     private volatile bool _isCut;
-    private volatile bool _isDiscarding;
+    private volatile bool _isDiscardingForth;
+    private volatile bool _isDiscardingBack;
     private volatile TaskCompletionSource? _held;
     private Task _accepting = Task.CompletedTask;
     private long _delayTicks;
@@ -55,12 +56,14 @@ internal sealed class TcpProxy(int target) : IAsyncDisposable
     public void Hold() => _held ??= new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Like <see cref="Hold"/>, but the bytes never arrive.</summary>
-    public void Discard() => _isDiscarding = true;
+    /// <param name="forth">Whether to discard what goes to the server.</param>
+    /// <param name="back">Whether to discard what comes from it.</param>
+    public void Discard(bool forth = true, bool back = true) => (_isDiscardingForth, _isDiscardingBack) = (forth, back);
 
     /// <summary>Works normally again. Bytes that were held up arrive now.</summary>
     public void Heal()
     {
-        _isCut = _isDiscarding = false;
+        _isCut = _isDiscardingForth = _isDiscardingBack = false;
         Interlocked.Exchange(ref _held, null)?.SetResult();
     }
 
@@ -104,8 +107,8 @@ internal sealed class TcpProxy(int target) : IAsyncDisposable
                 return;
             await to.ConnectAsync(IPAddress.Loopback, target, _stop.Token);
             from.NoDelay = to.NoDelay = true;
-            var forth = PumpAsync(from, to);
-            var back = PumpAsync(to, from);
+            var forth = PumpAsync(from, to, isForth: true);
+            var back = PumpAsync(to, from, isForth: false);
             var first = await Task.WhenAny(forth, back);
             await first; // throws if it failed, which ends both directions
             await (first == forth ? back : forth);
@@ -141,7 +144,7 @@ internal sealed class TcpProxy(int target) : IAsyncDisposable
     }
 
     /// <summary>Reads and writes run separately, so that a delay does not reduce throughput.</summary>
-    private async Task PumpAsync(TcpClient from, TcpClient to)
+    private async Task PumpAsync(TcpClient from, TcpClient to, bool isForth)
     {
         var underWay = Channel.CreateBounded<(byte[] Bytes, long Received)>(1024);
         var writing = WriteAsync(to.GetStream(), underWay.Reader);
@@ -151,7 +154,7 @@ internal sealed class TcpProxy(int target) : IAsyncDisposable
             int read;
             while (!writing.IsCompleted && (read = await from.GetStream().ReadAsync(buffer, _stop.Token)) > 0)
             {
-                if (!_isDiscarding)
+                if (!(isForth ? _isDiscardingForth : _isDiscardingBack))
                     await underWay.Writer.WriteAsync((buffer[..read], Stopwatch.GetTimestamp()), _stop.Token);
             }
         }

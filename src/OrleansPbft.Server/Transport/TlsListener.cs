@@ -97,6 +97,7 @@ internal sealed class TlsConnection : ConnectionContext, ITlsConnectionFeature, 
 {
     private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(5);
 
+    private readonly Socket _socket;
     private readonly Stream _tcp;
     private readonly SslStream _tls;
     private readonly CancellationTokenSource _closed = new();
@@ -104,6 +105,7 @@ internal sealed class TlsConnection : ConnectionContext, ITlsConnectionFeature, 
     public TlsConnection(Socket socket)
     {
         (LocalEndPoint, RemoteEndPoint, socket.NoDelay) = (socket.LocalEndPoint, socket.RemoteEndPoint, true);
+        _socket = socket;
         _tcp = SocketPoller.IsSupported ? new PolledStream(socket) : new NetworkStream(socket, ownsSocket: true);
         _tls = new(_tcp);
         Input = PipeReader.Create(_tls, new(leaveOpen: true, useZeroByteReads: true));
@@ -161,8 +163,18 @@ internal sealed class TlsConnection : ConnectionContext, ITlsConnectionFeature, 
     public Task<X509Certificate2?> GetClientCertificateAsync(CancellationToken cancellationToken) =>
         Task.FromResult(ClientCertificate);
 
+    /// <summary>Resets the connection, so that the kernel keeps nothing for a caller that does not read.</summary>
     public override void Abort(ConnectionAbortedException abortReason)
     {
+        try
+        {
+            _socket.LingerState = new(enable: true, seconds: 0);
+        }
+        catch (Exception failure) when (failure is SocketException or ObjectDisposedException)
+        {
+            // It is closed already.
+        }
+
         _tcp.Dispose();
         _ = _closed.CancelAsync(); // Kestrel's callbacks handle their own exceptions
     }

@@ -6,8 +6,8 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>
-/// The network between the silos of a federation, and between clients and silos, with one proxy for each direction. A
-/// replica dials each other replica to send to it, so cutting the proxy from one to another cuts one direction only.
+/// The network between the silos of a federation, and between clients and silos, with one proxy from each dialer to
+/// each silo. The link of two replicas passes either of their two proxies.
 /// </summary>
 /// <remarks>It listens on the members' addresses, and asks Linux which process has connected.</remarks>
 internal sealed class Network : IAsyncDisposable
@@ -46,14 +46,14 @@ internal sealed class Network : IAsyncDisposable
     public void CutFrom(int from)
     {
         foreach (var other in OthersOf(from))
-            this[from, other].Cut();
+            Discard(from, other);
     }
 
     /// <summary>What the others send to one replica is lost. What it sends to them arrives.</summary>
     public void CutTo(int to)
     {
         foreach (var other in OthersOf(to))
-            this[other, to].Cut();
+            Discard(other, to);
     }
 
     /// <summary>Cuts both directions between one side and the other. Clients still reach all.</summary>
@@ -100,6 +100,12 @@ internal sealed class Network : IAsyncDisposable
         {
             return false;
         }
+    }
+
+    private void Discard(int from, int to)
+    {
+        this[from, to].Discard(back: false);
+        this[to, from].Discard(forth: false);
     }
 
     private async Task AcceptAsync(int to, int port)

@@ -24,7 +24,7 @@ public sealed class FramePumpTests : IDisposable
 
         Add(pump, 0);
 
-        Assert.Equal("0 1 2", Frames(await _socket.NextAsync())); // it waits for at most two turns
+        Assert.Equal("0 1 2 3", Frames(await _socket.NextAsync())); // asked once to wake it, and in at most two turns
         await EndAsync(running);
     }
 
@@ -52,8 +52,37 @@ public sealed class FramePumpTests : IDisposable
         Assert.True(pump.TryAdd(ReplicaSet.Empty.With(new(1)), new byte[4 << 10]));
 
         await _socket.NextAsync();
-        Assert.Equal(0, asked);
+        Assert.Equal(1, asked); // only to choose the thread
         await EndAsync(running);
+    }
+
+    [Theory]
+    [InlineData(1, true)]
+    [InlineData(100, false)]
+    public async Task A_polling_thread_sends_what_it_added_in_one_message_unless_that_is_much(int frames, bool isInline)
+    {
+        var pump = new FramePump(1 << 20, messageBytes: LinkFrame.BytesOf(1) * 10);
+        var sent = new TaskCompletionSource<(string, Thread)>(TaskCreationOptions.RunContinuationsAsynchronously);
+        Task running = null!;
+        var thread = new Thread(() =>
+        {
+            using var poller = new SocketPoller();
+            running = pump.RunAsync(
+                message => Task.FromResult(sent.TrySetResult((Frames(message), Thread.CurrentThread))),
+                _stop.Token
+            );
+            poller.Poll(TimeSpan.Zero);
+            for (var i = 0; i <= frames; i++)
+                Add(pump, (byte)i);
+            poller.Poll(TimeSpan.Zero);
+        });
+        thread.Start();
+        thread.Join();
+
+        var (first, sender) = await sent.Task.InTime();
+        Assert.Equal((isInline ? "0 1" : "0 1 2 3 4 5 6 7 8 9", isInline), (first, sender == thread));
+        pump.Complete();
+        await running.InTime();
     }
 
     public void Dispose()

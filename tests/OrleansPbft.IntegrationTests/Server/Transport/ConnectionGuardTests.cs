@@ -1,7 +1,6 @@
 using System.Net.Security;
 using System.Net.WebSockets;
 using System.Security.Authentication;
-using OrleansPbft.Core;
 using OrleansPbft.Security;
 using OrleansPbft.Tests;
 
@@ -29,9 +28,9 @@ public sealed class ConnectionGuardTests : IDisposable
 
         Assert.True(await IsPartedWithAsync(strangers[0]));
         Assert.False(await IsPartedWithAsync(strangers[1]));
-        using var link = await LinkedSilo.DialAsync(self, _cluster.IdentityOf(1).Certificate);
+        using var link = await RawLink.DialAsync(self, _cluster.IdentityOf(1).Certificate);
 
-        await PortUnderTest.SendAsync(link, PortUnderTest.Frame(new byte[] { 5 }));
+        await link.SendAsync(PortUnderTest.Frame(new byte[] { 5 }));
         Assert.Equal([5], (await zero.NextAsync()).Envelope);
     }
 
@@ -51,9 +50,9 @@ public sealed class ConnectionGuardTests : IDisposable
 
         Assert.True(await await Task.WhenAny(flood.Select(IsPartedWithAsync)));
         Assert.False(await IsPartedWithAsync(await AuthenticateAsync(slow, certificateOf: null)));
-        using var link = await LinkedSilo.DialAsync(self, _cluster.IdentityOf(1).Certificate);
+        using var link = await RawLink.DialAsync(self, _cluster.IdentityOf(1).Certificate);
 
-        await PortUnderTest.SendAsync(link, PortUnderTest.Frame(new byte[] { 5 }));
+        await link.SendAsync(PortUnderTest.Frame(new byte[] { 5 }));
         Assert.Equal([5], (await zero.NextAsync()).Envelope);
     }
 
@@ -107,11 +106,9 @@ public sealed class ConnectionGuardTests : IDisposable
         var self = _cluster.IdentityOf(0);
         await using var zero = await LinkedSilo.StartAsync(self);
 
-        await Assert.ThrowsAsync<WebSocketException>(() => LinkedSilo.DialAsync(self, certificate: null, from: 2));
+        Assert.Equal("NoCertificate", await RawLink.RefusalAsync(self, certificate: null, from: 2));
         Assert.Null(RefusalOf(2));
-        await Assert.ThrowsAsync<WebSocketException>(() =>
-            LinkedSilo.DialAsync(self, _cluster.IdentityOf(2).Certificate, query: "cluster=another&from=2&to=0")
-        );
+        await RawLink.RefusalAsync(self, _cluster.IdentityOf(2).Certificate, query: "cluster=another&from=2&to=0");
         Assert.Contains("belongs to another cluster", RefusalOf(2), StringComparison.Ordinal);
 
         string? RefusalOf(int peer) => zero.Links.GetStatus().Single(link => link.Peer == peer).Refusal;
@@ -206,13 +203,7 @@ public sealed class ConnectionGuardTests : IDisposable
     }
 
     private Task<ClientWebSocket> ClientAsync(LinkIdentity silo, int? keyOf) =>
-        LinkedSilo.DialAsync(
-            silo,
-            keyOf is { } key ? _cluster.IdentityOf(key).Certificate : null,
-            query: "",
-            subprotocol: LinkFrame.Subprotocol,
-            path: LinkFrame.ClientPath
-        );
+        LinkedSilo.OpenWebSocketAsync(silo, keyOf is { } key ? _cluster.IdentityOf(key).Certificate : null);
 
     private async Task<Stream> ConnectAsync(LinkIdentity silo, int from = 1)
     {

@@ -167,12 +167,9 @@ public sealed class FederationClientTests : IAsyncDisposable
         await StartAsync(0);
         var signer = new ClientSigner(_cluster.Membership.Id, _keys, new(_cluster.Replicas.Options));
 
-        using var thief = await LinkedSilo.DialAsync(
+        using var thief = await LinkedSilo.OpenWebSocketAsync(
             _cluster.IdentityOf(0),
-            hasCertificate ? _cluster.IdentityOf(3).Certificate : null,
-            query: "",
-            subprotocol: LinkFrame.Subprotocol,
-            path: LinkFrame.ClientPath
+            hasCertificate ? _cluster.IdentityOf(3).Certificate : null
         );
         await PortUnderTest.SendAsync(
             thief,

@@ -1,4 +1,3 @@
-using System.Net.WebSockets;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Server.Tests.Transport;
@@ -15,44 +14,41 @@ public sealed class HostilePeerTests : IDisposable
 
     [Theory]
     [Trait("Category", "Long")]
-    [InlineData("text", WebSocketCloseStatus.InvalidMessageType, "NotBinary")]
-    [InlineData("garbage", WebSocketCloseStatus.InvalidPayloadData, "BadFrame")]
-    [InlineData("empty", WebSocketCloseStatus.InvalidPayloadData, "BadFrame")]
-    [InlineData("for another", WebSocketCloseStatus.InvalidPayloadData, "BadFrame")]
-    [InlineData("cut short", WebSocketCloseStatus.InvalidPayloadData, "BadFrame")]
-    [InlineData("too large an envelope", WebSocketCloseStatus.InvalidPayloadData, "BadFrame")]
-    [InlineData("too large a message", WebSocketCloseStatus.MessageTooBig, "MessageTooLarge")]
+    [InlineData("garbage", "FrameTooLarge", "a frame of 1819043176 bytes")]
+    [InlineData("too large an envelope", "FrameTooLarge", "bytes, but the limit is")]
+    [InlineData("too large a notice", "FrameTooLarge", "a frame of 65 bytes, but the limit is 64")]
+    [InlineData("for another", "BadFrame", "a frame for replica 2 to replica 0")]
+    [InlineData("empty notice", "BadFrame", "the unknown notice ''")]
+    [InlineData("notice cut short", "BadFrame", "the unknown notice '0401'")]
+    [InlineData("the same epoch", "BadFrame", "epoch 0 after epoch 0")]
     public async Task An_invalid_frame_ends_the_link_and_the_peer_is_refused_for_a_while(
         string what,
-        WebSocketCloseStatus status,
-        string reason
+        string reason,
+        string detail
     )
     {
-        await using var zero = await LinkedSilo.StartAsync(_self);
+        await using var zero = await LinkedSilo.StartAsync(_self, static options =>
+            options.Penalty = options.MaxPenalty
+        );
         using var socket = await DialAsync();
-        byte[] message = what switch
-        {
-            "text" => "hello"u8.ToArray(),
-            "garbage" => [1, 2, 3],
-            "empty" => [],
-            "for another" => PortUnderTest.Frame(new byte[] { 1 }, to: 2),
-            "cut short" => PortUnderTest.Frame(new byte[] { 1, 2, 3 })[..^1],
-            "too large an envelope" => PortUnderTest.Frame(new byte[_self.Limits.MaxEnvelopeBytes + 1]),
-            _ => new byte[(1 << 20) + 1],
-        };
 
-        await PortUnderTest.SendAsync(
-            socket,
-            message,
-            what == "text" ? WebSocketMessageType.Text : WebSocketMessageType.Binary,
-            end: what != "too large a message"
+        await socket.SendAsync(
+            what switch
+            {
+                "garbage" => "hello"u8.ToArray(),
+                "too large an envelope" => PortUnderTest.Frame(new byte[_self.Limits.MaxEnvelopeBytes + 1])[..100],
+                "too large a notice" => RawLink.Notice(new byte[65]),
+                "for another" => PortUnderTest.Frame(new byte[] { 1 }, to: 2),
+                "empty notice" => RawLink.Notice(),
+                "notice cut short" => RawLink.Notice(ReplicaProtocol.Epoch, 1),
+                _ => RawLink.Notice(ReplicaProtocol.NoticeOf(0)),
+            }
         );
 
-        Assert.Equal(status, await PortUnderTest.ReadToCloseAsync(socket));
-        await zero.Log.LineAsync($"The link from replica 1 was closed for misconduct: {reason}");
+        Assert.Equal(reason, $"{await socket.ReadToCloseAsync()}");
+        Assert.Contains(detail, await zero.Log.LineAsync("Disconnected replica 1"), StringComparison.Ordinal);
         Assert.Equal(1, zero.Counted[$"pbft.link.connections.closed/{reason}"]);
-        await Assert.ThrowsAsync<WebSocketException>(DialAsync);
-        Assert.Equal(1, zero.Counted["pbft.link.connections.refused/Penalty"]);
+        Assert.Equal("Penalty", await RawLink.RefusalAsync(_self, _cluster.IdentityOf(1).Certificate));
         Assert.Contains(
             "it is refused for",
             zero.Links.GetStatus().Single(static link => link.Peer == 1).Refusal,
@@ -68,12 +64,10 @@ public sealed class HostilePeerTests : IDisposable
         await using var zero = await LinkedSilo.StartAsync(_self);
         using var socket = await DialAsync();
 
-        await PortUnderTest.SendAsync(
-            socket,
-            (byte[])[.. PortUnderTest.Frame(new byte[] { 1 }), .. PortUnderTest.Frame(new byte[] { 2 }), 9, 9]
-        );
+        static byte[] Frame(byte content, int to = 0) => PortUnderTest.Frame(new[] { content }, to);
+        await socket.SendAsync([.. Frame(1), .. Frame(2), .. Frame(3, to: 9), .. Frame(4)]);
 
-        Assert.Equal(WebSocketCloseStatus.InvalidPayloadData, await PortUnderTest.ReadToCloseAsync(socket));
+        Assert.Equal(LinkEnd.BadFrame, await socket.ReadToCloseAsync());
         Assert.Equal([1], (await zero.NextAsync()).Envelope);
         Assert.Equal([2], (await zero.NextAsync()).Envelope);
         Assert.False(zero.TryNext(out _));
@@ -88,19 +82,19 @@ public sealed class HostilePeerTests : IDisposable
     {
         await using var zero = await LinkedSilo.StartAsync(_self, static options => options.MaxRejects = 3);
         using var socket = await DialAsync();
-        await zero.Log.LineAsync("The link from replica 1 is open");
+        await zero.Log.LineAsync("The link to replica 1 at");
 
         for (var i = 0; i < 100; i++)
             zero.Links.OnRejected(new(1), i % 2 == 0 ? RejectReason.ClientNotAllowed : RejectReason.OldSessionKey);
         for (var i = 0; i < 3; i++)
             zero.Links.OnRejected(new(1), RejectReason.BadSignature);
         zero.Links.OnRejected(new(2), RejectReason.BadSignature);
-        await PortUnderTest.SendAsync(socket, PortUnderTest.Frame(new byte[] { 1 }));
+        await socket.SendAsync(PortUnderTest.Frame(new byte[] { 1 }));
         Assert.Equal([1], (await zero.NextAsync()).Envelope);
 
         zero.Links.OnRejected(new(1), RejectReason.BadSignature);
 
-        Assert.Equal(WebSocketCloseStatus.PolicyViolation, await PortUnderTest.ReadToCloseAsync(socket));
+        Assert.Equal(LinkEnd.TooManyRejects, await socket.ReadToCloseAsync());
         await zero.Counted.Reach("pbft.link.connections.closed/TooManyRejects", 1);
         Assert.Equal([1], zero.Forgotten.Select(static peer => peer.Index)); // its waiting envelopes are dropped too
     }
@@ -111,12 +105,12 @@ public sealed class HostilePeerTests : IDisposable
     {
         await using var zero = await LinkedSilo.StartAsync(_self, static options => options.MaxRejects = 0);
         using var socket = await DialAsync();
-        await zero.Log.LineAsync("The link from replica 1 is open");
+        await zero.Log.LineAsync("The link to replica 1 at");
 
         zero.Links.OnRejected(new(1), RejectReason.BadSignature);
         for (var i = 0; i < 10; i++)
-            await PortUnderTest.SendAsync(socket, PortUnderTest.Frame(new byte[] { 1 }));
-        Assert.Equal(WebSocketCloseStatus.PolicyViolation, await PortUnderTest.ReadToCloseAsync(socket));
+            await socket.SendAsync(PortUnderTest.Frame(new byte[] { 1 }));
+        Assert.Equal(LinkEnd.TooManyRejects, await socket.ReadToCloseAsync());
 
         await zero.Counted.Reach("pbft.link.connections.closed/TooManyRejects", 1);
         Assert.False(zero.TryNext(out _));
@@ -130,24 +124,61 @@ public sealed class HostilePeerTests : IDisposable
         using var first = await DialAsync();
         using var second = await DialAsync();
 
-        Assert.Equal(WebSocketCloseStatus.NormalClosure, await PortUnderTest.ReadToCloseAsync(first));
+        Assert.Equal(LinkEnd.Replaced, await first.ReadToCloseAsync());
         await zero.Counted.Reach("pbft.link.connections.closed/Replaced", 1);
-        await PortUnderTest.SendAsync(second, PortUnderTest.Frame(new byte[] { 5 }));
+        await second.SendAsync(PortUnderTest.Frame(new byte[] { 5 }));
         Assert.Equal([5], (await zero.NextAsync()).Envelope);
         Assert.Equal(0, zero.Counted["pbft.link.connections.refused/Penalty"]);
     }
 
-    /// <summary>A link has one direction. A silo that answers on it is faulty and is disconnected.</summary>
     [Fact]
-    public async Task A_peer_that_answers_on_a_one_way_link_is_reported()
+    public async Task A_flood_of_notices_is_not_delivered()
     {
         await using var zero = await LinkedSilo.StartAsync(_self);
-        await using var talker = await TalkativeSilo.StartAsync(_cluster.IdentityOf(1));
+        using var socket = await DialAsync();
+        var flood = Enumerable.Repeat(RawLink.Notice(ReplicaProtocol.KeepAlive), 1000).SelectMany(static one => one);
 
-        await zero.Log.LineAsync("answered on a link that has one direction");
+        await socket.SendAsync([.. flood, .. PortUnderTest.Frame(new byte[] { 5 })]);
+
+        Assert.Equal([5], (await zero.NextAsync()).Envelope);
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task A_peer_that_stalls_in_a_frame_gets_keep_alives_and_then_loses_its_link()
+    {
+        await using var zero = await LinkedSilo.StartAsync(_self, Impatient);
+        using var socket = await DialAsync();
+
+        await socket.SendAsync(PortUnderTest.Frame(new byte[] { 1, 2, 3 })[..^1]);
+
+        Assert.Equal(ReplicaProtocol.KeepAlive, Assert.Single(await socket.ReadAsync()));
+        await zero.Counted.Reach("pbft.link.connections.closed/Silent", 1);
+        Assert.False(zero.TryNext(out _));
+    }
+
+    /// <summary>The peer sends nothing either. That does not count, because this silo has no room to read.</summary>
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task A_peer_that_never_reads_loses_its_link()
+    {
+        await using var zero = await LinkedSilo.StartAsync(_self, Impatient);
+        zero.IsFull = true;
+        using var socket = await DialAsync();
+        await socket.SendAsync(PortUnderTest.Frame(new byte[] { 1 }));
+        await zero.NextAsync();
+        await socket.ReadAsync(); // a keep-alive: the silence has lasted longer than any write will have
+
+        var large = new byte[64 << 10];
+        for (var i = 0; i < 1000; i++)
+            zero.Links.Send(new(1), large);
+
+        Assert.Contains("left a write unread for 2 s", await zero.Log.LineAsync("ended"), StringComparison.Ordinal);
     }
 
     public void Dispose() => _cluster.Dispose();
 
-    private Task<ClientWebSocket> DialAsync() => LinkedSilo.DialAsync(_self, _cluster.IdentityOf(1).Certificate);
+    private static void Impatient(ReplicaLinkOptions options) => options.MaxSilence = TimeSpan.FromSeconds(2);
+
+    private Task<RawLink> DialAsync() => RawLink.DialAsync(_self, _cluster.IdentityOf(1).Certificate);
 }

@@ -86,9 +86,7 @@ public sealed class LinkIdentityTests : IDisposable
         var self = _cluster.IdentityOf(0);
         await using var zero = await LinkedSilo.StartAsync(self);
 
-        await Assert.ThrowsAsync<WebSocketException>(() =>
-            LinkedSilo.DialAsync(self, _cluster.IdentityOf(1, TestMembers.Key("b/voting")).Certificate)
-        );
+        await RawLink.RefusalAsync(self, _cluster.IdentityOf(1, TestMembers.Key("b/voting")).Certificate);
 
         Assert.Equal(1, zero.Counted["pbft.link.connections.refused/Key"]);
     }
@@ -104,40 +102,11 @@ public sealed class LinkIdentityTests : IDisposable
         await zero.Log.LineAsync("is in another epoch than this silo");
         Assert.Equal((0, 0), (zero.Links.Linked.Count, one.Links.Linked.Count));
 
-        one.Links.Connect(one.Links.Create(_cluster.IdentityOf(1, membership: next), one));
+        one.Enter(_cluster.IdentityOf(1, membership: next));
 
         zero.Links.Send(new(1), new byte[] { 1 });
         one.Links.Send(new(0), new byte[] { 2 });
         Assert.Equal((1, 2), ((await one.NextAsync()).Envelope[0], (await zero.NextAsync()).Envelope[0]));
-    }
-
-    [Fact]
-    public async Task A_silo_that_leaves_an_epoch_tells_its_peers_that_it_is_not_stopping()
-    {
-        await using var zero = await LinkedSilo.StartAsync(_cluster.IdentityOf(0));
-        await using var one = await LinkedSilo.StartAsync(_cluster.IdentityOf(1));
-        one.Links.Send(new(0), new byte[] { 1 });
-        await zero.NextAsync();
-
-        zero.Links.Connect(
-            zero.Links.Create(_cluster.IdentityOf(0, membership: _cluster.File.After(1).Current.Membership), zero)
-        );
-
-        await one.Log.LineAsync("closed the link: it has left this epoch");
-    }
-
-    [Fact]
-    public async Task A_removed_member_gets_no_link_in_the_next_epoch()
-    {
-        var next = _cluster.File.Then(_cluster.File.Current.ToMembers("a", "e", "c", "d")).Current.Membership;
-        var self = _cluster.IdentityOf(0, membership: next);
-        await using var zero = await LinkedSilo.StartAsync(self);
-
-        await Assert.ThrowsAsync<WebSocketException>(() =>
-            LinkedSilo.DialAsync(self, _cluster.IdentityOf(1).Certificate)
-        );
-
-        Assert.Equal(1, zero.Counted["pbft.link.connections.refused/Key"]);
     }
 
     /// <summary>A restarted peer never comes back as the process that it was. Two that run at once do.</summary>
@@ -153,12 +122,12 @@ public sealed class LinkIdentityTests : IDisposable
 
         foreach (var process in processes.Split(' '))
         {
-            using var link = await LinkedSilo.DialAsync(
+            using var link = await RawLink.DialAsync(
                 self,
                 _cluster.IdentityOf(1).Certificate,
                 query: $"cluster={self.Membership.ClusterId}&epoch=0&from=1&to=0&process={process}"
             );
-            await PortUnderTest.SendAsync(link, PortUnderTest.Frame(new byte[] { 1 }));
+            await link.SendAsync(PortUnderTest.Frame(new byte[] { 1 }));
             await zero.NextAsync();
         }
 
@@ -189,13 +158,17 @@ public sealed class LinkIdentityTests : IDisposable
     {
         var self = _cluster.IdentityOf(0);
         await using var zero = await LinkedSilo.StartAsync(self);
-        var old = await Assert.ThrowsAsync<WebSocketException>(() =>
-            LinkedSilo.DialAsync(self, _cluster.IdentityOf(1).Certificate, subprotocol: "orleans-pbft.replica.v0")
+        await Assert.ThrowsAsync<WebSocketException>(() =>
+            LinkedSilo.OpenWebSocketAsync(
+                self,
+                _cluster.IdentityOf(1).Certificate,
+                "orleans-pbft.replica.v3",
+                $"{ReplicaProtocol.Path}?from=1"
+            )
         );
 
-        Assert.NotNull(old);
         Assert.Contains(
-            "(Version)",
+            "(Version): It asks for the protocol 'websocket', but this silo supports only 'orleans-pbft.replica.v4'",
             await zero.Log.LineAsync("Refused a link from replica 1"),
             StringComparison.Ordinal
         );
@@ -207,7 +180,7 @@ public sealed class LinkIdentityTests : IDisposable
     /// </summary>
     [Theory]
     [InlineData(null, "answers 404 to GET /pbft/v1/replica: it is not an OrleansPbft silo, or has another version")]
-    [InlineData("Version", "speaks no version of the protocol that this silo supports (orleans-pbft.replica.v3)")]
+    [InlineData("Version", "speaks no version of the protocol that this silo supports (orleans-pbft.replica.v4)")]
     [InlineData("<script>\n", "answers 400 to GET /pbft/v1/replica")]
     public async Task A_silo_with_an_old_version_is_not_reported_as_down(string? reason, string expected)
     {
@@ -251,14 +224,9 @@ public sealed class LinkIdentityTests : IDisposable
         var self = _cluster.IdentityOf(0);
         await using var zero = await LinkedSilo.StartAsync(self);
         var certificate = showsCertificate ? _cluster.IdentityOf(1).Certificate : null;
+        query = query.Replace("CLUSTER", _cluster.Membership.Id.ToString(), StringComparison.Ordinal);
 
-        await Assert.ThrowsAsync<WebSocketException>(() =>
-            LinkedSilo.DialAsync(
-                self,
-                certificate,
-                query: query.Replace("CLUSTER", _cluster.Membership.Id.ToString(), StringComparison.Ordinal)
-            )
-        );
+        Assert.Equal(reason, await RawLink.RefusalAsync(self, certificate, query: query));
 
         Assert.Equal(1, zero.Counted[$"pbft.link.connections.refused/{reason}"]);
         Assert.Contains($"({reason})", await zero.Log.LineAsync("Refused a link"), StringComparison.Ordinal);

@@ -12,12 +12,14 @@ public sealed class ReplicaLinkTests : IDisposable
 
     private readonly LinkedCluster _cluster = new();
 
-    [Fact]
-    public async Task Envelopes_arrive_in_order_with_their_origin_and_their_trace()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Envelopes_arrive_in_order_with_their_origin_and_their_trace(bool isPolled)
     {
         const string Trace = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
-        await using var zero = await LinkedSilo.StartAsync(_cluster.IdentityOf(0));
-        await using var one = await LinkedSilo.StartAsync(_cluster.IdentityOf(1));
+        await using var zero = await LinkedSilo.StartAsync(_cluster.IdentityOf(0), isPolled: isPolled);
+        await using var one = await LinkedSilo.StartAsync(_cluster.IdentityOf(1), isPolled: isPolled);
         await zero.Log.LineAsync("The link to replica 1 at");
         await one.Log.LineAsync("The link to replica 0 at");
 
@@ -34,27 +36,23 @@ public sealed class ReplicaLinkTests : IDisposable
         Assert.Equal(R1, (await zero.NextAsync()).From);
         Assert.Equal(1, zero.Links.Linked.Count);
         var status = zero.Links.GetStatus().Single(static link => link.Peer == 1);
-        Assert.Equal((true, true, null), (status.IsSending, status.IsReceiving, status.Problem));
+        Assert.Equal((true, null), (status.IsOpen, status.Problem));
         Assert.Throws<ArgumentException>(() => zero.Links.Send(R0, new byte[1]));
     }
 
     [Fact]
-    public async Task The_status_says_what_to_check_if_only_the_link_from_a_peer_is_missing()
+    public async Task Both_sides_read_on_the_thread_of_their_replica()
     {
-        var self = _cluster.IdentityOf(0);
-        await using var zero = await LinkedSilo.StartAsync(self);
-        await using var one = await LinkedSilo.StartAsync(
-            _cluster.IdentityOf(1) with
-            {
-                Addresses = self.Addresses.SetItem(0, self.Addresses[2]),
-            }
-        );
-        await zero.Log.LineAsync("The link to replica 1 at");
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "Other systems read on the thread pool.");
+        await using var zero = await LinkedSilo.StartAsync(_cluster.IdentityOf(0));
+        await using var one = await LinkedSilo.StartAsync(_cluster.IdentityOf(1));
 
-        var status = zero.Links.GetStatus().Single(static link => link.Peer == 1);
-
-        Assert.Equal((true, false), (status.IsSending, status.IsReceiving));
-        Assert.EndsWith($"can reach {self.Addresses[0]}.", status.Problem, StringComparison.Ordinal);
+        await zero.UntilAsync(_ =>
+        {
+            zero.Links.Send(R1, new byte[1]);
+            one.Links.Send(R0, new byte[1]);
+            return zero.HasPolled && one.HasPolled;
+        });
     }
 
     /// <summary>
@@ -73,7 +71,7 @@ public sealed class ReplicaLinkTests : IDisposable
             await before.StopAsync();
         }
 
-        await zero.Log.LineAsync("closed the link: it is stopping");
+        await zero.Log.LineAsync("ended: the peer is stopping");
         zero.Links.Send(R1, new byte[] { 2 });
         await using var after = await LinkedSilo.StartAsync(_cluster.IdentityOf(1));
 
@@ -116,7 +114,7 @@ public sealed class ReplicaLinkTests : IDisposable
         var status = zero.Links.GetStatus().Single(static link => link.Peer == 1);
         Assert.Equal(
             (90L, Kept * (Bytes + LinkFrame.HeaderBytes), false),
-            (status.Dropped, status.QueuedBytes, status.IsSending)
+            (status.Dropped, status.QueuedBytes, status.IsOpen)
         );
         Assert.Equal(90, zero.Counted["pbft.link.envelopes.dropped/1"]);
         await using var one = await LinkedSilo.StartAsync(_cluster.IdentityOf(1));
@@ -125,8 +123,7 @@ public sealed class ReplicaLinkTests : IDisposable
     }
 
     /// <summary>
-    /// A proxy loses everything in one direction, but no connection breaks. Pings detect that, the other direction
-    /// still works, and the link is opened again.
+    /// A proxy loses everything in one direction, but no connection breaks. The silence tells, and a new link opens.
     /// </summary>
     [Fact]
     [Trait("Category", "Long")]
@@ -134,22 +131,19 @@ public sealed class ReplicaLinkTests : IDisposable
     {
         await using var proxy = new TcpProxy(_cluster.Addresses[1].Port);
         var address = new ReplicaAddress("127.0.0.1", proxy.Listen());
-        var one = _cluster.IdentityOf(1);
         var zero = _cluster.IdentityOf(0) with { Addresses = _cluster.Addresses.SetItem(1, address) };
-        await using var zeroSilo = await LinkedSilo.StartAsync(zero, static options =>
-            options.MaxSilence = TimeSpan.FromSeconds(2)
-        );
-        await using var oneSilo = await LinkedSilo.StartAsync(one);
+        await using var oneSilo = await LinkedSilo.StartAsync(_cluster.IdentityOf(1).Without(0));
+        await using var zeroSilo = await LinkedSilo.StartAsync(zero);
         zeroSilo.Links.Send(R1, new byte[] { 1 });
         Assert.Equal([1], (await oneSilo.NextAsync()).Envelope);
 
-        proxy.Discard();
+        proxy.Discard(back: false);
         zeroSilo.Links.Send(R1, new byte[] { 2 });
-        await zeroSilo.Log.LineAsync("The link to replica 1 at");
-        await zeroSilo.Log.LineAsync("was lost");
         oneSilo.Links.Send(R0, new byte[] { 3 });
         Assert.Equal([3], (await zeroSilo.NextAsync()).Envelope);
+        await oneSilo.Log.LineAsync("ended: nothing arrived for 5 s");
         proxy.Heal();
+        await zeroSilo.Log.LineAsync("ended: the connection was lost");
         zeroSilo.Links.Send(R1, new byte[] { 4 });
 
         Assert.Equal([4], (await oneSilo.NextAsync()).Envelope);
@@ -198,10 +192,10 @@ public sealed class ReplicaLinkTests : IDisposable
         var self = _cluster.IdentityOf(0);
         await using var zero = await LinkedSilo.StartAsync(self);
         zero.IsFull = true;
-        using var byzantine = await LinkedSilo.DialAsync(self, _cluster.IdentityOf(1).Certificate);
+        using var byzantine = await RawLink.DialAsync(self, _cluster.IdentityOf(1).Certificate);
 
         // Frames for replica 0 with nothing in them.
-        await PortUnderTest.SendAsync(byzantine, new byte[All * LinkFrame.BytesOf(0)]);
+        await byzantine.SendAsync(new byte[All * LinkFrame.BytesOf(0)]);
         await zero.NextAsync();
         Assert.False(zero.TryNext(out _));
         zero.IsFull = false;
@@ -216,13 +210,12 @@ public sealed class ReplicaLinkTests : IDisposable
     {
         await using var zero = await LinkedSilo.StartAsync(_cluster.IdentityOf(0));
         await using var one = await LinkedSilo.StartAsync(_cluster.IdentityOf(1));
-        await zero.Log.LineAsync("The link from replica 1 is open");
-        await one.Log.LineAsync("The link from replica 0 is open");
+        await one.Log.LineAsync("The link to replica 0 at");
 
         await one.StopAsync();
 
-        await zero.Log.LineAsync("The link from replica 1 ended: ByPeer");
-        await zero.Log.LineAsync("closed the link: it is stopping");
+        await zero.Counted.Reach("pbft.link.connections.closed/ByPeer", 1);
+        await zero.Log.LineAsync("ended: the peer is stopping");
         await one.Counted.Reach("pbft.link.connections.closed/Shutdown", 1);
     }
 

@@ -69,3 +69,13 @@ internal sealed class LinkedCluster : IDisposable
             one.Dispose();
     }
 }
+
+internal static class LinkIdentities
+{
+    /// <summary>The same silo, but nobody listens where it dials this peer.</summary>
+    public static LinkIdentity Without(this LinkIdentity self, int peer) =>
+        self with
+        {
+            Addresses = self.Addresses.SetItem(peer, self.Addresses[^1]),
+        };
+}

@@ -8,6 +8,8 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
 using OrleansPbft.Security;
 using OrleansPbft.Tests;
 
@@ -23,10 +25,12 @@ internal sealed class LinkedSilo : IPeerInbox, IAsyncDisposable
     )>();
     private readonly WebApplication _app;
     private readonly TaskCompletionSource<ReplicaId> _gone = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly PollingThread? _thread;
     private volatile bool _isFull;
 
-    private LinkedSilo(LinkIdentity self, Action<ReplicaLinkOptions>? configure, int maxStrangers)
+    private LinkedSilo(LinkIdentity self, Action<ReplicaLinkOptions>? configure, int maxStrangers, bool isPolled)
     {
+        _thread = isPolled ? new() : null;
         var builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
         builder.Logging.AddProvider(Log);
@@ -48,6 +52,11 @@ internal sealed class LinkedSilo : IPeerInbox, IAsyncDisposable
 
     public ReplicaLinks Links => _app.Services.GetRequiredService<ReplicaLinks>();
 
+    public SocketPoller? Poller => _thread?.Poller;
+
+    /// <summary>True once an envelope was delivered on the thread of <see cref="Poller"/>.</summary>
+    public bool HasPolled { get; private set; }
+
     public bool IsAnyGone => _gone.Task.IsCompleted;
 
     public Task<ReplicaId> GoneAsync() => _gone.Task.InTime();
@@ -65,7 +74,9 @@ internal sealed class LinkedSilo : IPeerInbox, IAsyncDisposable
     public static async Task<LinkedSilo> StartAsync(
         LinkIdentity self,
         Action<ReplicaLinkOptions>? configure = null,
-        int maxStrangers = 2048
+        int maxStrangers = 2048,
+        bool isPolled = true,
+        bool isEntered = true
     )
     {
         var silo = new LinkedSilo(
@@ -76,21 +87,21 @@ internal sealed class LinkedSilo : IPeerInbox, IAsyncDisposable
                 options.MaxReconnectAfter = TimeSpan.FromMilliseconds(100);
                 configure?.Invoke(options);
             },
-            maxStrangers
+            maxStrangers,
+            isPolled
         );
-        silo.Links.Connect(silo.Links.Create(self, silo));
+        if (isEntered)
+            silo.Enter(self);
         await silo._app.StartAsync(TestContext.Current.CancellationToken).InTime();
         return silo;
     }
 
-    /// <summary>A raw link from a peer, for things that a real peer never does.</summary>
-    public static async Task<ClientWebSocket> DialAsync(
+    /// <summary>Opens a WebSocket at a silo's TLS port, by default as a client.</summary>
+    public static async Task<ClientWebSocket> OpenWebSocketAsync(
         LinkIdentity silo,
         X509Certificate2? certificate,
-        int from = 1,
-        string? query = null,
-        string subprotocol = ReplicaProtocol.Subprotocol,
-        string path = ReplicaProtocol.Path
+        string subprotocol = LinkFrame.Subprotocol,
+        string path = LinkFrame.ClientPath
     )
     {
         var socket = new ClientWebSocket();
@@ -109,10 +120,19 @@ internal sealed class LinkedSilo : IPeerInbox, IAsyncDisposable
             },
         };
         using var invoker = new HttpMessageInvoker(handler);
-        var address =
-            $"wss://{silo.Addresses[silo.Replica.Index]}{path}?{query ?? $"cluster={silo.Membership.ClusterId}&epoch={silo.Membership.Epoch}&from={from}&to={silo.Replica.Index}"}";
+        var address = $"wss://{silo.Addresses[silo.Replica.Index]}{path}";
         await socket.ConnectAsync(new(address), invoker, TestContext.Current.CancellationToken).InTime();
         return socket;
+    }
+
+    public void Enter(LinkIdentity self) => Links.Connect(Links.Create(self, this));
+
+    /// <summary>Waits for a state that no event reports.</summary>
+    public async Task UntilAsync(Func<ReplicaLinks, bool> condition)
+    {
+        using var limit = new CancellationTokenSource(SafetyNet.Limit);
+        while (!condition(Links))
+            await Task.Delay(1, limit.Token);
     }
 
     public bool HasRoom(ReplicaId from) => !_isFull;
@@ -121,8 +141,12 @@ internal sealed class LinkedSilo : IPeerInbox, IAsyncDisposable
 
     public void Forget(ReplicaId from) => Forgotten.Enqueue(from);
 
-    public void Deliver(ReplicaId from, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+    public void Deliver(ReplicaId from, ReadOnlyMemory<byte> envelope, string? traceParent)
+    {
+        if (_thread?.IsCurrent == true)
+            HasPolled = true;
         _received.Writer.TryWrite((from, envelope.ToArray(), traceParent));
+    }
 
     public Task<(ReplicaId From, byte[] Envelope, string? Trace)> NextAsync() =>
         _received.Reader.ReadAsync(TestContext.Current.CancellationToken).AsTask().InTime();
@@ -139,6 +163,7 @@ internal sealed class LinkedSilo : IPeerInbox, IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _app.DisposeAsync();
+        _thread?.Dispose();
         Counted.Dispose();
     }
 }

@@ -1,0 +1,102 @@
+using OrleansPbft.Security;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.Server.Tests.Transport;
+
+/// <summary>A link outlives an epoch if its keys and address stay. No envelope crosses from one epoch to another.</summary>
+public sealed class LinkEpochTests : IDisposable
+{
+    private readonly LinkedCluster _cluster = new();
+
+    private Membership Next => _cluster.File.After(1).Current.Membership;
+
+    [Fact]
+    public async Task A_link_stays_and_carries_envelopes_only_while_both_are_in_one_epoch()
+    {
+        await using var zero = await LinkedSilo.StartAsync(_cluster.IdentityOf(0));
+        await using var one = await LinkedSilo.StartAsync(_cluster.IdentityOf(1));
+        await zero.Log.LineAsync("The link to replica 1 at");
+
+        zero.Links.Send(new(1), new byte[] { 1 });
+        zero.Enter(_cluster.IdentityOf(0, membership: Next));
+        zero.Links.Send(new(1), new byte[] { 2 });
+        one.Links.Send(new(0), new byte[] { 3 }); // of the epoch that its receiver has left
+
+        Assert.Equal([1], (await one.NextAsync()).Envelope);
+        await one.UntilAsync(static links => links.Linked.Count == 0);
+        Assert.Equal(0, zero.Links.Linked.Count);
+        Assert.Contains("is in epoch 1, but this silo is in epoch 0", one.Links.GetStatus()[0].Problem);
+        Assert.False(one.TryNext(out _));
+
+        one.Enter(_cluster.IdentityOf(1, membership: Next));
+        one.Links.Send(new(0), new byte[] { 4 });
+
+        Assert.Equal((2, 4), ((await one.NextAsync()).Envelope[0], (await zero.NextAsync()).Envelope[0]));
+        Assert.Equal((1, 1), (zero.Log.CountOf("is open"), one.Log.CountOf("is open")));
+    }
+
+    [Fact]
+    public async Task A_link_stays_when_the_ids_change_and_a_removed_member_loses_its_own()
+    {
+        await using var a = await LinkedSilo.StartAsync(_cluster.IdentityOf(0));
+        await using var b = await LinkedSilo.StartAsync(_cluster.IdentityOf(1));
+        await using var c = await LinkedSilo.StartAsync(_cluster.IdentityOf(2));
+        await b.UntilAsync(static links => links.Linked.Count == 2);
+        await c.UntilAsync(static links => links.Linked.Count == 2);
+        var next = _cluster.File.Then(_cluster.File.Current.ToMembers("b", "c", "d", "e")).Current.Membership;
+        _cluster.Addresses = [.. _cluster.Addresses[1..], .. LinkedCluster.FreeAddresses(1)];
+
+        b.Enter(_cluster.IdentityOf(0, _cluster.Keys[1], next));
+        c.Enter(_cluster.IdentityOf(1, _cluster.Keys[2], next));
+        c.Links.Send(new(0), new byte[] { 1 });
+
+        Assert.Equal(1, (await b.NextAsync()).From.Index);
+        await a.Log.LineAsync("ended: the peer has left this epoch");
+        Assert.Equal(1, b.Counted["pbft.link.connections.closed/EpochEnded"]);
+        Assert.Equal(2, b.Log.CountOf("is open"));
+    }
+
+    [Fact]
+    public async Task A_replaced_key_loses_its_connection()
+    {
+        var self = _cluster.IdentityOf(0);
+        await using var zero = await LinkedSilo.StartAsync(self);
+        using var old = await RawLink.DialAsync(self, _cluster.IdentityOf(1).Certificate);
+        var next = _cluster.File.Then(_cluster.File.Current.ToMembers("a", "e", "c", "d")).Current.Membership;
+
+        zero.Enter(self with { Membership = next });
+
+        Assert.Equal(LinkEnd.EpochEnded, await old.ReadToCloseAsync());
+        Assert.Equal("Key", await RawLink.RefusalAsync(zero.Links.Identity!, _cluster.IdentityOf(1).Certificate));
+    }
+
+    [Fact]
+    public async Task Envelopes_of_an_earlier_epoch_are_not_delivered()
+    {
+        var self = _cluster.IdentityOf(0);
+        await using var zero = await LinkedSilo.StartAsync(self);
+        using var peer = await RawLink.DialAsync(self, _cluster.IdentityOf(1).Certificate);
+        zero.Enter(self with { Membership = Next });
+
+        await peer.SendAsync(PortUnderTest.Frame(new byte[] { 1 }));
+        await peer.SendAsync(RawLink.Notice(ReplicaProtocol.NoticeOf(1)));
+        await peer.SendAsync(PortUnderTest.Frame(new byte[] { 2 }));
+
+        Assert.Equal([2], (await zero.NextAsync()).Envelope);
+    }
+
+    [Fact]
+    public async Task A_silo_that_runs_no_replica_any_more_tells_its_peers_that_it_is_not_stopping()
+    {
+        await using var zero = await LinkedSilo.StartAsync(_cluster.IdentityOf(0));
+        await using var one = await LinkedSilo.StartAsync(_cluster.IdentityOf(1));
+        await zero.Log.LineAsync("The link to replica 1 at");
+
+        zero.Links.Disconnect();
+
+        await one.Log.LineAsync("ended: the peer has left this epoch");
+        await one.Log.LineAsync("or runs no replica");
+    }
+
+    public void Dispose() => _cluster.Dispose();
+}

@@ -1,0 +1,178 @@
+using System.Diagnostics;
+using System.Net;
+using System.Net.Sockets;
+using OrleansPbft.Security;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.Client.Tests;
+
+/// <summary>A connection that a <see cref="SocketPoller"/> serves, and the threads on which its reader continues.</summary>
+public sealed class PolledStreamTests : IAsyncLifetime
+{
+    private PolledStream _near = null!;
+    private PolledStream _far = null!;
+    private int _port;
+
+    private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
+
+    private static TokenBucket Unlimited => new(int.MaxValue, 1e6, Stopwatch.Frequency);
+
+    public async ValueTask InitializeAsync()
+    {
+        Assert.SkipUnless(SocketPoller.IsSupported, "There are polled streams only on Linux.");
+        using var listener = new TcpListener(IPAddress.Loopback, 0);
+        listener.Start();
+        _port = ((IPEndPoint)listener.LocalEndpoint).Port;
+        _near = (PolledStream)await PolledStream.ConnectAsync(new("127.0.0.1", _port), Cancelled);
+        _far = new(await listener.AcceptSocketAsync(Cancelled));
+    }
+
+    [Fact]
+    public async Task Bytes_keep_their_order_when_the_writer_must_wait()
+    {
+        var (sent, received) = (new byte[32 << 20], new byte[32 << 20]);
+        new Random(1).NextBytes(sent);
+
+        var writing = _near.WriteAsync(sent, Cancelled).AsTask();
+        Assert.False(writing.IsCompleted);
+        await _far.ReadExactlyAsync(received, Cancelled).AsTask().InTime();
+
+        await writing.InTime();
+        Assert.True(sent.AsSpan().SequenceEqual(received));
+    }
+
+    [Fact]
+    public async Task After_the_other_side_has_closed_its_last_bytes_are_read_and_then_none()
+    {
+        await _near.WriteAsync(new byte[3], Cancelled);
+        await _near.DisposeAsync();
+
+        Assert.Equal(3, await _far.ReadAsync(new byte[10], Cancelled).InTime());
+        Assert.Equal(0, await _far.ReadAsync(new byte[10], Cancelled).InTime());
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_close_by_either_side_ends_a_waiting_writer(bool isOwn)
+    {
+        var writing = _near.WriteAsync(new byte[32 << 20], Cancelled).AsTask();
+
+        await (isOwn ? _near : _far).DisposeAsync();
+
+        await Assert.ThrowsAsync<IOException>(() => writing.InTime());
+    }
+
+    [Fact]
+    public async Task A_close_ends_the_waiting_reader_and_all_later_calls()
+    {
+        var reading = _near.ReadAsync(new byte[1], Cancelled).AsTask();
+
+        await _near.DisposeAsync();
+
+        await Assert.ThrowsAsync<IOException>(() => reading.InTime());
+        await Assert.ThrowsAsync<IOException>(() => _near.ReadAsync(new byte[1], Cancelled).AsTask());
+        await Assert.ThrowsAsync<IOException>(() => _near.WriteAsync(new byte[1], Cancelled).AsTask());
+    }
+
+    [Fact]
+    public async Task A_cancelled_read_loses_no_bytes()
+    {
+        using var cancel = new CancellationTokenSource();
+        var reading = _near.ReadAsync(new byte[1], cancel.Token).AsTask();
+
+        await cancel.CancelAsync();
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => reading.InTime());
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => _near.ReadAsync(new byte[1], cancel.Token).InTime());
+        await _far.WriteAsync(new byte[1], Cancelled);
+        Assert.Equal(1, await _near.ReadAsync(new byte[1], Cancelled).InTime());
+    }
+
+    [Fact]
+    public async Task A_port_without_a_listener_refuses()
+    {
+        var failure = await Assert.ThrowsAsync<SocketException>(() =>
+            PolledStream.ConnectAsync(new("127.0.0.1", _port), Cancelled).InTime()
+        );
+
+        Assert.Equal(SocketError.ConnectionRefused, failure.SocketErrorCode);
+    }
+
+    [Fact]
+    public async Task A_waiting_reader_moves_between_pollers()
+    {
+        using PollingThread one = new(),
+            two = new();
+        IAsyncDisposable visit = null!;
+
+        Assert.True(await ContinuesOnAsync(one, () => _near.ContinueOn(one.Poller, Unlimited)));
+        Assert.True(await ContinuesOnAsync(two, () => visit = _near.ContinueOn(two.Poller, Unlimited)));
+        await visit.DisposeAsync();
+        Assert.False(await ContinuesOnAsync(two));
+    }
+
+    [Fact]
+    public async Task A_reader_survives_the_end_of_its_poller()
+    {
+        using var thread = new PollingThread();
+        _near.ContinueOn(thread.Poller, Unlimited);
+
+        Assert.False(await ContinuesOnAsync(thread, thread.Dispose));
+    }
+
+    [Fact]
+    public async Task A_reader_that_has_used_up_its_share_continues_on_the_thread_pool()
+    {
+        using var thread = new PollingThread();
+        var share = new TokenBucket(burst: 1, perSecond: 0.001, Stopwatch.Frequency);
+        _near.ContinueOn(thread.Poller, share);
+
+        Assert.True(await ContinuesOnAsync(thread));
+        Assert.False(await ContinuesOnAsync(thread));
+    }
+
+    /// <summary>Each wake-up races with the thread's way into its next wait, which has no time-out.</summary>
+    [Fact]
+    public void A_wake_up_is_never_lost()
+    {
+        using var stepped = new SemaphoreSlim(0);
+        var pending = 0;
+        using var thread = new PollingThread(() =>
+        {
+            if (Interlocked.Exchange(ref pending, 0) == 1)
+                stepped.Release();
+        });
+
+        for (var i = 0; i < 5000; i++)
+        {
+            Volatile.Write(ref pending, 1);
+            thread.Poller.Wake();
+            Assert.True(stepped.Wait(SafetyNet.Limit, Cancelled));
+        }
+    }
+
+    public ValueTask DisposeAsync()
+    {
+        _near?.Dispose();
+        _far?.Dispose();
+        return default;
+    }
+
+    /// <summary>Lets the reader wait, runs <paramref name="meanwhile"/>, and sends it a byte.</summary>
+    private async Task<bool> ContinuesOnAsync(PollingThread thread, Action? meanwhile = null)
+    {
+        var reading = ReadAsync();
+        meanwhile?.Invoke();
+        await _far.WriteAsync(new byte[1], Cancelled);
+        var isOnThread = await reading.InTime();
+        await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding); // the test must not stay there
+        return isOnThread;
+
+        async Task<bool> ReadAsync()
+        {
+            Assert.Equal(1, await _near.ReadAsync(new byte[2], Cancelled).ConfigureAwait(false));
+            return thread.IsCurrent;
+        }
+    }
+}
