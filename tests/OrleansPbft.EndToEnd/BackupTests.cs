@@ -1,13 +1,19 @@
+using System.Net.Http.Json;
+
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>Backups between members whose links are long, or cut.</summary>
+/// <summary>Backups between members whose links are long, and at one that is behind.</summary>
 [Trait("Category", "Nightly")]
 public sealed class BackupTests
 {
     [Fact]
-    public async Task A_backup_works_over_long_links_and_fails_at_a_member_that_nobody_reaches()
+    public async Task A_backup_works_over_long_links_and_fails_at_a_member_that_hears_no_peer()
     {
-        await using var cluster = await Federation.CreateAsync(["--option", "LedgerMiB=16"], isProxied: true);
+        await using var cluster = await Federation.CreateAsync(
+            ["--option", "LedgerMiB=16"],
+            settings: ["--Pbft:FaultInjection:Enabled=true"],
+            isProxied: true
+        );
         SetDelay(TimeSpan.FromMilliseconds(150));
         await cluster.StartAllAsync();
         var before = await PutAsync("alice");
@@ -16,7 +22,13 @@ public sealed class BackupTests
 
         Assert.Equal(0, far.GetProperty("missingBatches").GetInt32());
         SetDelay(TimeSpan.Zero);
-        cluster.Network!.CutTo(3);
+        using var three = await cluster.ApiOfAsync(3); // its replica pauses, but its client still reaches the others
+        using var paused = await three.PostAsJsonAsync(
+            "/v1/replicas/3/fault",
+            new { mode = "crash" },
+            TestContext.Current.CancellationToken
+        );
+        paused.EnsureSuccessStatusCode();
         Assert.Equal(before + 2, await PutAsync("bob")); // the ledger has one request of the backup
         string[] backup = ["backup", "--out", cluster.PathOf("stale.pbft")];
         var (exitCode, output) = await Federation.RunAsync([.. backup, "--config", cluster.PathOf("replica-3")]);

@@ -21,7 +21,7 @@ internal enum LinkEnd : byte
     /// <summary>The silo is stopping.</summary>
     Shutdown = 5,
 
-    /// <summary>The silo runs no replica now, or its next epoch has other keys or another address for the link.</summary>
+    /// <summary>The silo runs no replica now, or its next epoch changes a key or the address of the link.</summary>
     EpochEnded = 6,
 
     /// <summary>A frame was too long.</summary>
