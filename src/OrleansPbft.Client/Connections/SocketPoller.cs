@@ -109,11 +109,16 @@ internal sealed partial class SocketPoller : IDisposable
     {
         if (Interlocked.Exchange(ref _state, State.Woken) != State.Asleep)
             return;
-        _woken?.Set();
-        lock (_streams)
+        try
         {
-            if (_wakeUps is not null && !IsDisposed)
-                Require(Signal(_wakeUps, 1));
+            if (_woken is not null)
+                _woken.Set();
+            else
+                Require(Signal(_wakeUps!, 1));
+        }
+        catch (ObjectDisposedException)
+        {
+            // Something else has ended that wait meanwhile, and it was the last.
         }
     }
 

@@ -14,7 +14,6 @@ internal static class ReplicaLinkExtensions
     /// <summary>The path at which a silo serves its peers.</summary>
     public const string Path = ReplicaProtocol.Path;
 
-
     /// <summary>
     /// Adds the links. The host must also call <see cref="ReplicaLinks.Connect"/>,
     /// <see cref="UsePbftTls"/> and <see cref="MapPbftReplicaLinks"/>.
@@ -46,11 +45,7 @@ internal static class ReplicaLinkExtensions
     {
         ArgumentNullException.ThrowIfNull(endpoints);
         var links = endpoints.ServiceProvider.GetRequiredService<ReplicaLinks>();
-        var pipeline = endpoints.CreateApplicationBuilder();
-        pipeline.Use(TlsConnection.BypassPipesAsync);
-        pipeline.UseWebSockets();
-        pipeline.Run(links.HandleAsync);
-        return endpoints.Map(ReplicaProtocol.Path, pipeline.Build());
+        return endpoints.Map(ReplicaProtocol.Path, new RequestDelegate(links.HandleAsync)).ExcludeFromDescription();
     }
 
     /// <summary>
