@@ -6,7 +6,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Client.Tests;
 
-/// <summary>A connection that a <see cref="SocketPoller"/> serves, and the threads on which its reader continues.</summary>
+/// <summary>A connection that a <see cref="SocketPoller"/> serves, and where its reader continues.</summary>
 public sealed class PolledStreamTests : IAsyncLifetime
 {
     private PolledStream _near = null!;

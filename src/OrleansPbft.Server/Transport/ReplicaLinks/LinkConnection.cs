@@ -78,7 +78,7 @@ internal sealed class LinkConnection
         Send(pump, isLast);
     }
 
-    /// <summary>Delivers nothing more. If the connection still works, the peer gets what waits, and the cause.</summary>
+    /// <summary>Delivers nothing more. If the connection works, the peer gets what waits, and the cause.</summary>
     public void Close(LinkEnd end)
     {
         _timer.Change(CloseTimeout, Timeout.InfiniteTimeSpan);

@@ -322,7 +322,7 @@ internal sealed class ReplicaLink(
         }
     }
 
-    /// <param name="problem">Is logged, unless it is the same as before. Null if the peer's own dial goes first.</param>
+    /// <param name="problem">Is logged if it is new. Null if the peer's own dial goes first.</param>
     private void OnDialFailed(LinkRoute route, string? problem, TimeSpan atLeast = default)
     {
         lock (_gate)

@@ -5,8 +5,8 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Answers the greetings of peers. It refuses, with a reason, whoever is not the replica it claims to be, or has another
-/// cluster, epoch or version. Thread-safe.
+/// Answers the greetings of peers. It refuses, with a reason, whoever is not the replica it claims to be, or has
+/// another cluster, epoch or version. Thread-safe.
 /// </summary>
 internal sealed class ReplicaPort(ReplicaLinkMetrics metrics, TimeProvider time, ILogger log)
 {

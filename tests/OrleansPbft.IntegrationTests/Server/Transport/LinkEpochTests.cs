@@ -3,7 +3,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Server.Tests.Transport;
 
-/// <summary>A link outlives an epoch if its keys and address stay. No envelope crosses from one epoch to another.</summary>
+/// <summary>A link outlives an epoch if its keys and address stay. No envelope crosses into another epoch.</summary>
 public sealed class LinkEpochTests : IDisposable
 {
     private readonly LinkedCluster _cluster = new();
