@@ -18,17 +18,26 @@ internal enum NodeRole
 /// has an activation (ADR 0058).
 /// </remarks>
 /// <param name="activate">Calls the node's grains, because one has no activation. It must not wait.</param>
-internal sealed class NodeThread(HostClock clock, Action<PbftNode> activate) : IDisposable
+internal sealed class NodeThread(HostClock clock, Action<PbftNode> activate) : IDisposable, IThreadPoolWorkItem
 {
     private static readonly TimeSpan ActivationInterval = TimeSpan.FromSeconds(1);
 
     private readonly int[] _activations = new int[Enum.GetValues<NodeRole>().Length];
     private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Lock _gate = new();
+    private readonly Lock _iterating = new(); // guards the node and the next field
+    private Instant _sleepsUntil = Instant.Never;
+    private int _wakeUps; // that the queued work item has yet to serve
     private bool _isStarted; // guarded by _gate
     private volatile bool _isStopping; // written under _gate
 
     public SocketPoller Poller { get; } = new();
+
+    /// <summary>
+    /// True if the node has neither journal nor sockets. It never blocks then, so the thread pool runs the iterations for
+    /// the messages that it has brought, and this thread only those for time-outs.
+    /// </summary>
+    public bool UsesThreadPool { get; init; }
 
     /// <summary>Set once, before <see cref="Start"/>.</summary>
     public PbftNode Node { get; set; } = null!;
@@ -45,6 +54,29 @@ internal sealed class NodeThread(HostClock clock, Action<PbftNode> activate) : I
             _isStarted = true;
             new Thread(Run) { IsBackground = true, Name = name }.UnsafeStart();
         }
+    }
+
+    /// <summary>Tells the thread that its node has new work.</summary>
+    /// <remarks>
+    /// While the thread pool is busy, its other work probably brings more. So the wake-up queues behind that, and one
+    /// iteration takes it all.
+    /// </remarks>
+    public void Wake()
+    {
+        var isPoolBusy = Thread.CurrentThread.IsThreadPoolThread && ThreadPool.PendingWorkItemCount > 0;
+        if (!isPoolBusy && !UsesThreadPool)
+            Poller.Wake();
+        else if (Interlocked.Increment(ref _wakeUps) == 1)
+            ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
+    }
+
+    void IThreadPoolWorkItem.Execute()
+    {
+        var served = Volatile.Read(ref _wakeUps);
+        if (!UsesThreadPool || !TryIterateHere())
+            Poller.Wake();
+        if (Interlocked.Add(ref _wakeUps, -served) > 0)
+            ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
     }
 
     /// <summary>Counts an activation of a grain, until the result is disposed of.</summary>
@@ -86,24 +118,41 @@ internal sealed class NodeThread(HostClock clock, Action<PbftNode> activate) : I
     private void Run()
     {
         var activateAt = Instant.Never;
-        for (Poller.Poll(TimeSpan.Zero); !_isStopping; Poller.Poll(Until(Instant.Min(Node.WakeAt, activateAt))))
+        for (Poller.Poll(TimeSpan.Zero); !_isStopping; Poller.Poll(Until(Instant.Min(_sleepsUntil, activateAt))))
         {
-            Node.IsSuspended = !IsActive;
-            if (Node.Step())
-                Node.Flush();
-
-            if (!Node.IsSuspended || Node.Replica is null)
+            lock (_iterating)
             {
-                activateAt = Instant.Never;
-            }
-            else if (activateAt == Instant.Never || clock.Now >= activateAt)
-            {
-                activateAt = clock.Now.Plus(ActivationInterval);
-                activate(Node);
+                _sleepsUntil = Iterate();
+                if (!Node.IsSuspended || Node.Replica is null)
+                {
+                    activateAt = Instant.Never;
+                }
+                else if (activateAt == Instant.Never || clock.Now >= activateAt)
+                {
+                    activateAt = clock.Now.Plus(ActivationInterval);
+                    activate(Node);
+                }
             }
         }
 
-        End();
+        lock (_iterating) // waits for an iteration on the thread pool
+            End();
+    }
+
+    /// <summary>Returns false if the node's own thread must look too, because work is due before it would wake.</summary>
+    private bool TryIterateHere()
+    {
+        lock (_iterating)
+            return IsActive && Iterate() >= _sleepsUntil;
+    }
+
+    /// <returns>When the next iteration is due.</returns>
+    private Instant Iterate()
+    {
+        Node.IsSuspended = !IsActive;
+        if (Node.Step())
+            Node.Flush();
+        return Node.WakeAt;
     }
 
     private TimeSpan Until(Instant due) => due == Instant.Never ? TimeSpan.MaxValue : due.Since(clock.Now);

@@ -38,7 +38,7 @@ internal sealed class SiloNodes : IDisposable
         (_epochs, _options, _peers, _grains) = (epochs, options.Value, peers, grains);
         (_metrics, _failures, _log, _clock) = (metrics, failures, log, new(time));
         var cluster = epochs.Cluster;
-        _threads = [.. Enumerable.Range(0, cluster.IsLocal ? cluster.Hosted.Length : 1).Select(_ => new NodeThread(_clock, Activate))];
+        _threads = [.. Enumerable.Range(0, cluster.IsLocal ? cluster.Hosted.Length : 1).Select(_ => new NodeThread(_clock, Activate) { UsesThreadPool = !_options.HasJournals })];
         metrics.Observe(() => All.Select(static one => one.Gauges));
         metrics.ObserveHealth(() => All.Select(static one => (one.Id.Index, one.Health)));
         if (!cluster.IsLocal)
@@ -63,7 +63,7 @@ internal sealed class SiloNodes : IDisposable
     public SocketPoller? Poller => _epochs.Cluster.IsLocal ? null : _threads[0].Poller;
 
     /// <summary>Makes the node of a member's silo.</summary>
-    public PbftNode CreateMember(IMemberHost host) => _threads[0].Node = new(host, _clock, _threads[0].Poller.Wake);
+    public PbftNode CreateMember(IMemberHost host) => _threads[0].Node = new(host, _clock, _threads[0].Wake);
 
     /// <summary>Makes a replica for one of the nodes.</summary>
     /// <param name="journal">Null if it keeps none.</param>
@@ -74,7 +74,7 @@ internal sealed class SiloNodes : IDisposable
         {
             Clock = _clock,
             Network = new PeerSink(id, _peers),
-            Wake = _threads[cluster.IsLocal ? id.Index : 0].Poller.Wake,
+            Wake = _threads[cluster.IsLocal ? id.Index : 0].Wake,
             Observe = Observe,
             Log = _log,
             SessionKeys = new() { Lifetime = _options.SessionKeyLifetime },
