@@ -13,6 +13,10 @@ build_baseline() {
     git archive "$commit" | tar -x -C $baseline
     touch "$baseline/$commit"
   fi
+  # Older callers take the address of a silo for that of etcd. The baseline's never call etcd.
+  if grep -q 'Directory.Exists(args' $baseline/eng/load/Program.cs; then
+    sed -i 's/Directory.Exists(args\[0\])/args.Length > 0/' $baseline/eng/load/Program.cs
+  fi
   for project in silo client eng/load; do build $baseline/$project; done
 }
 

@@ -1,6 +1,6 @@
 // Calls a key-value store as an application would: one client object, many callers, values of 100 bytes.
 //
-//   Load FOLDER|ETCD_ENDPOINTS random|ordered
+//   Load FOLDER|SILO|ETCD_ENDPOINT,ETCD_ENDPOINT... random|ordered
 //
 // Each line of its input is one measurement:
 //
@@ -19,7 +19,7 @@ using Grpc.Core;
 using OrleansPbft;
 
 const int BundleSize = 1000;
-var (put, get, putAll) = Directory.Exists(args[0]) ? await ConnectAsync(args[0]) : ConnectToEtcd(args[0]);
+var (put, get, putAll) = args[0].Contains(',') ? ConnectToEtcd(args[0]) : await ConnectAsync(args[0]);
 await put("connected", []);
 while (await Console.In.ReadLineAsync() is { } line)
 {
@@ -78,9 +78,9 @@ static byte[] RandomValue()
     return value;
 }
 
-static async Task<Store> ConnectAsync(string folder)
+static async Task<Store> ConnectAsync(string where)
 {
-    var client = await PbftClient.ConnectAsync(folder, new() { RequestTimeout = TimeSpan.FromMinutes(2) });
+    var client = await PbftClient.ConnectAsync(where, new() { RequestTimeout = TimeSpan.FromMinutes(2) });
     var store = new KeyValueClient(client);
     return new(
         async (key, value) => (await store.PutAsync(key, value)).Result.Version > 0,

@@ -10,15 +10,15 @@ internal static class AvailabilityReport
     private const int Rounds = 3;
 
     /// <summary>Prints the slowest call of one caller while the primary's process gets a signal.</summary>
-    public static async Task MeasureFailoverAsync()
+    public static async Task MeasureFailoverAsync(string tree)
     {
         // With the default term, another replica would lead by the time of the signal.
-        using var federation = new MeasuredFederation(".", 4, 7600, "random")
+        using var federation = new MeasuredCluster(tree, 4, 7600, "random")
         {
             Settings = ["--Pbft:PrimaryTerm=01:00:00"],
         };
         await federation.StartAsync();
-        await federation.Callers.RunAsync(64, "put", Keys, 15); // .NET optimizes the code meanwhile
+        await federation.Callers.RunAsync(64, "put", Keys, 10); // .NET optimizes the code meanwhile
         Console.WriteLine("| the primary is | longest pause, ms |\n|---|---|");
         foreach (var (signal, name) in new[] { ("TERM", "shut down"), ("KILL", "killed"), ("STOP", "frozen") })
         {
@@ -26,8 +26,8 @@ internal static class AvailabilityReport
             while (pauses.Count < Rounds)
             {
                 var primary = await federation.FindPrimaryAsync();
-                var calls = federation.Callers.RunAsync(1, "put", Keys, 4, 1);
-                await Task.Delay(TimeSpan.FromSeconds(2));
+                var calls = federation.Callers.RunAsync(1, "put", Keys, 2, 1);
+                await Task.Delay(TimeSpan.FromSeconds(1.5));
                 await federation.SignalAsync(primary, signal);
                 pauses.Add(1000 * (await calls).Slowest);
                 await federation.ReplaceAsync(primary);
@@ -40,10 +40,10 @@ internal static class AvailabilityReport
     }
 
     /// <summary>Prints the memory of a silo under load, and its processor time 10 to 25 s after that load.</summary>
-    public static async Task MeasureIdleAsync()
+    public static async Task MeasureIdleAsync(string tree)
     {
         var window = TimeSpan.FromSeconds(15);
-        using var federation = new MeasuredFederation(".", 4, 7600, "random");
+        using var federation = new MeasuredCluster(tree, 4, 7600, "random");
         await federation.StartAsync();
         await federation.Callers.RunAsync(256, "put", Keys, 15);
         await Task.Delay(TimeSpan.FromSeconds(10));
@@ -56,28 +56,27 @@ internal static class AvailabilityReport
     }
 
     /// <summary>Prints the throughput that f slow primaries in a row leave to 64 clients.</summary>
-    public static async Task MeasureFloorAsync(int replicas)
+    public static async Task MeasureFloorAsync(string tree, int replicas, int seconds)
     {
-        const int Seconds = 60;
-        using var federation = new MeasuredFederation(".", replicas, 7600, "random")
+        using var federation = new MeasuredCluster(tree, replicas, 7600, "random")
         {
             Settings = ["--Pbft:FaultInjection:Enabled=true"],
         };
         await federation.StartAsync();
-        await WriteAsync(15); // .NET optimizes the code meanwhile
-        var before = await WriteAsync(Seconds / 2);
+        await WriteAsync(10); // .NET optimizes the code meanwhile
+        var before = await WriteAsync(seconds / 2);
         await SetFaultsAsync("slow");
-        var slow = await WriteAsync(Seconds);
+        var slow = await WriteAsync(seconds);
         await SetFaultsAsync(null);
-        var healthy = (before + await WriteAsync(Seconds / 2)) / 2;
+        var healthy = (before + await WriteAsync(seconds / 2)) / 2;
         Console.WriteLine(
             Invariant(
                 $"n = {replicas}: {healthy:N0} op/s when healthy, {slow:N0} with slow primaries: {slow / healthy:N2}"
             )
         );
 
-        Task<double> WriteAsync(int seconds) =>
-            federation.BenchAsync("--clients=64", "--bundle=1", "--payload=16", "--warmup=2", $"--duration={seconds}");
+        Task<double> WriteAsync(int duration) =>
+            federation.BenchAsync("--clients=64", "--bundle=1", "--payload=16", "--warmup=2", $"--duration={duration}");
 
         async Task SetFaultsAsync(string? mode)
         {

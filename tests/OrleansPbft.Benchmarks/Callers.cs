@@ -6,6 +6,12 @@ namespace OrleansPbft.Benchmarks;
 /// <summary>What callers have seen: their calls a second, and how long those took, in seconds.</summary>
 internal sealed record Measurement(double Rate, double Median, double P99, double Slowest)
 {
+    /// <summary>The processor time of one server process for each call, in seconds.</summary>
+    public double ProcessorTime { get; init; }
+
+    /// <summary>The context switches of all server processes for each call.</summary>
+    public double Switches { get; init; }
+
     /// <summary>The median of each figure.</summary>
     public static Measurement MedianOf(IReadOnlyCollection<Measurement> rounds) =>
         new(
@@ -13,16 +19,21 @@ internal sealed record Measurement(double Rate, double Median, double P99, doubl
             MedianOf(rounds.Select(static one => one.Median)),
             MedianOf(rounds.Select(static one => one.P99)),
             MedianOf(rounds.Select(static one => one.Slowest))
-        );
+        )
+        {
+            ProcessorTime = MedianOf(rounds.Select(static one => one.ProcessorTime)),
+            Switches = MedianOf(rounds.Select(static one => one.Switches)),
+        };
 
     public static double MedianOf(IEnumerable<double> values) => values.Order().ElementAt(values.Count() / 2);
 }
 
 /// <summary>A process of eng/load: one client object that stays connected between the measurements.</summary>
 /// <param name="tree">The source tree in which it is built.</param>
-/// <param name="target">A client's folder, or the endpoints of etcd.</param>
+/// <param name="target">A client's folder, the address of a silo, or the endpoints of etcd.</param>
 /// <param name="keyOrder">"random" or "ordered": where in the store each new key goes.</param>
-internal sealed class Callers(string tree, string target, string keyOrder) : IDisposable
+/// <param name="servers">The processes that it calls.</param>
+internal sealed class Callers(string tree, string target, string keyOrder, IEnumerable<Process> servers) : IDisposable
 {
     private readonly Process _process = new BuiltProgram(tree, "eng/load", "Load").Start(target, keyOrder);
 
@@ -36,9 +47,48 @@ internal sealed class Callers(string tree, string target, string keyOrder) : IDi
         return new(read[0], read[1], read[2], read[3]);
     }
 
+    /// <summary>Makes one measurement, with what each call costs the servers.</summary>
+    /// <param name="before">How many seconds of load come first, and do not count.</param>
+    public async Task<Measurement> MeasureAsync(int callers, string work, int keys, int seconds, int before)
+    {
+        var running = RunAsync(callers, work, keys, seconds, before);
+        await Task.Delay(TimeSpan.FromSeconds(before));
+        var (time, switches, clock) = (ReadProcessorTime(), ReadSwitches(), Stopwatch.StartNew());
+        var measured = await running;
+        var calls = measured.Rate * clock.Elapsed.TotalSeconds;
+        return measured with
+        {
+            ProcessorTime = (ReadProcessorTime() - time) / calls,
+            Switches = ReadSwitches().Sum(thread => thread.Value - switches.GetValueOrDefault(thread.Key)) / calls,
+        };
+    }
+
     public void Dispose()
     {
         _process.Kill();
         _process.Dispose();
+    }
+
+    private double ReadProcessorTime() => servers.Average(static server => server.TotalProcessorTime.TotalSeconds);
+
+    /// <summary>Reads the voluntary and involuntary switches by thread, because a thread's counts end with it.</summary>
+    private Dictionary<string, long> ReadSwitches()
+    {
+        Dictionary<string, long> switches = [];
+        foreach (var thread in servers.SelectMany(static server => Directory.GetDirectories($"/proc/{server.Id}/task")))
+        {
+            try
+            {
+                switches[thread] = File.ReadLines($"{thread}/status")
+                    .Where(static line => line.Contains("ctxt_switches:", StringComparison.Ordinal))
+                    .Sum(static line => long.Parse(line.Split(':')[1], CultureInfo.InvariantCulture));
+            }
+            catch (IOException)
+            {
+                // The thread has ended.
+            }
+        }
+
+        return switches;
     }
 }

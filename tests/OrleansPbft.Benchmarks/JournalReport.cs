@@ -23,15 +23,15 @@ internal static class JournalReport
         random: 1
     );
 
-    public static async Task PrintAsync(string parent)
+    public static void Print(string parent)
     {
         var folder = Directory.CreateDirectory(Path.Combine(parent, $"pbft-journal-benchmark-{Environment.ProcessId}"));
         try
         {
             Console.WriteLine($"Journals in {folder.FullName}; {Seconds} s each.");
-            await PrintVotesAsync(folder.FullName);
-            await PrintBatchesAsync(folder.FullName);
-            await PrintRecoveryAsync(folder.FullName);
+            PrintVotes(folder.FullName);
+            PrintBatches(folder.FullName);
+            PrintRecovery(folder.FullName);
         }
         finally
         {
@@ -39,43 +39,36 @@ internal static class JournalReport
         }
     }
 
-    /// <summary>Loops that each append a vote and wait for it, as the state machines do.</summary>
-    private static async Task PrintVotesAsync(string folder)
+    /// <summary>Iterations that each append some votes and flush once, as a replica's loop does.</summary>
+    private static void PrintVotes(string folder)
     {
         var plain = PlainFlushes(Path.Combine(folder, "plain"), bytes: 96);
         Console.WriteLine(
             $"\nvotes of 88 bytes            records/s   flushes/s   records/flush   flushes beside plain   ({plain:N0} plain writes with a flush each/s)"
         );
-        foreach (var loops in new[] { 1, 2, 8, 64, 512 })
+        foreach (var votes in new[] { 1, 2, 8, 64, 512 })
         {
-            using var directory = JournalDirectory.Acquire(Path.Combine(folder, $"votes-{loops}"), Cluster, new(0));
-            await using var journal = directory.Open().Journal;
+            using var directory = JournalDirectory.Acquire(Path.Combine(folder, $"votes-{votes}"), Cluster, new(0));
+            using var journal = directory.Open().Journal;
             var until = Stopwatch.GetTimestamp() + (Seconds * Stopwatch.Frequency);
             var before = journal.Statistics;
-            await Task.WhenAll(
-                Enumerable
-                    .Range(0, loops)
-                    .Select(loop =>
-                        Task.Run(async () =>
-                        {
-                            for (var n = 1; Stopwatch.GetTimestamp() < until; n++)
-                            {
-                                journal.Append(new(JournalRecordKind.Prepared, new(loop), new(n), default, null));
-                                await journal.FlushAsync(CancellationToken.None);
-                            }
-                        })
-                    )
-            );
+            for (var n = 1; Stopwatch.GetTimestamp() < until; n++)
+            {
+                for (var vote = 0; vote < votes; vote++)
+                    journal.Append(new(JournalRecordKind.Prepared, new(vote), new(n), default, null));
+                journal.Flush();
+            }
+
             var records = journal.Statistics.RecordsAppended - before.RecordsAppended;
             var flushes = journal.Statistics.Flushes - before.Flushes;
             Console.WriteLine(
-                $"{loops, 4} loops {records / Seconds, 28:N0} {flushes / Seconds, 11:N0} {(double)records / flushes, 15:F1} {flushes / (double)Seconds / plain, 22:P0}"
+                $"{votes, 4} votes {records / Seconds, 28:N0} {flushes / Seconds, 11:N0} {(double)records / flushes, 15:F1} {flushes / (double)Seconds / plain, 22:P0}"
             );
         }
     }
 
     /// <summary>Proposals with their batches, with one flush for each.</summary>
-    private static async Task PrintBatchesAsync(string folder)
+    private static void PrintBatches(string folder)
     {
         Console.WriteLine(
             "\nproposals, a flush each        MB/s   beside plain writes of the same size with a flush each"
@@ -84,14 +77,14 @@ internal static class JournalReport
         {
             var plain = PlainFlushes(Path.Combine(folder, "plain"), bytes) * bytes / 1e6;
             using var directory = JournalDirectory.Acquire(Path.Combine(folder, $"batches-{bytes}"), Cluster, new(0));
-            await using var journal = directory.Open().Journal;
+            using var journal = directory.Open().Journal;
             var proposal = Proposal(1, bytes);
             var until = Stopwatch.GetTimestamp() + (Seconds * Stopwatch.Frequency);
             var start = Stopwatch.GetTimestamp();
             while (Stopwatch.GetTimestamp() < until)
             {
                 journal.Append(proposal);
-                await journal.FlushAsync(CancellationToken.None);
+                journal.Flush();
             }
 
             var rate = journal.Statistics.BytesAppended / Stopwatch.GetElapsedTime(start).TotalSeconds / 1e6;
@@ -100,13 +93,13 @@ internal static class JournalReport
     }
 
     /// <summary>A restart from about 100 MB of committed batches without a snapshot.</summary>
-    private static async Task PrintRecoveryAsync(string folder)
+    private static void PrintRecovery(string folder)
     {
         var path = Path.Combine(folder, "recovery");
         var options = new ProtocolOptions { Cluster = new(4) };
         using (var directory = JournalDirectory.Acquire(path, Cluster, new(0)))
         {
-            await using var journal = directory.Open().Journal;
+            using var journal = directory.Open().Journal;
             // Only for the digest that the certificate must have.
             var state = new ReplicatedState(options, Cluster, new KeyValueStore());
             var n = 0L;
@@ -140,7 +133,7 @@ internal static class JournalReport
                     new StableCheckpoint(certificate, new(0))
                 )
             );
-            await journal.FlushAsync(CancellationToken.None);
+            journal.Flush();
         }
 
         using var again = JournalDirectory.Acquire(path, Cluster, new(0));
@@ -160,7 +153,7 @@ internal static class JournalReport
             $"opened and verified in {opened.TotalMilliseconds:N0} ms; read once in {read.TotalMilliseconds:N0} ms; "
                 + $"recovered in {clock.Elapsed.TotalMilliseconds:N0} ms, executing all of it again"
         );
-        await recovered.Journal.DisposeAsync();
+        recovered.Journal.Dispose();
     }
 
     private static Batch AppendCommitted(ReplicaJournal journal, long n, Request[] requests)

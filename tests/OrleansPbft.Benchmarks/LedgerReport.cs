@@ -10,11 +10,11 @@ internal static class LedgerReport
 
     public static async Task CompareAsync()
     {
-        using MeasuredFederation without = new(".", 4, 7600, "random"),
+        using MeasuredCluster without = new(".", 4, 7600, "random"),
             with = new(".", 4, 7620, "random");
         await without.StartAsync();
         await with.StartAsync("--option", "LedgerMiB=32"); // so that it also drops entries
-        foreach (var federation in (MeasuredFederation[])[without, with])
+        foreach (var federation in (MeasuredCluster[])[without, with])
         {
             await federation.Callers.RunAsync(1024, "fill", 0, Keys);
             await federation.Callers.RunAsync(1024, "put", Keys, 25);
@@ -46,7 +46,7 @@ internal static class LedgerReport
     /// <summary>Compares a single replica whose ledger has ten million entries with one that retains about ten thousand.</summary>
     public static async Task ScaleAsync()
     {
-        using MeasuredFederation small = new(".", 1, 7600, "random"),
+        using MeasuredCluster small = new(".", 1, 7600, "random"),
             large = new(".", 1, 7620, "random");
         await small.StartAsync("--option", "LedgerMiB=2");
         await large.StartAsync("--option", "LedgerMiB=4096");
@@ -89,7 +89,7 @@ internal static class LedgerReport
         );
     }
 
-    private static async Task<double> WriteAsync(MeasuredFederation federation, int callers) =>
+    private static async Task<double> WriteAsync(MeasuredCluster federation, int callers) =>
         (await federation.Callers.RunAsync(callers, "put", Keys, 7, 2)).Rate;
 
     private static async Task<double> TimeCallsAsync(PbftClient client, bool withReceipt, int calls)
@@ -108,7 +108,7 @@ internal static class LedgerReport
     }
 
     /// <summary>Asks for the receipts of entries drawn by lot, so that caches help little.</summary>
-    private static async Task<double> WriteInFloodAsync(MeasuredFederation federation, PbftClient client)
+    private static async Task<double> WriteInFloodAsync(MeasuredCluster federation, PbftClient client)
     {
         var range = await new LedgerClient(client).GetRangeAsync(CancellationToken.None);
         var (writing, receipts) = (WriteAsync(federation, 64), 0);

@@ -2,7 +2,7 @@ using System.Diagnostics;
 
 namespace OrleansPbft.Benchmarks;
 
-/// <summary>Three members of the etcd on the PATH, with default settings, on the same disk as a <see cref="MeasuredFederation"/>.</summary>
+/// <summary>Three members of the etcd on the PATH, with default settings, on the same disk as a <see cref="MeasuredCluster"/>.</summary>
 internal sealed class MeasuredEtcd : IDisposable
 {
     private const int Members = 3;
@@ -15,7 +15,8 @@ internal sealed class MeasuredEtcd : IDisposable
     private readonly List<Process> _members = [];
     private Callers? _callers;
 
-    public Callers Callers => _callers ??= new(".", string.Join(',', All(static i => Url(ClientPort, i))), "random");
+    public Callers Callers =>
+        _callers ??= new(".", string.Join(',', All(static i => Url(ClientPort, i))), "random", _members);
 
     /// <summary>Such as "etcd 3.4.16".</summary>
     public static async Task<string> ReadVersionAsync()

@@ -37,18 +37,24 @@ if (args is ["storage", "compare" or "scale", .. var entries])
 
 if (args is ["speed", var part, .. var numbers])
 {
-    int[] replicas = [.. numbers.Select(int.Parse)];
+    int[] given = [.. numbers.Select(int.Parse)];
+    var tree = Environment.GetEnvironmentVariable("PBFT_TREE") ?? ".";
     await (
         part switch
         {
-            "etcd" => SpeedReport.CompareWithEtcdAsync(),
+            "etcd" => SpeedReport.CompareWithEtcdAsync(given),
+            "local" => SpeedReport.CompareLocalAsync(),
             "clients" => SpeedReport.CompareSeparateClientsAsync(),
-            "distance" => SpeedReport.MeasureDistanceAsync(replicas is [] ? [4, 7, 13] : replicas),
+            "distance" => SpeedReport.MeasureDistanceAsync(tree, given is [] ? [4, 7, 13] : given),
             "ledger" => LedgerReport.CompareAsync(),
             "ledger-scale" => LedgerReport.ScaleAsync(),
-            "failover" => AvailabilityReport.MeasureFailoverAsync(),
-            "idle" => AvailabilityReport.MeasureIdleAsync(),
-            "floor" => AvailabilityReport.MeasureFloorAsync(replicas is [var count] ? count : 4),
+            "failover" => AvailabilityReport.MeasureFailoverAsync(tree),
+            "idle" => AvailabilityReport.MeasureIdleAsync(tree),
+            "floor" => AvailabilityReport.MeasureFloorAsync(
+                tree,
+                replicas: given is [var count, ..] ? count : 4,
+                seconds: given is [_, var seconds] ? seconds : 60
+            ),
             _ => throw new ArgumentException($"There is no part '{part}'. eng/measure-speed --help lists the parts."),
         }
     );
@@ -69,7 +75,7 @@ if (args is ["execution"])
 
 if (args is ["journal", .. var folder])
 {
-    await JournalReport.PrintAsync(folder.Length > 0 ? folder[0] : Path.GetTempPath());
+    JournalReport.Print(folder.Length > 0 ? folder[0] : Path.GetTempPath());
     return 0;
 }
 

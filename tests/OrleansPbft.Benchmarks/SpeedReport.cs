@@ -2,54 +2,90 @@ using static System.FormattableString;
 
 namespace OrleansPbft.Benchmarks;
 
-/// <summary>How fast a federation is beside others. eng/measure-speed builds everything, and runs this in the repository's root.</summary>
+/// <summary>How fast a cluster is beside others. eng/measure-speed runs this in the repository's root.</summary>
 internal static class SpeedReport
 {
+    private const string Baseline = "artifacts/baseline";
     private const int Rounds = 3;
     private const int Keys = 20_000;
-    private const int Seconds = 4;
+    private const int Seconds = 2;
     private const int WarmUpSeconds = 10;
 
     private static readonly TimeSpan Delay = TimeSpan.FromMilliseconds(40);
     private static readonly int[] Writers = [1, 8, 64, 256, 1024];
 
-    /// <summary>Runs a durable federation of four and etcd in turns, prints their ratios, and draws the writes.</summary>
-    public static async Task CompareWithEtcdAsync()
+    /// <summary>Runs a durable federation of four, the baseline's and etcd in turns, and prints their ratios.</summary>
+    /// <param name="writers">
+    /// The numbers of callers that write. With none it takes five, measures three new clusters of each instead of one,
+    /// and draws the plot.
+    /// </param>
+    public static async Task CompareWithEtcdAsync(int[] writers)
     {
         var version = await MeasuredEtcd.ReadVersionAsync();
-        Console.WriteLine(
-            $"| work | calls a second | {version} | ratio | p99, ms | etcd's |\n|---|---|---|---|---|---|"
-        );
-        List<(Measurement Ours, Measurement Theirs)> cold = [];
-        for (var round = 1; round <= Rounds; round++)
+        Console.WriteLine($"Three figures in a cell are those of this tree, the baseline and {version}.\n");
+        PrintHead("times etcd | the baseline, times etcd | ");
+        List<Measurement[]> cold = [];
+        for (var left = writers is [] ? Rounds : 1; left > 0; left--)
         {
             using var etcd = new MeasuredEtcd();
-            using var federation = new MeasuredFederation(".", 4, 7600, "random");
+            using MeasuredCluster now = new(".", 4, 7600, "random"),
+                then = new(Baseline, 4, 7620, "random");
             await etcd.StartAsync();
-            var theirs = await etcd.Callers.RunAsync(1, "put", Keys, 5, 4);
-            await federation.StartAsync();
-            cold.Add((await federation.Callers.RunAsync(1, "put", Keys, 5, 4), theirs));
-            if (round < Rounds)
+            var theirs = await MeasureNewAsync(etcd.Callers);
+            await then.StartAsync();
+            var baseline = await MeasureNewAsync(then.Callers);
+            await now.StartAsync();
+            cold.Add([await MeasureNewAsync(now.Callers), baseline, theirs]);
+            if (left > 1)
                 continue;
             Print("writes, 1 caller, in seconds 4 to 9 of a new cluster", cold);
-            await CompareWarmAsync(federation.Callers, etcd.Callers, version);
+            await CompareWarmAsync([now.Callers, then.Callers, etcd.Callers], writers, version);
+        }
+
+        static Task<Measurement> MeasureNewAsync(Callers callers) => callers.MeasureAsync(1, "put", Keys, 5, before: 4);
+    }
+
+    /// <summary>Runs local clusters and an Orleans cluster of four, each in turns with the baseline's.</summary>
+    public static async Task CompareLocalAsync()
+    {
+        Console.WriteLine("Two figures in a cell are those of this tree and the baseline.\n");
+        PrintHead("");
+        foreach (
+            var (kind, name) in new[]
+            {
+                (ClusterKind.LocalInMemory, "local cluster in memory"),
+                (ClusterKind.LocalWithJournals, "local cluster with journals"),
+                (ClusterKind.OrleansCluster, "Orleans cluster"),
+            }
+        )
+        {
+            using MeasuredCluster now = new(".", 4, 7600, "random") { Kind = kind },
+                then = new(Baseline, 4, 7620, "random") { Kind = kind };
+            foreach (var cluster in (MeasuredCluster[])[now, then])
+            {
+                await cluster.StartAsync();
+                await cluster.Callers.RunAsync(64, "put", Keys, WarmUpSeconds);
+            }
+
+            foreach (var callers in (int[])[64, 1])
+                await CompareAsync([now.Callers, then.Callers], $"{name}, writes", callers, "put");
         }
     }
 
     /// <summary>Runs 256 clients that each have a key of their own, in turns with the baseline.</summary>
     public static async Task CompareSeparateClientsAsync()
     {
-        using MeasuredFederation now = new(".", 4, 7600, "random"),
-            then = new("artifacts/baseline", 4, 7620, "random");
+        using MeasuredCluster now = new(".", 4, 7600, "random"),
+            then = new(Baseline, 4, 7620, "random");
         List<(double Now, double Then)> rounds = [];
-        foreach (var federation in (MeasuredFederation[])[now, then])
+        foreach (var federation in (MeasuredCluster[])[now, then])
         {
             await federation.StartAsync();
-            await BenchAsync(federation, 2 * WarmUpSeconds);
+            await BenchAsync(federation, WarmUpSeconds);
         }
 
         while (rounds.Count < Rounds)
-            rounds.Add((await BenchAsync(now, Seconds), await BenchAsync(then, Seconds)));
+            rounds.Add((await BenchAsync(now, 2 * Seconds), await BenchAsync(then, 2 * Seconds)));
         var (a, b) = (
             Measurement.MedianOf(rounds.Select(static one => one.Now)),
             Measurement.MedianOf(rounds.Select(static one => one.Then))
@@ -58,12 +94,12 @@ internal static class SpeedReport
             Invariant($"256 separate clients: {a:N0} writes a second, baseline {b:N0}, ratio {a / b:N2}")
         );
 
-        static Task<double> BenchAsync(MeasuredFederation federation, int seconds) =>
+        static Task<double> BenchAsync(MeasuredCluster federation, int seconds) =>
             federation.BenchAsync("--clients=256", "--bundle=1", "--payload=0", "--warmup=6", $"--duration={seconds}");
     }
 
     /// <summary>Runs federations whose messages take 40 ms, and compares them with what that alone allows.</summary>
-    public static async Task MeasureDistanceAsync(int[] sizes)
+    public static async Task MeasureDistanceAsync(string tree, int[] sizes)
     {
         const int Many = 4096;
         var (write, read) = (5 * Delay.TotalSeconds, 2 * Delay.TotalSeconds);
@@ -72,12 +108,12 @@ internal static class SpeedReport
         );
         foreach (var replicas in sizes)
         {
-            using var federation = new MeasuredFederation(".", replicas, 7600, "random") { Delay = Delay };
+            using var federation = new MeasuredCluster(tree, replicas, 7600, "random") { Delay = Delay };
             await federation.StartAsync();
             var callers = federation.Callers;
             await callers.RunAsync(Many, "fill", 0, Keys);
-            var writes = (await callers.RunAsync(Many, "put", Keys, 20, WarmUpSeconds)).Rate;
-            var lone = (await callers.RunAsync(1, "put", Keys, 12)).Median;
+            var writes = (await callers.RunAsync(Many, "put", Keys, 10, WarmUpSeconds)).Rate;
+            var lone = (await callers.RunAsync(1, "put", Keys, 6)).Median;
             var reads = (await callers.RunAsync(1, "get", Keys, Seconds, 1)).Median;
             var causes = (await federation.CountViewChangesAsync()).Select(static one => $"{one.Key} {one.Value}");
             Console.WriteLine(
@@ -88,9 +124,9 @@ internal static class SpeedReport
         }
     }
 
-    private static async Task CompareWarmAsync(Callers ours, Callers theirs, string version)
+    private static async Task CompareWarmAsync(Callers[] systems, int[] writers, string version)
     {
-        foreach (var callers in (Callers[])[ours, theirs])
+        foreach (var callers in systems)
         {
             await callers.RunAsync(256, "fill", 0, Keys);
             await callers.RunAsync(64, "put", Keys, WarmUpSeconds);
@@ -98,41 +134,61 @@ internal static class SpeedReport
         }
 
         List<(int Callers, Measurement Ours, Measurement Theirs)> writes = [];
-        foreach (var callers in Writers.Reverse())
+        foreach (var callers in (writers is [] ? Writers : writers).OrderDescending())
         {
-            var (a, b) = await CompareAsync("writes", callers, "put");
-            writes.Insert(0, (callers, a, b));
+            var medians = await CompareAsync(systems, "writes", callers, "put");
+            writes.Insert(0, (callers, medians[0], medians[^1]));
         }
 
-        await CompareAsync("linearizable reads", 64, "get");
-        Plots.DrawComparison("docs/images/etcd.svg", writes, version);
-
-        async Task<(Measurement, Measurement)> CompareAsync(string name, int callers, string work)
-        {
-            List<(Measurement, Measurement)> rounds = [];
-            while (rounds.Count < Rounds)
-                rounds.Add(
-                    (
-                        await ours.RunAsync(callers, work, Keys, Seconds, 1),
-                        await theirs.RunAsync(callers, work, Keys, Seconds, 1)
-                    )
-                );
-            return Print(Invariant($"{name}, {callers:N0} {(callers == 1 ? "caller" : "callers")}"), rounds);
-        }
+        await CompareAsync(systems, "linearizable reads", 64, "get");
+        if (writers is [])
+            Plots.DrawComparison("docs/images/etcd.svg", writes, version);
     }
 
-    private static (Measurement Ours, Measurement Theirs) Print(
-        string work,
-        List<(Measurement Ours, Measurement Theirs)> rounds
-    )
+    private static async Task<Measurement[]> CompareAsync(Callers[] systems, string name, int callers, string work)
     {
-        var a = Measurement.MedianOf(rounds.ConvertAll(static one => one.Ours));
-        var b = Measurement.MedianOf(rounds.ConvertAll(static one => one.Theirs));
-        Console.WriteLine(
-            Invariant(
-                $"| {work} | {a.Rate:N0} | {b.Rate:N0} | {a.Rate / b.Rate:N2} | {a.P99 * 1000:N0} | {b.P99 * 1000:N0} |"
-            )
-        );
-        return (a, b);
+        List<Measurement[]> rounds = [];
+        while (rounds.Count < Rounds)
+        {
+            rounds.Add(new Measurement[systems.Length]);
+            foreach (var (index, system) in systems.Index())
+                rounds[^1][index] = await system.MeasureAsync(callers, work, Keys, Seconds, before: 1);
+        }
+
+        return Print(Invariant($"{name}, {callers:N0} {(callers == 1 ? "caller" : "callers")}"), rounds);
+    }
+
+    private static void PrintHead(string ratios)
+    {
+        var head =
+            $"| work | calls a second | {ratios}times the baseline | p99, ms "
+            + "| processor time of one process for each call, µs | context switches of all for each call |";
+        Console.WriteLine($"{head}\n|{string.Join("", Enumerable.Repeat("---|", head.Count('|') - 1))}");
+    }
+
+    /// <summary>Prints and returns the medians of this tree, of the baseline, and of etcd if the rounds have it.</summary>
+    private static Measurement[] Print(string work, List<Measurement[]> rounds)
+    {
+        Measurement[] all =
+        [
+            .. rounds[0].Select((_, index) => Measurement.MedianOf(rounds.ConvertAll(round => round[index]))),
+        ];
+        string[] cells =
+        [
+            work,
+            Each(static one => $"{one.Rate:N0}"),
+            .. all is [var now, var then, var etcd] ? [Ratio(now, etcd), Ratio(then, etcd)] : Array.Empty<string>(),
+            Ratio(all[0], all[1]),
+            Each(static one => $"{one.P99 * 1000:N1}"),
+            Each(static one => $"{one.ProcessorTime * 1e6:N0}"),
+            Each(static one => $"{one.Switches:N2}"),
+        ];
+        Console.WriteLine($"| {string.Join(" | ", cells)} |");
+        return all;
+
+        string Each(Func<Measurement, FormattableString> figure) =>
+            string.Join(" / ", all.Select(one => Invariant(figure(one))));
+
+        static string Ratio(Measurement one, Measurement other) => Invariant($"{one.Rate / other.Rate:N2}");
     }
 }

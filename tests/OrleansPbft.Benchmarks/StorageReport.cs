@@ -12,7 +12,7 @@ internal static class StorageReport
     /// <summary>Runs this version and the baseline in turns, and prints their ratios.</summary>
     public static async Task CompareAsync(long[] sizes)
     {
-        using MeasuredFederation now = new(".", 4, 7600, "random"),
+        using MeasuredCluster now = new(".", 4, 7600, "random"),
             then = new("artifacts/baseline", 4, 7620, "random");
         Series[] both = [new(now), new(then)];
         foreach (var series in both)
@@ -46,7 +46,7 @@ internal static class StorageReport
     /// <summary>Lets the state of one replica grow, and draws what that does.</summary>
     public static async Task ScaleAsync(long[] sizes)
     {
-        using var federation = new MeasuredFederation(".", 1, 7600, "ordered");
+        using var federation = new MeasuredCluster(".", 1, 7600, "ordered");
         await federation.StartAsync("--option", "MaxStateMiB=65536");
         var (series, points) = (new Series(federation), new List<(Point Point, double Reads)>());
         foreach (var size in sizes)
@@ -86,7 +86,7 @@ internal static class StorageReport
     private sealed record Point(long Size, double Memory, double Slowest, double Restart, double Writes);
 
     /// <summary>Collects the measurements of one federation at its current size.</summary>
-    private sealed class Series(MeasuredFederation federation)
+    private sealed class Series(MeasuredCluster federation)
     {
         private readonly List<double> _writes = [];
         private readonly List<double> _restarts = [];
@@ -94,7 +94,7 @@ internal static class StorageReport
         private double _memory;
         private double _slowest;
 
-        public MeasuredFederation Federation => federation;
+        public MeasuredCluster Federation => federation;
 
         public async Task FillAsync(long size, int callers, string work)
         {

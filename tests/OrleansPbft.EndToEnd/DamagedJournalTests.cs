@@ -76,10 +76,10 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture)
             )
         )
         {
-            await using var small = directory.Open().Journal;
+            using var small = directory.Open().Journal;
             for (var n = 1; n <= 500; n++)
                 small.Append(new(JournalRecordKind.Prepared, View.Initial, new(n), Digest.Of([(byte)n]), null));
-            await small.FlushAsync(TestContext.Current.CancellationToken);
+            small.Flush();
         }
 
         var segments = (await journal.RecordsAsync()).Select(static record => record.File).Distinct().ToArray();

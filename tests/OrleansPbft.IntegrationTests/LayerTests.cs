@@ -28,7 +28,7 @@ public sealed partial class LayerTests
         ["ReplicatedGrains"] = (Client, ". Calls Classes CompilerServices Execution Serialization Storage | Testing"),
         ["Admin"] = (Client, "Exporters | Documents | ."),
         ["Storage"] = ("Core Security Services", "Backups | Files Journal Pages | . | Recovery"),
-        ["Node"] = ($"{Client} Admin Storage", "Faults | EventLoop | Telemetry"),
+        ["Node"] = ($"{Client} Admin Storage", "Faults | EventLoop | Telemetry | . Epochs"),
         ["Server"] = (
             $"{Client} ReplicatedGrains Admin Storage Node",
             "Transport | Options | . Clients Epochs Federation Grains LocalCluster OrleansCluster Replicas "

@@ -8,6 +8,7 @@ using OrleansPbft.Security;
 using OrleansPbft.Server;
 using OrleansPbft.Server.Tests.Transport;
 using OrleansPbft.Services;
+using OrleansPbft.Tests;
 using static OrleansPbft.Tests.TestMembers;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
@@ -81,7 +82,7 @@ public sealed class EpochTests : IAsyncDisposable
         await DeployAsync(Found(service: "Grains", hasProgram: false));
         await Task.WhenAll(_logs.Values.Select(static log => log.LineAsync("of epoch 1"))); // which names the program
         await UpgradeAsync("a");
-        var program = Get<MemberHost>("a").OwnProgram;
+        var program = Get<MemberHost>("a").Program;
         foreach (var member in Founders[1..])
             NextProgram.Save(FolderOf(member), program); // as 'cluster upgrade check' does
         await Get<IGrainFactory>("b").GetGrain<IKettle>("kitchen").Fill(1);
@@ -143,7 +144,7 @@ public sealed class EpochTests : IAsyncDisposable
 
     private Task BeginViewChangeAsync(string member, string[] suspecting)
     {
-        var replica = Get<MachineHosts>(member).Own!;
+        var replica = Get<SiloNodes>(member).Own!;
         foreach (var name in suspecting)
         {
             var sender = Current.ReplicaOf(name)!.Value;

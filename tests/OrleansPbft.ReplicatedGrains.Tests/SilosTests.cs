@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.TestingHost;
+using OrleansPbft.Node;
 using OrleansPbft.Server;
 using OrleansPbft.Tests;
 

@@ -132,8 +132,9 @@ internal sealed class EpochManager(IMemberHost host, NodeScheduler scheduler) : 
                 if (isBroken)
                     await RestartAsync(next: null);
                 isBroken = false;
+                _polling = new(); // first, so that no wake-up is lost while the poll waits
                 await PollAsync();
-                await scheduler.Delay(Interval, _polling = new());
+                await scheduler.Delay(Interval, _polling);
             }
             catch (Exception failure) // a full disk, for example. The directory can go on from any point
             {

@@ -109,7 +109,9 @@ internal sealed class MemberHost : LifecycleService, IMemberHost
     {
         try
         {
-            var storage = new DirectoryStorage(_options.JournalDirectory);
+            var storage =
+                _provider.GetService<Func<string, IJournalStorage>>()?.Invoke(_options.JournalDirectory)
+                ?? new DirectoryStorage(_options.JournalDirectory);
             return MemberDirectory.Open(storage, _folder.Member, _folder.File, JournalOptions, LoadRecoveredState);
         }
         catch (JournalLostException lost)

@@ -278,7 +278,8 @@ public static class PbftSiloBuilderExtensions
             );
         services.AddSingleton<MemberHost>().AddSingleton<BackupSource>();
         services.AddHostedService(static provider => provider.GetRequiredService<MemberHost>());
-        services.AddReplicas(configure);    }
+        services.AddReplicas(configure);
+    }
 
     /// <summary>Adds what every kind of cluster needs, except its <see cref="CurrentEpoch"/>.</summary>
     private static void AddReplicas(this IServiceCollection services, Action<PbftOptions>? configure)

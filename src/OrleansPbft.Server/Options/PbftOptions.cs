@@ -134,7 +134,6 @@ public sealed class MonitoringOptions
 /// <summary>The section <c>Pbft:FaultInjection</c>.</summary>
 public sealed class FaultInjectionOptions
 {
-    /// <summary>The error when someone asks for a fault but fault injection is off.</summary>
     /// <summary>Whether faults can be injected into replicas while they run.</summary>
     /// <value>True by default in the Development environment, false in every other.</value>
     public bool Enabled { get; set; }

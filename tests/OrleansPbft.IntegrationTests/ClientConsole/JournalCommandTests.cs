@@ -14,7 +14,7 @@ public sealed class JournalCommandTests : IDisposable
     [Fact]
     public async Task Inspect_shows_records_and_health()
     {
-        await WriteAsync(records: 5);
+        Write(records: 5);
 
         var run = await ConsoleRun.OfAsync("cluster", "journal", "inspect", Folder, "--limit", "2");
 
@@ -33,7 +33,7 @@ public sealed class JournalCommandTests : IDisposable
     [Fact]
     public async Task Inspect_can_answer_in_json()
     {
-        await WriteAsync(records: 5);
+        Write(records: 5);
 
         var json = (
             await ConsoleRun.OfAsync(
@@ -61,7 +61,7 @@ public sealed class JournalCommandTests : IDisposable
     [Fact]
     public async Task Verify_fails_on_a_damaged_journal_and_says_where()
     {
-        await WriteAsync(records: 5);
+        Write(records: 5);
         Assert.Equal(ExitCode.Done, (await ConsoleRun.OfAsync("cluster", "journal", "verify", Folder)).ExitCode);
         var file = Path.Combine(Folder, "0000000001.segment");
         await using (var segment = File.OpenWrite(file))
@@ -85,7 +85,7 @@ public sealed class JournalCommandTests : IDisposable
     [Fact]
     public async Task A_folder_without_a_journal_is_reported()
     {
-        await WriteAsync(records: 1);
+        Write(records: 1);
 
         var above = await ConsoleRun.OfAsync("cluster", "journal", "verify", _directory.FullName);
         var nowhere = await ConsoleRun.OfAsync(
@@ -102,7 +102,7 @@ public sealed class JournalCommandTests : IDisposable
 
     public void Dispose() => _directory.Delete(recursive: true);
 
-    private async Task WriteAsync(int records)
+    private void Write(int records)
     {
         using var directory = JournalDirectory.Acquire(
             Folder,
@@ -110,10 +110,9 @@ public sealed class JournalCommandTests : IDisposable
             new(0),
             new() { SegmentBytes = 8 << 10 }
         );
-        var journal = directory.Open().Journal;
+        using var journal = directory.Open().Journal;
         for (var n = 1; n <= records; n++)
             journal.Append(new(JournalRecordKind.Prepared, View.Initial, new(n), Digest.Of([(byte)n]), null));
-        await journal.FlushAsync(TestContext.Current.CancellationToken);
-        await journal.DisposeAsync();
+        journal.Flush();
     }
 }

@@ -115,9 +115,9 @@ public sealed class JsonFieldsTests(TestCluster cluster) : IClassFixture<TestClu
             )
         )
         {
-            await using var journal = directory.Open().Journal;
+            using var journal = directory.Open().Journal;
             journal.Append(new(JournalRecordKind.Prepared, View.Initial, new(1), Digest.Of("a"u8), null));
-            await journal.FlushAsync(TestContext.Current.CancellationToken);
+            journal.Flush();
         }
 
         AssertDocumented("cluster journal inspect", (await RunAsync("cluster", "journal", "inspect", folder)).Json);

@@ -153,7 +153,7 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
                 )
             )
             {
-                await using var journal = directory.Open().Journal;
+                using var journal = directory.Open().Journal;
             }
 
             var run = await RunAsync($"cluster journal inspect {folder.FullName}");

@@ -109,7 +109,7 @@ public sealed class LedgerSilo : IAsyncLifetime
         builder.Services.AddSingleton(services =>
         {
             var options = services.GetRequiredService<IOptions<PbftOptions>>().Value;
-            var cluster = PbftCluster.CreateLocal(
+            var cluster = LocalKeys.CreateCluster(
                 options,
                 [.. Enumerable.Range(0, options.Replicas).Select(i => TestMembers.NewKey($"{keys}/{i}"))]
             );

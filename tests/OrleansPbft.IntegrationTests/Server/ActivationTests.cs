@@ -1,49 +1,50 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Logging.Abstractions;
+using Orleans.Core.Internal;
+using Orleans.Metadata;
 using OrleansPbft.Admin;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
 using OrleansPbft.Security;
 using OrleansPbft.Server.Tests.Support;
-using OrleansPbft.Storage;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Server.Tests;
 
-/// <summary>Activations come and go, and for a moment there are two. There is always only one machine.</summary>
+/// <summary>Activations come and go, and for a moment there are two. There is always only one node.</summary>
 public sealed class ActivationTests
 {
-    [Fact]
-    public async Task A_second_activation_runs_the_machine_only_after_the_first_has_ended()
+    /// <summary>In a cluster of one, no peer calls the replica's grain.</summary>
+    [Theory]
+    [InlineData(nameof(NodeRole.Replica))]
+    [InlineData(nameof(NodeRole.Leader))]
+    public async Task A_node_stands_still_while_a_grain_has_no_activation_and_activates_it_by_itself(string role)
     {
-        using var metrics = new ReplicaMetrics();
-        using var machine = new GatedMachine(metrics);
-        var takenOver = 0;
+        var activations = new RefusedActivations();
+        await using var silo = await TestSilo.StartAsync(replicas: 1, services: activations.AddTo);
+        var replica = silo.Nodes.Replica(0);
+        var request = new ClientSigner(
+            silo.Cluster.Membership.Id,
+            TestMembers.Key("a/client"),
+            silo.Cluster.Verifier.Limits
+        ).SignRequest(SessionId.Create(new HostClock(TimeProvider.System).WallNow, random: 1), 1, [new byte[1]]);
 
-        for (var i = 0; i < 10; i++)
-            machine.Tick();
-        var firstClaim = machine.TakeOver(static _ => { }, () => takenOver++);
-        machine.Before = firstClaim;
-        machine.Entered.Wait(TestContext.Current.CancellationToken); // the first activation is in its first step
-        var secondClaim = machine.TakeOver(static _ => { }, static () => { });
-        Assert.False(firstClaim.Ended.IsCompleted);
-        machine.Gate.Set();
-        await firstClaim.Ended.WaitAsync(TestContext.Current.CancellationToken);
-        machine.Tick();
-        await TestSilo.Eventually(() => Task.FromResult(machine.HadEnded.Count >= 11));
+        activations.Refused = $"{role}Grain";
+        await DeactivateAsync(silo, Enum.Parse<NodeRole>(role), 0);
+        await TestSilo.Eventually(() => Task.FromResult(activations.Refusals > 0));
+        replica.Deliver(new(request.Envelope, Envelope.FromClients));
+        var refusals = activations.Refusals;
+        await TestSilo.Eventually(() => Task.FromResult(activations.Refusals > refusals));
 
-        Assert.Equal(1, takenOver);
-        Assert.True(firstClaim.IsFenced);
-        Assert.False(secondClaim.IsFenced);
-        Assert.False(machine.HadEnded.First());
-        Assert.All(machine.HadEnded.Skip(1), Assert.True);
-        await machine.ReleaseAsync(secondClaim);
+        Assert.False(silo.Nodes.AreActive);
+        Assert.Equal((1, 0), (replica.Loop.Inbox.Count, replica.Gauges.LastExecuted));
+        activations.Refused = null;
+        await TestSilo.Eventually(() => Task.FromResult(replica.Gauges.LastExecuted == 1));
     }
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_repeatedly_reactivated_leader_never_proposes_two_batches_at_one_sequence()
+    public async Task A_leader_that_is_reactivated_or_activated_twice_never_proposes_two_batches_at_one_sequence()
     {
         await using var silo = await TestSilo.StartAsync();
         var proposed = new ConcurrentDictionary<(long View, long Sequence), ConcurrentDictionary<Digest, bool>>();
@@ -63,8 +64,8 @@ public sealed class ActivationTests
         for (byte i = 0; i < 20; i++)
         {
             var answers = new[] { client.SubmitAsync([i]), client.SubmitAsync([i]) };
-            silo.Machines.Leader(0).TakeOver(static _ => { }, static () => { }); // the grain is fenced and deactivated
-            await silo.Grains.GetGrain<ILeaderGrain>(0).GetStatus(); // and activated again
+            using var second = i % 2 == 0 ? null : silo.Nodes.Find(0)!.Attach(NodeRole.Leader);
+            await DeactivateAsync(silo, NodeRole.Leader, 0);
             await Task.WhenAll(answers);
         }
 
@@ -78,12 +79,14 @@ public sealed class ActivationTests
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_repeatedly_reactivated_replica_never_votes_for_two_digests()
+    public async Task A_replica_that_is_reactivated_or_activated_twice_never_votes_for_two_digests()
     {
         await using var silo = await TestSilo.StartAsync();
         var votes = new ConcurrentDictionary<(VotePhase Phase, long Sequence), ConcurrentDictionary<Digest, bool>>();
         silo.Peers.OnSent = (from, to, envelope) =>
         {
+            if (to.Index == 2)
+                silo.Nodes.Replica(2).Deliver(envelope.ToIncoming()); // as through a second activation
             if (from.Index != 2 || envelope.Bytes.Span is [_, (byte)MessageKind.SessionKey, ..])
                 return;
             List<Input> inputs = [];
@@ -97,8 +100,8 @@ public sealed class ActivationTests
         for (byte i = 0; i < 20; i++)
         {
             var answer = client.SubmitAsync([i]);
-            silo.Machines.Replica(2).TakeOver(static _ => { }, static () => { });
-            await silo.StatusOf(2);
+            using var second = i % 2 == 0 ? null : silo.Nodes.Find(2)!.Attach(NodeRole.Replica);
+            await DeactivateAsync(silo, NodeRole.Replica, 2);
             await answer;
         }
 
@@ -109,7 +112,7 @@ public sealed class ActivationTests
     }
 
     [Fact]
-    public async Task A_machine_whose_step_throws_halts_with_the_reason_while_the_others_go_on()
+    public async Task A_replica_whose_step_throws_halts_with_the_reason_while_the_others_go_on()
     {
         var replicas = 0;
         await using var silo = await TestSilo.StartAsync(
@@ -134,73 +137,43 @@ public sealed class ActivationTests
         Assert.Equal("", halted.StateDigest);
     }
 
-    /// <summary>
-    /// A machine whose first step waits for a gate. Every step records whether the first claim had ended.
-    /// </summary>
-    private sealed class GatedMachine : MachineHost, IDisposable
+    private static async Task DeactivateAsync(TestSilo silo, NodeRole role, int replica)
     {
-        private static readonly Membership Members = new([TestMembers.Key("a/voting").PublicKey]);
-        private static readonly ReplicaSigner Signer = new(Members.Id, new(0), TestMembers.Key("a/voting"));
-
-        public GatedMachine(ReplicaMetrics metrics)
-            : base(Signer, new(TimeProvider.System), faults: null, new Nobody(), NullLogger.Instance)
-        {
-            var options = new ProtocolOptions { Cluster = new(1) };
-            // This replica is never faulty.
-            var replicaKeys = new ReplicaKeys(Signer, Sessions: null, FaultSigner: null!);
-            Rejects = new(metrics, 0);
-            Loop = new GatedLoop(
-                this,
-                MakeContext(
-                    options,
-                    new NullJournal(),
-                    replicaKeys,
-                    new EnvelopeVerifier(Members, options, new(new())),
-                    new Nowhere()
-                )
-            );
-        }
-
-        public ManualResetEventSlim Entered { get; } = new();
-
-        public ManualResetEventSlim Gate { get; } = new();
-
-        public Claim? Before { get; set; }
-
-        public ConcurrentQueue<bool> HadEnded { get; } = new();
-
-        public override RejectCounter Rejects { get; }
-
-        protected override MachineLoop Loop { get; }
-
-        public void Dispose()
-        {
-            Entered.Dispose();
-            Gate.Dispose();
-        }
+        IGrain grain =
+            role == NodeRole.Leader
+                ? silo.Grains.GetGrain<ILeaderGrain>(replica)
+                : silo.Grains.GetGrain<IReplicaGrain>(replica);
+        await grain.AsReference<IGrainManagementExtension>().DeactivateOnIdle();
     }
 
-    private sealed class GatedLoop(GatedMachine machine, LoopContext context) : MachineLoop(context, [new(16, 1 << 20)])
+    /// <summary>Makes the activations of one grain class fail.</summary>
+    private sealed class RefusedActivations : IConfigureGrainTypeComponents
     {
-        protected override int LaneOf(in IncomingEnvelope envelope) => 0;
+        private int _refusals;
 
-        protected override void Step(Instant now, in Arrival arrival, Outbox outbox)
+        /// <summary>The name of that class; null for none.</summary>
+        public string? Refused { get; set; }
+
+        public int Refusals => Volatile.Read(ref _refusals);
+
+        public void AddTo(IServiceCollection services) => services.AddSingleton<IConfigureGrainTypeComponents>(this);
+
+        public void Configure(GrainType grainType, GrainProperties properties, GrainTypeSharedContext shared) =>
+            shared.SetComponent<IGrainActivator>(new Activator(this, shared.GetComponent<IGrainActivator>()!));
+
+        private sealed class Activator(RefusedActivations owner, IGrainActivator inner) : IGrainActivator
         {
-            machine.Entered.Set();
-            machine.Gate.Wait();
-            machine.HadEnded.Enqueue(machine.Before!.Ended.IsCompleted);
+            public object CreateInstance(IGrainContext context)
+            {
+                var grain = inner.CreateInstance(context);
+                if (grain.GetType().Name != owner.Refused)
+                    return grain;
+                Interlocked.Increment(ref owner._refusals);
+                throw new InvalidOperationException("The test refuses this activation.");
+            }
+
+            public ValueTask DisposeInstance(IGrainContext context, object instance) =>
+                inner.DisposeInstance(context, instance);
         }
-    }
-
-    private sealed class Nobody : ILoopObserver
-    {
-        public void OnHalted(Exception reason) { }
-    }
-
-    private sealed class Nowhere : IPeers
-    {
-        public void Send(ReplicaId from, ReplicaId to, in Envelope envelope) { }
-
-        public void Reply(ReplicaId from, ClientId to, in Envelope envelope) { }
     }
 }

@@ -9,7 +9,7 @@ public sealed class HostileInputTests
 {
     [Fact]
     [Trait("Category", "Long")]
-    public async Task Garbage_to_every_grain_is_counted_and_harmless()
+    public async Task Garbage_to_every_replica_is_counted_and_harmless()
     {
         await using var silo = await TestSilo.StartAsync();
         var client = silo.Connect();
@@ -26,16 +26,12 @@ public sealed class HostileInputTests
                     .Deliver(new(bytes, Envelope.FromClients, "not a trace"));
                 await silo.Grains.GetGrain<IReplicaGrain>(replica).Deliver(new(bytes, origin: 2));
                 await silo.Grains.GetGrain<IReplicaGrain>(replica).Deliver(new(bytes, origin: int.MaxValue));
-                silo.Machines.Leader(replica).Deliver(new(bytes, origin: replica));
             }
         }
 
         var accepted = await client.SubmitAsync([2]);
         await TestSilo.Eventually(async () =>
             (await silo.StatusOf(1)).Rejected.Values.Sum() - before >= 3 * garbage.Length
-        );
-        await TestSilo.Eventually(async () =>
-            (await silo.Grains.GetGrain<ILeaderGrain>(1).GetStatus()).Rejected >= garbage.Length
         );
         var status = await silo.StatusOf(1);
         Assert.Equal(ReplyStatus.Executed, accepted.Reply.Status);

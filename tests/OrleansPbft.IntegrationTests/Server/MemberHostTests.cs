@@ -6,10 +6,10 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using OrleansPbft.Client;
+using OrleansPbft.Node;
 using OrleansPbft.Security;
 using OrleansPbft.Server.Tests.Transport;
 using OrleansPbft.Services;
-using OrleansPbft.Storage;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Server.Tests;
@@ -28,30 +28,18 @@ public sealed class MemberHostTests : IAsyncLifetime
     private IHost _host = null!; // set by InitializeAsync
     private bool _isServiceBroken;
 
-    private MemberHost Member => _host.Services.GetRequiredService<MemberHost>();
-
-    private MachineHosts Machines => _host.Services.GetRequiredService<MachineHosts>();
+    private EpochManager Member => _host.Services.GetRequiredService<MemberHost>().Epochs;
 
     private ClusterFile Next => _founded.Then(TestMembers.NewVotingKey("b", "b/next"));
 
     public async ValueTask InitializeAsync()
     {
-        _founded.Save(Path.Combine(_folder.FullName, ConfigFolder.Cluster));
-        await File.WriteAllTextAsync(
-            Path.Combine(_folder.FullName, ConfigFolder.Member),
-            TestMembers.FileOf("a", _founded.Current.Members[0].Address).ToJson()
-        );
-        KeyFile.Save(Path.Combine(_folder.FullName, ConfigFolder.IdentityKey), TestMembers.Key("a/identity"));
-        KeyFile.Save(Path.Combine(_folder.FullName, ConfigFolder.ClientKey), TestMembers.Key("a/client"));
-        MemberDirectory.Create(
-            new DirectoryStorage(_folder.CreateSubdirectory("journal").FullName),
-            TestMembers.Key("a/voting")
-        );
-        var builder = Host.CreateEmptyApplicationBuilder(new() { ContentRootPath = _folder.FullName });
+        var folder = MemberFolder.Make(_folder, _founded, "a");
+        var builder = Host.CreateEmptyApplicationBuilder(new() { ContentRootPath = folder });
         builder.Logging.AddProvider(_log);
         builder.UseOrleans(silo =>
             silo.UseOneProcess()
-                .AddPbftFederationMember(_folder.FullName)
+                .AddPbftFederationMember(folder)
                 .AddPbftEndpoints("http://127.0.0.1:0")
                 .AddService(nameof(KeyValueStore), _ =>
                     _isServiceBroken
@@ -75,26 +63,26 @@ public sealed class MemberHostTests : IAsyncLifetime
     [Fact]
     public async Task A_halted_replica_stays_with_its_journal_while_nobody_else_has_the_state()
     {
-        Machines.Own!.Halt(new IOException("The disk has failed."));
+        Member.Replica!.Loop.Halt(new IOException("The disk has failed."));
 
         Member.Learn(Next);
 
         await await Task.WhenAny(_log.LineAsync("waits to enter epoch 1"), _log.LineAsync("of epoch 1"));
         Assert.Equal(0, _log.CountOf("of epoch 1"));
-        Assert.NotNull(Machines.Own?.Halted); // so its process is restarted
+        Assert.NotNull(Member.Replica?.Halted); // so its process is restarted
     }
 
     [Fact]
     public void A_silo_is_ready_only_for_an_epoch_that_it_can_build()
     {
-        var (running, identity) = (Machines.Own, TestMembers.Key("a/identity"));
+        var (running, identity) = (Member.Replica, TestMembers.Key("a/identity"));
         var larger = _founded.Current.Next(_founded.Current.ToMembers("e", "a", "b", "c", "d"));
 
         Assert.Null(Member.TryBuild(larger, identity));
         _isServiceBroken = true;
 
         Assert.Contains("Its licence has expired.", Member.TryBuild(larger, identity), StringComparison.Ordinal);
-        Assert.Same(running, Machines.Own);
+        Assert.Same(running, Member.Replica);
         Assert.Equal(0, _host.Services.GetRequiredService<ReplicaLinks>().Identity!.Membership.Epoch);
     }
 
@@ -131,7 +119,7 @@ public sealed class MemberHostTests : IAsyncLifetime
             using var shown = key is null ? null : TlsCertificate.Create(TestMembers.Key(key));
             var connection = new DefaultConnectionContext { RemoteEndPoint = new IPEndPoint(IPAddress.Loopback, 1) };
             connection.Features.Set<ITlsConnectionFeature>(new TlsConnectionFeature { ClientCertificate = shown });
-            var cluster = Machines.Cluster;
+            var cluster = Member.Cluster;
             var context = new DefaultHttpContext { RequestServices = server };
             context.Features.Set(ConnectionIdentity.OfTls(connection, cluster.Membership, cluster.Verifier));
             return context;

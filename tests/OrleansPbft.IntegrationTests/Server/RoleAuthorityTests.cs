@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using OrleansPbft.ClientConsole.Tests.Support;
+using OrleansPbft.Node;
 using OrleansPbft.Server.Tests.Support;
 using OrleansPbft.Services;
 

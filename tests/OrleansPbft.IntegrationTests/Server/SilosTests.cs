@@ -90,7 +90,7 @@ public sealed class SilosTests : IAsyncLifetime
             await Assert.ThrowsAsync<ArgumentException>(() => next.SetFault("nonsense"));
 
             Assert.Throws<ArgumentOutOfRangeException>(() =>
-                silo.GetRequiredService<MachineHosts>().Replica((hosted.Index + 1) % Replicas)
+                silo.GetRequiredService<SiloNodes>().Replica((hosted.Index + 1) % Replicas)
             );
         }
     }

@@ -23,7 +23,7 @@ public sealed class StatusRaceTests
                 while (!isOver.IsCancellationRequested)
                 {
                     for (var i = 0; i < 200; i++)
-                        silo.Machines.Replica(1).Deliver(new(bytes, origin: 0));
+                        silo.Nodes.Replica(1).Deliver(new(bytes, Origin: 0));
                     await Task.Delay(1);
                 }
             },

@@ -44,7 +44,7 @@ internal sealed class ModuleRewriter(ModuleDefinition module, TypeDefinition sub
     {
         ["OrleansPbft.Server.dll"] =
         [
-            "MachineHost",
+            "NodeThread",
             "ClientPortConnection",
             "ClientPortMetrics",
             "ConnectionLimiter",

@@ -9,16 +9,11 @@ public static class Substitutes
 {
     private static readonly Queue<Thread> Threads = [];
 
-    /// <summary>The deliberate race: a method that takes no locks, such as <c>FramePump.Close</c>.</summary>
+    /// <summary>The deliberate race: a method without locks and atomic operations, such as <c>Inbox.TryAdd</c>.</summary>
     public static string? Unlocked { get; set; }
 
     /// <summary>Runs work on a new thread. As in the thread pool, an exception there is fatal.</summary>
-    public static void Start(Action work)
-    {
-        var thread = new Thread(() => work());
-        thread.Start();
-        Threads.Enqueue(thread);
-    }
+    public static void Start(Action work) => Start(new Thread(() => work()));
 
     /// <summary>Waits for all work that was started, also by the product.</summary>
     public static void JoinAll()
@@ -59,6 +54,48 @@ public static class Substitutes
     {
         if (gate is not null)
             Monitor.Exit(gate);
+    }
+
+    // Coyote's own take only classes, and no enums.
+    [Replaces("Interlocked.CompareExchange(!!0&, !!0, !!0)")]
+    public static T CompareExchange<T>(ref T location, T value, T expected, string caller)
+    {
+        var before = ReadToWrite(ref location, caller);
+        if (typeof(T).IsValueType ? Equals(before, expected) : ReferenceEquals(before, expected))
+            location = value;
+        return before;
+    }
+
+    [Replaces("Interlocked.Exchange(!!0&, !!0)")]
+    public static T Exchange<T>(ref T location, T value, string caller)
+    {
+        var before = ReadToWrite(ref location, caller);
+        location = value;
+        return before;
+    }
+
+    [Replaces("Interlocked.Add(Int32&, Int32)")]
+    public static int Add(ref int location, int value, string caller) =>
+        location = ReadToWrite(ref location, caller) + value;
+
+    /// <summary>So <c>SocketPoller</c> sleeps on an event, and not in a system call.</summary>
+    [Replaces("OperatingSystem.IsLinux()")]
+    public static bool IsLinux() => false;
+
+    /// <summary>No wait times out, so a lost wake-up is a deadlock.</summary>
+    [Replaces("ManualResetEventSlim.Wait(Int32)")]
+    public static bool Wait(ManualResetEventSlim signal, int milliseconds)
+    {
+        if (milliseconds != 0)
+            WaitUntil(() => signal.IsSet);
+        return signal.IsSet;
+    }
+
+    [Replaces("Thread.UnsafeStart()")]
+    public static void Start(Thread thread)
+    {
+        thread.Start();
+        Threads.Enqueue(thread);
     }
 
     [Replaces("ThreadPool.UnsafeQueueUserWorkItem(IThreadPoolWorkItem, Boolean)")]
@@ -116,6 +153,14 @@ public static class Substitutes
         var ended = new TaskCompletionSource();
         task.GetAwaiter().OnCompleted(() => ended.SetResult());
         return ended.Task.ConfigureAwait(false);
+    }
+
+    private static T ReadToWrite<T>(ref T location, string caller)
+    {
+        var value = location;
+        if (caller == Unlocked)
+            Interleave();
+        return value;
     }
 }
 

@@ -5,13 +5,13 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Races;
 
-/// <summary><see cref="ReplicaJournal"/> with its threads for flushes, snapshots and spare segments.</summary>
+/// <summary><see cref="ReplicaJournal"/> between a node's thread and the task that saves snapshots.</summary>
 internal static class JournalScenarios
 {
     private static readonly StateSnapshot Fetched = TestMembers.StateWith("service", OneEntry(), new(16), new(1));
 
     /// <summary>
-    /// A replica and its leader append and flush, while pages are written and a fetched state is saved. A power
+    /// A node appends, writes pages and flushes, while another thread saves a fetched state and flushes too. A power
     /// failure right after a confirmation loses nothing that was confirmed.
     /// </summary>
     public static string Commit()
@@ -24,21 +24,13 @@ internal static class JournalScenarios
         void Confirm(long sequence) => confirmed.Add((sequence, disk.CopyDurable()));
         journal.OnStateSaved = sequence => Confirm(sequence.Value);
 
-        Start(() =>
-        {
-            Save(journal, Confirm, 17);
-            opened.Pages.Write(page, [1]);
-            Assert(opened.Pages.Read(page) is [1], "A page cannot be read after it was written.");
-            Save(journal, Confirm, 18);
-        });
-        Start(() =>
-        {
-            journal.Append(new(JournalRecordKind.StateFetched, default, Fetched.Sequence, Fetched.Digest, Fetched));
-            Save(journal, Confirm, 19);
-        });
-        JoinAll();
+        AppendFetched(journal);
+        Save(journal, Confirm, 17);
+        opened.Pages.Write(page, [1]);
+        Assert(opened.Pages.Read(page) is [1], "A page cannot be read after it was written.");
+        Save(journal, Confirm, 18, 19);
         WaitUntil(() => confirmed.Count == 4);
-        journal.DisposeAsync().AsTask().Wait();
+        journal.Dispose();
 
         Assert(opened.Pages.Read(page) is [1], "A page was lost.");
         foreach (var (sequence, crashed) in confirmed)
@@ -47,8 +39,8 @@ internal static class JournalScenarios
     }
 
     /// <summary>
-    /// The core writes pages, while the journal's thread empties their buffer and a snapshot flushes it. Each page can
-    /// always be read, and a flush makes those before it durable.
+    /// The core writes pages, while a flush of the journal empties their buffer and a snapshot flushes it. Each page
+    /// can always be read, and a flush makes those before it durable.
     /// </summary>
     public static string Pages()
     {
@@ -85,12 +77,11 @@ internal static class JournalScenarios
         return $"{flushed}";
     }
 
-    /// <summary>The journal is opened again while the old opening is in use.</summary>
+    /// <summary>The journal is opened again while the old opening is in use, and saves a state.</summary>
     public static string Fence() => Reopen<JournalFencedException>(static _ => { });
 
-    /// <summary>The journal is closed while it is in use, and then opened again.</summary>
-    public static string Close() =>
-        Reopen<ObjectDisposedException>(static journal => journal.DisposeAsync().AsTask().Wait());
+    /// <summary>The journal is closed while it is in use and saves a state, and then opened again.</summary>
+    public static string Close() => Reopen<ObjectDisposedException>(static journal => journal.Dispose());
 
     /// <summary>Each flush of the old opening is confirmed or refused. The new one reads what was confirmed.</summary>
     private static string Reopen<TRefusal>(Action<ReplicaJournal> before)
@@ -111,8 +102,8 @@ internal static class JournalScenarios
             }
         }
 
-        Start(() => SaveUntilRefused(1, 2));
-        Start(() => SaveUntilRefused(3));
+        AppendFetched(old);
+        Start(() => SaveUntilRefused(17, 18));
         before(old);
         long[] read = [.. directory.Open().Records.Select(static one => one.Sequence.Value)];
         JoinAll();
@@ -129,12 +120,15 @@ internal static class JournalScenarios
             new() { SegmentBytes = JournalOptions.MinSegmentBytes, DrawNonce = static () => 1 }
         );
 
+    private static void AppendFetched(ReplicaJournal journal) =>
+        journal.Append(new(JournalRecordKind.StateFetched, default, Fetched.Sequence, Fetched.Digest, Fetched));
+
     private static void Save(ReplicaJournal journal, Action<long> confirm, params long[] sequences)
     {
         foreach (var sequence in sequences)
         {
             journal.Append(new(JournalRecordKind.Prepared, default, new(sequence), default, null));
-            journal.FlushAsync(CancellationToken.None).AsTask().GetAwaiter().GetResult();
+            journal.Flush();
             confirm(sequence);
         }
     }

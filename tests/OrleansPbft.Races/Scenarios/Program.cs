@@ -7,8 +7,11 @@ using OrleansPbft.Races;
 // A scenario asserts what must always hold, and returns a description of how this schedule went.
 Func<string> scenario = args[0] switch
 {
-    "host-takeover" => HostScenarios.TakeOver,
-    "host-halt" => HostScenarios.Halt,
+    "node-wake" => NodeScenarios.Wake,
+    "node-deliver" => NodeScenarios.Deliver,
+    "node-activate" => NodeScenarios.Activate,
+    "node-stop" => NodeScenarios.Stop,
+    "node-epochs" => EpochScenarios.Learn,
     "journal-commit" => JournalScenarios.Commit,
     "journal-pages" => JournalScenarios.Pages,
     "journal-fence" => JournalScenarios.Fence,

@@ -2,6 +2,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using OrleansPbft.Admin;
+using OrleansPbft.Node;
 using OrleansPbft.Server;
 
 namespace OrleansPbft.ClientConsole.Tests.Support;

@@ -28,7 +28,7 @@ internal sealed class TestSilo : IAsyncDisposable
 
     public SilencedPeers Peers => (SilencedPeers)Services.GetRequiredService<IPeers>();
 
-    public MachineHosts Machines => Services.GetRequiredService<MachineHosts>();
+    public SiloNodes Nodes => Services.GetRequiredService<SiloNodes>();
 
     public ReplyRouter Replies => Services.GetRequiredService<ReplyRouter>();
 

@@ -1,9 +1,8 @@
 using OrleansPbft.Security;
 using OrleansPbft.Services;
 using OrleansPbft.Storage;
-using OrleansPbft.Tests;
 
-namespace OrleansPbft.ReplicatedGrains.Tests;
+namespace OrleansPbft.Tests;
 
 /// <summary>The folder of one of the <see cref="TestMembers"/>.</summary>
 internal static class MemberFolder
@@ -13,7 +12,10 @@ internal static class MemberFolder
     {
         var folder = parent.CreateSubdirectory(member).FullName;
         file.Save(Path.Combine(folder, ConfigFolder.Cluster));
-        File.WriteAllText(Path.Combine(folder, ConfigFolder.Member), TestMembers.FileOf(member).ToJson());
+        File.WriteAllText(
+            Path.Combine(folder, ConfigFolder.Member),
+            TestMembers.FileOf(member, file.Current.Find(member)?.Address).ToJson()
+        );
         KeyFile.Save(Path.Combine(folder, ConfigFolder.IdentityKey), TestMembers.Key($"{member}/identity"));
         KeyFile.Save(Path.Combine(folder, ConfigFolder.ClientKey), TestMembers.Key($"{member}/client"));
         MemberDirectory.Create(

@@ -6,16 +6,25 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Benchmarks;
 
-/// <summary>A durable federation of real processes, built from a source tree of any version.</summary>
+/// <summary>How the replicas of a <see cref="MeasuredCluster"/> run.</summary>
+internal enum ClusterKind
+{
+    Federation,
+    OrleansCluster,
+    LocalInMemory,
+    LocalWithJournals,
+}
+
+/// <summary>A cluster of real processes, by default a durable federation, built from a tree of any version.</summary>
 /// <remarks>
 /// The end-to-end tests have a launcher of their own. It runs only this version, with the test framework's time limits,
 /// and keeps .NET from optimizing hot code. So it cannot measure.
 /// </remarks>
 /// <param name="tree">The source tree, in which silo, client and eng/load are built as Release.</param>
 /// <param name="replicas">n.</param>
-/// <param name="port">The first of its ports. The HTTP ports are 100 above, and others up to 320.</param>
+/// <param name="port">Its first port. Those for HTTP are 100 above, others up to 320, and gateways 1,000.</param>
 /// <param name="keyOrder">"random" or "ordered": where in the store each new key goes.</param>
-internal sealed class MeasuredFederation(string tree, int replicas, int port, string keyOrder) : IDisposable
+internal sealed class MeasuredCluster(string tree, int replicas, int port, string keyOrder) : IDisposable
 {
     private readonly DirectoryInfo _folder = Directory.CreateDirectory(
         Path.Combine("artifacts", $"federation-{Guid.NewGuid():N}")
@@ -26,6 +35,8 @@ internal sealed class MeasuredFederation(string tree, int replicas, int port, st
     private readonly List<TcpProxy> _relays = [];
     private Callers? _callers;
 
+    public ClusterKind Kind { get; init; }
+
     /// <summary>How long each message between two processes is under way.</summary>
     public TimeSpan Delay { get; init; }
 
@@ -34,7 +45,13 @@ internal sealed class MeasuredFederation(string tree, int replicas, int port, st
 
     public string ClientFolder => Path.Combine(Cluster, "client");
 
-    public Callers Callers => _callers ??= new(tree, ClientFolder, keyOrder);
+    public Callers Callers =>
+        _callers ??= new(
+            tree,
+            Kind == ClusterKind.Federation ? ClientFolder : $"{EndpointOf(0)}",
+            keyOrder,
+            _silos.OfType<Process>()
+        );
 
     /// <summary>The most memory that any silo has had resident since it started, in MiB.</summary>
     public double PeakMemory =>
@@ -60,6 +77,13 @@ internal sealed class MeasuredFederation(string tree, int replicas, int port, st
 
     public async Task StartAsync(params string[] keyOptions)
     {
+        if (Kind is ClusterKind.LocalInMemory or ClusterKind.LocalWithJournals)
+        {
+            Directory.CreateDirectory(MemberOf(0));
+            await StartAsync(0, executed: 0);
+            return;
+        }
+
         for (var replica = 0; replica < replicas && Delay > TimeSpan.Zero; replica++)
         {
             _relays.Add(new(target: port + 200 + replica) { Delay = Delay });
@@ -78,6 +102,7 @@ internal sealed class MeasuredFederation(string tree, int replicas, int port, st
             "--http-port",
             $"{port + 100}",
             .. keyOptions,
+            .. Kind == ClusterKind.OrleansCluster ? ["--access", "Open"] : Array.Empty<string>(),
         ]);
         await Task.WhenAll(Enumerable.Range(0, replicas).Select(replica => StartAsync(replica, executed: 0)));
     }
@@ -155,6 +180,22 @@ internal sealed class MeasuredFederation(string tree, int replicas, int port, st
 
     private string MemberOf(int replica) => Path.Combine(Cluster, $"replica-{replica}");
 
+    private string[] ArgumentsOf(int replica)
+    {
+        string[] local = [$"--Pbft:Replicas={replicas}", $"--Urls=http://127.0.0.1:{port + 100}"];
+        // Some versions keep no journals without that setting, and the others refuse it.
+        var hasDurability = File.ReadAllText(Path.Combine(tree, "docs/reference/options.md"))
+            .Contains("| `Durability` |", StringComparison.Ordinal);
+        return Kind switch
+        {
+            ClusterKind.Federation => ["--config", MemberOf(replica)],
+            ClusterKind.OrleansCluster => ["--config", MemberOf(replica), "--Pbft:Silos:File=../silos.json"],
+            ClusterKind.LocalInMemory => local,
+            _ when hasDurability => [.. local, $"--Pbft:JournalDirectory={Cluster}/data", "--Pbft:Durability=Sync"],
+            _ => [.. local, $"--Pbft:JournalDirectory={Cluster}/data"],
+        };
+    }
+
     private async Task StartAsync(int replica, long executed)
     {
         string[] behindRelay =
@@ -163,8 +204,7 @@ internal sealed class MeasuredFederation(string tree, int replicas, int port, st
             $"--Pbft:Monitoring:Urls=http://127.0.0.1:{port + 300 + replica}",
         ];
         var silo = _silos[replica] = new BuiltProgram(tree, "silo", "OrleansPbft.SiloProgram").Start([
-            "--config",
-            MemberOf(replica),
+            .. ArgumentsOf(replica),
             .. Settings,
             .. _relays.Count > 0 ? behindRelay : [],
         ]);
