@@ -23,11 +23,12 @@ public sealed class ActivationTests
         var activations = new RefusedActivations();
         await using var silo = await TestSilo.StartAsync(replicas: 1, services: activations.AddTo);
         var replica = silo.Nodes.Replica(0);
+        var expiry = new HostClock(TimeProvider.System).WallNow.Plus(TimeSpan.FromMinutes(9));
         var request = new ClientSigner(
             silo.Cluster.Membership.Id,
             TestMembers.Key("a/client"),
             silo.Cluster.Verifier.Limits
-        ).SignRequest(SessionId.Create(new HostClock(TimeProvider.System).WallNow, random: 1), 1, [new byte[1]]);
+        ).SignRequest(SessionId.Create(expiry, random: 1), 1, [new byte[1]]);
 
         activations.Refused = $"{role}Grain";
         await DeactivateAsync(silo, Enum.Parse<NodeRole>(role), 0);
