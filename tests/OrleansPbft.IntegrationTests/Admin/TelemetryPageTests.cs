@@ -176,7 +176,7 @@ public sealed partial class TelemetryPageTests
         using var provider = new ServiceCollection().AddMetrics().BuildServiceProvider();
         var factory = provider.GetRequiredService<IMeterFactory>();
         using var replicas = new ReplicaMetrics();
-        replicas.Observe(static () => [], static () => []);
+        replicas.Observe(static () => []);
         replicas.ObserveHealth(static () => []);
         new ReplicaLinkMetrics(factory).Observe(static () => []);
         _ = new ClientPortMetrics(factory);

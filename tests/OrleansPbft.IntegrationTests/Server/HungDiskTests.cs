@@ -34,6 +34,7 @@ public sealed class HungDiskTests : IDisposable
                 .AddService<KeyValueStore>()
         );
         builder.Services.AddSingleton<Func<string, IJournalStorage>>(_ => disk).AddHealthChecks().AddPbft();
+        using var repaired = new ManualResetEventSlim();
         using var host = builder.Build();
         await host.StartAsync(Cancelled);
         var checks = host.Services.GetRequiredService<HealthCheckService>();
@@ -44,7 +45,6 @@ public sealed class HungDiskTests : IDisposable
         );
         await WhenAsync(HealthStatus.Healthy);
 
-        using var repaired = new ManualResetEventSlim();
         disk.FailsFlushOf = _ => !repaired.Wait(SafetyNet.Limit);
         var put = new KeyValueClient(client).PutAsync("key", new byte[1], cancellationToken: Cancelled);
         await WhenAsync(HealthStatus.Unhealthy);

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Microsoft.Coyote.Rewriting;
 using Microsoft.Coyote.Runtime;
 
 namespace OrleansPbft.Races.Rewriter;
@@ -82,13 +83,22 @@ public static class Substitutes
     [Replaces("OperatingSystem.IsLinux()")]
     public static bool IsLinux() => false;
 
+    [Replaces("ManualResetEventSlim..ctor(Boolean, Int32)")]
+    public static ManualResetEventSlim CreateEvent(bool isSet, int spinCount) => Events.Create(isSet);
+
+    [Replaces("ManualResetEventSlim.Set()")]
+    public static void Set(ManualResetEventSlim signal) => Events.Set(signal);
+
+    [Replaces("ManualResetEventSlim.Reset()")]
+    public static void Reset(ManualResetEventSlim signal) => Events.Reset(signal);
+
     /// <summary>No wait times out, so a lost wake-up is a deadlock.</summary>
     [Replaces("ManualResetEventSlim.Wait(Int32)")]
     public static bool Wait(ManualResetEventSlim signal, int milliseconds)
     {
         if (milliseconds != 0)
-            WaitUntil(() => signal.IsSet);
-        return signal.IsSet;
+            WaitUntil(() => Events.IsSet(signal));
+        return Events.IsSet(signal);
     }
 
     [Replaces("Thread.UnsafeStart()")]
@@ -131,6 +141,13 @@ public static class Substitutes
         return Task.CompletedTask;
     }
 
+    [Replaces("CancellationTokenRegistration.DisposeAsync()")]
+    public static ValueTask Unregister(ref CancellationTokenRegistration registration)
+    {
+        registration.Unregister();
+        return default;
+    }
+
     [Replaces("Task.WaitAsync(CancellationToken)")]
     public static async Task WaitAsync(Task task, CancellationToken cancellationToken)
     {
@@ -162,6 +179,18 @@ public static class Substitutes
             Interleave();
         return value;
     }
+}
+
+[SkipRewriting("Coyote refuses every use of these events, although these never block.")]
+internal static class Events
+{
+    public static ManualResetEventSlim Create(bool isSet) => new(isSet);
+
+    public static bool IsSet(ManualResetEventSlim signal) => signal.IsSet;
+
+    public static void Set(ManualResetEventSlim signal) => signal.Set();
+
+    public static void Reset(ManualResetEventSlim signal) => signal.Reset();
 }
 
 /// <summary>Names what a substitute replaces. A last parameter <c>caller</c> gets the calling method.</summary>

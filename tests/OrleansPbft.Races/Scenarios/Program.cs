@@ -40,6 +40,7 @@ HashSet<string> outcomes = [];
 using var engine = TestingEngine.Create(configuration, () =>
 {
     outcomes.Add(scenario());
+    JoinAll();
 });
 engine.SetLogger(new TextWriterLogger(TextWriter.Null, VerbosityLevel.None));
 engine.Run();
@@ -49,8 +50,11 @@ var schedules = report.NumOfExploredFairPaths;
 if (report.BugReports.FirstOrDefault() is { } bug)
 {
     Console.WriteLine($"Schedule {schedules} fails: {(Unlocked is null ? bug : bug.Split('\n')[0])}");
-    // A thread that blocks outside Coyote's control is a defect of the scenario, and does not count as the race.
-    return Unlocked is null || bug.StartsWith("Potential deadlock", StringComparison.Ordinal) ? 1 : 0;
+    // Anything outside Coyote's control is a defect of the scenario, and does not count as the race.
+    var isUncontrolled =
+        bug.StartsWith("Potential deadlock", StringComparison.Ordinal)
+        || bug.Contains("not intercepted and controlled", StringComparison.Ordinal);
+    return Unlocked is null || isUncontrolled ? 1 : 0;
 }
 
 Console.WriteLine(
