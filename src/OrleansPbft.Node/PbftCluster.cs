@@ -24,7 +24,8 @@ internal sealed class PbftCluster
         ImmutableArray<ReplicaId> hosted,
         ImmutableArray<KeyPair?> keys,
         ProtocolOptions options,
-        bool isOneOrleansCluster
+        bool isOneOrleansCluster,
+        SignatureVerifier? signatures = null
     )
     {
         (Info, File, Hosted, _keys, Options) = (info, file, hosted, keys, options);
@@ -38,7 +39,7 @@ internal sealed class PbftCluster
             ? ClientAccess.Listed(Configuration.Clients.Select(static client => client.Key.ClientId))
             : ClientAccess.Open;
         _verifiers = new EnvelopeVerifier?[keys.Length];
-        Signatures = new(new SignatureCache());
+        Signatures = signatures ?? new(new SignatureCache());
         Verifier = new(Membership, options, Signatures, _access);
     }
 
@@ -127,6 +128,7 @@ internal sealed class PbftCluster
     /// <param name="proposed">
     /// A configuration to try in place of the file's. Nothing may run with the result then.
     /// </param>
+    /// <param name="signatures">A cache that the members of a simulation share; null for a new one.</param>
     public static PbftCluster CreateMember(
         ClusterFile file,
         string member,
@@ -134,7 +136,8 @@ internal sealed class PbftCluster
         bool isOneOrleansCluster,
         KeyPair? votingKey,
         string? inactive,
-        ClusterConfiguration? proposed = null
+        ClusterConfiguration? proposed = null,
+        SignatureVerifier? signatures = null
     )
     {
         var configuration = proposed ?? file.Current;
@@ -148,7 +151,8 @@ internal sealed class PbftCluster
             {
                 Start = file.Start,
             },
-            isOneOrleansCluster
+            isOneOrleansCluster,
+            signatures
         )
         {
             RoleAuthority = configuration.RoleAuthority,
@@ -196,8 +200,11 @@ internal sealed class PbftCluster
     /// <summary>The verifier of a replica of this process. It checks MACs once the replica has started.</summary>
     public EnvelopeVerifier VerifierOf(ReplicaId replica) => _verifiers[replica.Index] ?? Verifier;
 
-    internal EnvelopeVerifier CreateVerifier(ReplicaId replica, SessionKeys sessions) =>
-        _verifiers[replica.Index] = new(Membership, Options, Signatures, _access, sessions);
+    internal EnvelopeVerifier CreateVerifier(ReplicaId replica, SessionKeys sessions, bool isParallel) =>
+        _verifiers[replica.Index] = new(Membership, Options, Signatures, _access, sessions)
+        {
+            VerifiesInParallel = isParallel,
+        };
 
     internal SessionKeys CreateSessions(ReplicaId replica, SessionKeyOptions options, TimeProvider time) =>
         SessionKeys.OfReplica(Membership.Id, Membership.Cluster.Replicas, replica, KeyOf(replica), options, time);

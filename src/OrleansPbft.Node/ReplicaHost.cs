@@ -158,7 +158,7 @@ internal sealed class ReplicaHost : ILoopObserver, IDisposable
             Options = cluster.Options,
             Clock = resources.Clock,
             Journal = journal?.Journal ?? (IReplicaJournal)new NullJournal(),
-            Verifier = cluster.CreateVerifier(id, sessions),
+            Verifier = cluster.CreateVerifier(id, sessions, resources.VerifiesInParallel),
             Outgoing = new OutgoingEnvelopes(cluster.SignerOf(id), cluster.Options.Cluster, sessions, network),
             Observer = resources.Observe(machine),
             Wake = resources.Wake,

@@ -450,7 +450,7 @@ internal sealed class CheckedObserver : Observer
                 SuspicionCause.NoProgress => Occurrence.SuspectedForRequest,
                 SuspicionCause.TermEnded => Occurrence.SuspectedForTerm,
                 SuspicionCause.Equivocation => Occurrence.SuspectedForEquivocation,
-                SuspicionCause.PrimaryResigned => Occurrence.SuspectedForResignation,
+                SuspicionCause.PrimaryResigned or SuspicionCause.SlowDisk => Occurrence.SuspectedForResignation,
                 SuspicionCause.PrimaryGone => Occurrence.SuspectedForRefusal,
                 SuspicionCause.PrimarySilent => Occurrence.SuspectedForSilence,
                 _ => Occurrence.SuspectedForNewView,

@@ -467,8 +467,8 @@ internal static class PlanGenerator
             var farOff = TimeSpan.FromMinutes(random.Pick(-5, 5));
             loops[i] = new()
             {
-                InputsPerDrain = inputs,
-                DrainAfter = TimeSpan.FromMicroseconds(random.Between(1, 100)),
+                EnvelopesPerIteration = inputs,
+                WakeTime = TimeSpan.FromMicroseconds(random.Between(1, 100)),
                 FlushTime = fault == FaultKind.Slow ? 100 * flush : flush,
                 ClockOffset =
                     fault == FaultKind.ClockFarOff ? farOff

@@ -146,7 +146,8 @@ internal sealed class MemberAgent(IMemberHost host, EpochManager epochs, NodeSch
         if (_isSafeToStop || await epochs.CountWorkingAsync(cluster.File!) < cluster.Options.Cluster.Quorum)
             return;
         _isSafeToStop = true;
-        host.Log.SafeToStop(cluster.Info.Epoch);        host.OnSafeToStop();
+        host.Log.SafeToStop(cluster.Info.Epoch);
+        host.OnSafeToStop();
     }
 
     private bool IsNewMessage(string subject, string message)

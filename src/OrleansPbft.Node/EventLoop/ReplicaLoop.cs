@@ -89,7 +89,9 @@ internal sealed class ReplicaLoop
         NeedsFlush ? _retryFlushAt
         : _halted is not null || IsPaused ? Instant.Never
         : _hasMore || _sender.Waiting > 0 ? _clock.Now
-        : Instant.Min(Inbox.ThrottledUntil, Instant.Min(_replicaWakeAt, _leaderWakeAt));
+        : NextTimer;
+
+    private Instant NextTimer => Instant.Min(Inbox.ThrottledUntil, Instant.Min(_replicaWakeAt, _leaderWakeAt));
 
     /// <summary>An injected crash: the loop stands still like a stopped process, and continues where it stopped.</summary>
     private bool IsPaused => _context.Faults?.Current is { IsPaused: true };
@@ -210,7 +212,7 @@ internal sealed class ReplicaLoop
     private bool StepMachines()
     {
         var began = _clock.Now;
-        var isDue = _hasMore || began >= Instant.Min(_replicaWakeAt, _leaderWakeAt);
+        var isDue = _hasMore || began >= NextTimer;
         if (!isDue && _ofHost.IsEmpty && Inbox.Count == 0)
             return false;
 

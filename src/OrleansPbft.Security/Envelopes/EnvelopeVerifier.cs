@@ -54,6 +54,9 @@ internal sealed class EnvelopeVerifier(
     /// <summary>How large anything on the wire may be.</summary>
     public WireLimits Limits { get; } = new(options);
 
+    /// <summary>True if other threads help with the signatures of a batch. They may then send session keys.</summary>
+    public bool VerifiesInParallel { get; init; }
+
     /// <summary>True if the client may use the cluster.</summary>
     public bool Allows(ClientId client) => _access.Allows(client);
 
@@ -409,7 +412,7 @@ internal sealed class EnvelopeVerifier(
         for (var i = 0; i < requests.Length; i++)
         {
             // MACs usually suffice. Where they do not, all cores verify the other signatures, and this finds them cached.
-            if (SignatureVerifier.DoneByThisThread >= parallelFrom && !isUnauthenticated)
+            if (VerifiesInParallel && SignatureVerifier.DoneByThisThread >= parallelFrom && !isUnauthenticated)
             {
                 parallelFrom = long.MaxValue;
                 CacheSignatures([.. envelopes[i..]], proof);

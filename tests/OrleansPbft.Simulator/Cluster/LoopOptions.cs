@@ -3,13 +3,13 @@ namespace OrleansPbft.Simulator.Cluster;
 /// <summary>The speed and the clocks of one node.</summary>
 internal sealed record LoopOptions
 {
-    /// <summary>How many inputs are stepped before their effects are performed.</summary>
-    public int InputsPerDrain { get; init; } = 64;
+    /// <summary>How many envelopes are stepped before their effects are performed.</summary>
+    public int EnvelopesPerIteration { get; init; } = 64;
 
-    /// <summary>The time from an input's arrival at an idle machine until it is stepped.</summary>
-    public TimeSpan DrainAfter { get; init; } = TimeSpan.Zero;
+    /// <summary>The time from a wake-up of the node until its step.</summary>
+    public TimeSpan WakeTime { get; init; } = TimeSpan.Zero;
 
-    /// <summary>How long it takes to make the records of a drain durable.</summary>
+    /// <summary>How long it takes to make the records of an iteration durable.</summary>
     public TimeSpan FlushTime { get; init; } = TimeSpan.Zero;
 
     /// <summary>How far the node's clock is ahead; negative if it is behind.</summary>

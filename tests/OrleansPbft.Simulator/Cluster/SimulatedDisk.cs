@@ -72,13 +72,12 @@ internal sealed class SimulatedDisk(VirtualTime? time = null, TimeSpan writing =
         });
     }
 
-    public ValueTask FlushAsync(CancellationToken cancellationToken)
+    public void Flush()
     {
         _records.AddRange(_appended);
         if (_appended.Exists(static one => one.Subject is StateSnapshot))
             DropCovered();
         _appended.Clear();
-        return default;
     }
 
     /// <summary>

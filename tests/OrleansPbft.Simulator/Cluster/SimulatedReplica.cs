@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using Microsoft.Extensions.Logging.Abstractions;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
 using OrleansPbft.Security;
@@ -8,9 +9,8 @@ using OrleansPbft.Storage;
 
 namespace OrleansPbft.Simulator.Cluster;
 
-/// <summary>One replica of a simulated cluster. It runs the core's two machines in the loops of a
-/// silo, with simulated clocks, disk and network.</summary>
-internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserver
+/// <summary>One replica of a cluster without epochs: a real node, with simulated clocks, disk and network.</summary>
+internal sealed class SimulatedReplica : IEnvelopeSink, ILoopObserver
 {
     private readonly SimulatedCluster _cluster;
     private readonly Func<IStateMachine> _service;
@@ -19,10 +19,8 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
     private readonly NodeTime _clocks;
     private readonly FaultSwitch _faults;
     private IEnumerable<JournalRecord> _recovered;
-    private ReplicaLoop _replicaLoop; // this and the next three are new after each start
-    private LeaderLoop _leaderLoop;
-    private LoopDriver _replicaDriver;
-    private LoopDriver _leaderDriver;
+    private ReplicaHost _host; // this and the next are new after each start
+    private NodeDriver _driver;
 
     public SimulatedReplica(
         SimulatedCluster cluster,
@@ -51,7 +49,7 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
 
     public Replica Machine { get; private set; }
 
-    public Leader Leader { get; private set; }
+    public Leader Leader => _host.Loop.Leader;
 
     /// <summary>What it does wrong; null while it is correct.</summary>
     public Behaviour? Behaviour
@@ -61,8 +59,7 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
         {
             field = value;
             _faults.Set(value);
-            _replicaDriver.Wake(); // a paused loop goes on
-            _leaderDriver.Wake();
+            _driver.Wake(); // a paused loop goes on
         }
     }
 
@@ -94,16 +91,12 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
     public Action OnStateReported { get; set; } = static () => { };
 
     /// <summary>True while something is being written to the disk.</summary>
-    public bool IsFlushing => _replicaDriver.IsFlushing || _leaderDriver.IsFlushing;
+    public bool IsFlushing => !IsCrashed && _host.Loop.NeedsFlush;
 
     /// <summary>Why it sends nothing until there is room on its disk; null while it works.</summary>
-    public string? Silent => _replicaLoop.Silent;
+    public string? DiskFullReason => _host.DiskFullReason;
 
-    public void Start()
-    {
-        _replicaDriver.Start(_replicaLoop);
-        _leaderDriver.Start(_leaderLoop);
-    }
+    public void Start() => _driver.Start(new(_host));
 
     /// <summary>
     /// Starts it again as a new process, from what is on its disk. It stays down if the disk crashes meanwhile.
@@ -140,8 +133,7 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
         if (IsFlushing)
             _cluster.Report.Count(Occurrence.CrashLostUnflushed);
         IsCrashed = true;
-        _replicaDriver.Stop();
-        _leaderDriver.Stop();
+        _driver.Stop();
         Disk.Crash();
     }
 
@@ -175,10 +167,10 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
     }
 
     /// <summary>Tells it that its process is about to stop.</summary>
-    public void Resign() => _replicaLoop.Resign();
+    public void Resign() => _host.Resign();
 
     /// <summary>Tells it that a peer refuses connections.</summary>
-    public void OnGone(ReplicaId peer) => _replicaLoop.OnGone(peer);
+    public void OnGone(ReplicaId peer) => _host.OnGone(peer);
 
     /// <summary>Receives an envelope from the network.</summary>
     public void Receive(int from, ReadOnlyMemory<byte> envelope)
@@ -188,21 +180,10 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
         else if (IsCrashed)
             _cluster.Report.Count(Occurrence.ActedCrashed);
         else
-            _replicaLoop.Deliver(
+            _host.Deliver(
                 new(envelope, from < _cluster.Options.Cluster.Replicas ? from : IncomingEnvelope.FromClients)
             );
     }
-
-    void ILeaderLink.Order(Request request, string? traceParent)
-    {
-        Order(request);
-        if (OrdersAgain is not { } random || !random.Chance(300))
-            return;
-        _cluster.Report.Count(Occurrence.ActedOrderTwice);
-        _time.After(TimeSpan.FromMilliseconds(random.Between(1, 200)), () => Order(request));
-    }
-
-    void ILeaderLink.Inform(LeaderUpdate update) => _leaderLoop.Update(update);
 
     void IEnvelopeSink.ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
         Send(to.Index, envelope);
@@ -237,7 +218,8 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
     {
         if (arrival.Input.Kind != InputKind.None)
             _cluster.Observer.OnStepped(this, arrival.Input);
-        OnEffects(effects);
+        foreach (ref readonly var effect in effects)
+            _cluster.Observer.OnEffect(this, effect);
     }
 
     string? ILoopObserver.OnPerforming(Instant now, in Effect effect)
@@ -252,6 +234,10 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
         {
             _cluster.Observer.OnStateReported(this, effect.Event);
             OnStateReported();
+        }
+        else if (effect.Kind == EffectKind.Order && OrdersAgain is { } random && random.Chance(300))
+        {
+            OrderAgain(effect.Request!, TimeSpan.FromMilliseconds(random.Between(1, 200)));
         }
 
         return null;
@@ -280,12 +266,6 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
             _time.Fail(reason);
     }
 
-    private void OnEffects(ReadOnlySpan<Effect> effects)
-    {
-        foreach (ref readonly var effect in effects)
-            _cluster.Observer.OnEffect(this, effect);
-    }
-
     private int AddressOf(int origin, in Input input) =>
         origin != IncomingEnvelope.FromClients
             ? origin
@@ -302,8 +282,8 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
         OnPowerLost(this);
     }
 
-    [MemberNotNull(nameof(Service), nameof(State), nameof(Machine), nameof(Leader), nameof(_recovered))]
-    [MemberNotNull(nameof(_replicaLoop), nameof(_leaderLoop), nameof(_replicaDriver), nameof(_leaderDriver))]
+    [MemberNotNull(nameof(Service), nameof(State), nameof(Machine), nameof(_recovered))]
+    [MemberNotNull(nameof(_host), nameof(_driver))]
     private void Boot()
     {
         var journal = Disk.Open(out _recovered);
@@ -318,48 +298,35 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
             Service
         );
         Machine = new(Id, _cluster.Options, State);
-        Leader = new(Id, _cluster.Options);
         var end = _cluster.Wire.Boot(Id, _clocks, this);
         var clock = new HostClock(_clocks);
-        _replicaDriver = new(_time, _options);
-        _leaderDriver = new(_time, _options);
-        _replicaLoop = new(
-            Machine,
-            MakeContext(_replicaDriver, clock, journal, end, end.Verifier, this),
-            end.Sessions,
-            this
-        );
-        _leaderLoop = new(
-            Leader,
-            MakeContext(_leaderDriver, clock, journal, end, _cluster.Wire, new LeaderObserver(this))
-        );
-    }
-
-    private LoopContext MakeContext(
-        LoopDriver driver,
-        HostClock clock,
-        IReplicaJournal journal,
-        WireEnd end,
-        IEnvelopeVerifier verifier,
-        ILoopObserver observer
-    ) =>
-        new()
+        _driver = new(_time, _options, clock);
+        var context = new LoopContext
         {
             Replica = Id,
             Options = _cluster.Options,
             Clock = clock,
             Journal = journal,
-            Verifier = verifier,
+            Verifier = end.Verifier,
             Outgoing = end.Outgoing,
+            Observer = this,
+            Wake = _driver.Wake,
+            Sessions = end.Sessions,
             Faults = _faults,
-            Observer = observer,
-            WakeAt = at => driver.WakeAt(at, clock.Now),
-            Run = driver.Run,
-            OnPosted = driver.Wake,
-            InputsPerDrain = _options.InputsPerDrain,
+            EnvelopesPerIteration = _options.EnvelopesPerIteration,
         };
+        _host = new(Machine, context, NullLogger.Instance);
+    }
 
-    private void Order(Request request) => _leaderLoop.Deliver(new(request.Envelope, Id.Index, Verified: request));
+    private void OrderAgain(Request request, TimeSpan after)
+    {
+        _cluster.Report.Count(Occurrence.ActedOrderTwice);
+        _time.After(after, () =>
+        {
+            Leader.Take(default, LeaderInput.Of(request)); // at the last time that the leader was told
+            _host.Loop.Post(Input.Tick);
+        });
+    }
 
     private void Send(int to, ReadOnlyMemory<byte> envelope)
     {
@@ -378,24 +345,8 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILeaderLink, ILoopObserv
     {
         _cluster.Report.Count(Occurrence.ActedTwins);
         if (to == Id.Index)
-            _time.After(SimulatedNetwork.ToSelf, () => _replicaLoop.Deliver(new(envelope, to)));
+            _time.After(SimulatedNetwork.ToSelf, () => _host.Deliver(new(envelope, to)));
         else if (Reaches(to))
             _cluster.Network.Send(Id.Index, to, envelope);
-    }
-
-    /// <summary>
-    /// Reports what the leader does and sends. Its inputs are not reported, because they were seen before.
-    /// </summary>
-    private sealed class LeaderObserver(SimulatedReplica replica) : ILoopObserver
-    {
-        public void OnStepped(Instant now, in Arrival arrival, ReadOnlySpan<Effect> effects) =>
-            replica.OnEffects(effects);
-
-        public void OnRejected(int origin, RejectReason reason) => ((ILoopObserver)replica).OnRejected(origin, reason);
-
-        public void OnSending(Instant now, ReplicaSet to, in Effect effect) =>
-            ((ILoopObserver)replica).OnSending(now, to, effect);
-
-        public void OnHalted(Exception reason) => ((ILoopObserver)replica).OnHalted(reason);
     }
 }

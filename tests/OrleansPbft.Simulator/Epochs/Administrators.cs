@@ -10,24 +10,34 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
     private int _begun;
     private Func<bool> _hasTakenEffect = static () => true;
     private (string Proposer, ConfigurationChanges Changes, Dictionary<string, byte[]> Proofs)? _wanted;
+    private (SimulatedSilo Member, PublicKey Key)? _replaced;
+    private int _confirmations; // that silos have sent for the wanted changes
 
     public bool IsDone => _begun == run.Plan.Changes.Count && _hasTakenEffect();
 
     private ClusterConfiguration Current => run.Checker.History.Current;
 
-    private SimulatedMember[] Members => [.. Current.Members.Select(one => run.MemberNamed(one.Name))];
+    private SimulatedSilo[] Members => [.. Current.Members.Select(one => run.MemberNamed(one.Name))];
 
     public void Poll()
     {
-        if (!_hasTakenEffect())
+        if (_hasTakenEffect())
+            _begun += !IsDone && TryBegin(run.Plan.Changes[_begun]) ? 1 : 0;
+        else if (_replaced is var (member, key))
+            Renew(member, key);
+        else
             Pursue();
-        else if (!IsDone && TryBegin(run.Plan.Changes[_begun]))
-            _begun++;
     }
+
+    /// <summary>Counts a silo's confirmation. True if the open proposal needs no further one.</summary>
+    public bool IsLastConfirmation() =>
+        _wanted is var (_, changes, _)
+        && !_hasTakenEffect()
+        && ++_confirmations >= Current.Next(changes).Membership.Cluster.Quorum;
 
     private bool TryBegin(EpochChange change)
     {
-        _wanted = null;
+        (_wanted, _replaced, _confirmations) = (null, null, 0);
         switch (change)
         {
             case EpochChange.RaiseOption:
@@ -76,16 +86,20 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
     {
         // Only one journal is lost at a time, and only one that was in use.
         var candidates = Array.FindAll(Members, one =>
-            one.Renewals < RenewVotingKey.MaxPerDay && one.Replica?.Epoch == Current.Epoch && !one.IsCutOff
+            one.Renewals < RenewVotingKey.MaxPerDay
+            && one.Replica?.Epoch == Current.Epoch
+            && !one.IsCutOff
+            && (change == EpochChange.RenewKey || run.Faulty.MayLoseJournal(one))
         );
         if (candidates.Length == 0 || (change != EpochChange.RenewKey && Members.Any(static one => one.IsRecovering)))
             return false;
         var member = run.Random.Pick(candidates);
         var old = Current.Find(member.Name)!.VotingKey;
         if (change == EpochChange.RenewKey)
-            member.Renew(old);
+            member.Rotate();
         else
             member.Lose(keepsKey: change == EpochChange.LoseJournal);
+        _replaced = (member, old);
         _hasTakenEffect = () => Current.Find(member.Name)!.VotingKey != old;
         run.Report.Count(EpochWitness.KeysRenewed);
         return true;
@@ -96,6 +110,12 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
         var changes = new ConfigurationChanges(settings);
         _wanted = (run.Random.Pick(Members).Name, changes, proofs);
         _hasTakenEffect = () => changes.Values.All(one => Current.Settings.GetValueOrDefault(one.Key) == one.Value);
+    }
+
+    private void Renew(SimulatedSilo member, PublicKey replaced)
+    {
+        if (!client.IsBusy && member.GetNextKey(replaced) is { } next)
+            client.Submit(RenewVotingKey.Of(Current, member.Name, next, run.Time.Now, member.Admin), endsEpoch: true);
     }
 
     /// <summary>Sends the next command for the proposal.</summary>

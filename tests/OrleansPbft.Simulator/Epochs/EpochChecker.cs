@@ -38,17 +38,14 @@ internal sealed class EpochChecker(ClusterFile founding, VirtualTime time, Epoch
         throw failure;
     }
 
-    /// <summary>A replica has certified the end of its epoch.</summary>
+    /// <summary>A replica is the first to certify the end of its epoch.</summary>
     public void Certified(string member, ClusterFile file)
     {
-        var ended = file.Current.Epoch - 1;
-        if (ended == History.Current.Epoch)
-        {
-            History = file;
-            report.Count(EpochWitness.EpochsEnded);
-        }
-
-        Believes(member, file);
+        var ended = History.Current.Epoch;
+        Believes(member, file.UpTo(ended));
+        Require(file.Current.Epoch == ended + 1, $"One successor: {member} knows epochs that nobody has run.");
+        History = file;
+        report.Count(EpochWitness.EpochsEnded);
         Require(
             _lastExecuted[ended].RoundUp(Interval) == file.Start.Sequence,
             $"Agreement: epoch {ended} ends at {file.Start.Sequence}, but its last batch is {_lastExecuted[ended]}."

@@ -11,9 +11,9 @@ namespace OrleansPbft.Simulator.Epochs;
 [SuppressMessage(
     "Design",
     "CA1001:Types that own disposable fields should be disposable",
-    Justification = "A simulated transport has nothing to close."
+    Justification = "A simulated transport has nothing to close, and session keys last as long as the run."
 )]
-internal sealed class EpochClient
+internal sealed class EpochClient : IEnvelopeSink
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromMilliseconds(150);
 
@@ -29,6 +29,7 @@ internal sealed class EpochClient
     private EnvelopeVerifier _verifier = null!;
     private (ReadOnlyMemory<byte>[] Operations, Action<OperationResult> Done)? _call;
     private (Read Message, QuorumRead Machine, long SeenBefore)? _read;
+    private SessionKeys? _sessions;
     private ReceiptPoll? _poll;
     private long _reads;
     private long _timer;
@@ -44,6 +45,9 @@ internal sealed class EpochClient
     public ClusterConfiguration Configuration => _route.Cluster.Configuration!;
 
     public bool IsBusy => _call is not null || _read is not null;
+
+    /// <summary>False for a client with few calls, for which session keys cost more than signatures.</summary>
+    public bool UsesMacs { get; init; }
 
     /// <summary>The replies of this epoch and of earlier ones are lost.</summary>
     public long DeafUpTo { get; set; } = -1;
@@ -81,7 +85,7 @@ internal sealed class EpochClient
     public void Follow()
     {
         var known = Configuration;
-        foreach (var source in _run.SourcesFor(known, asker: null, isOnlyThief: StaysBehind))
+        foreach (var source in _run.SourcesFor(known, isOnlyThief: StaysBehind))
         {
             _run.Ask(source, known.Epoch, page =>
             {
@@ -94,12 +98,12 @@ internal sealed class EpochClient
         }
     }
 
-    public void Submit(ConfigurationCommand command, bool endsEpoch)
+    /// <param name="done">Gets the result; null if the sender looks at the state, and tries again.</param>
+    public void Submit(ConfigurationCommand command, bool endsEpoch, Action<OperationResult>? done = null)
     {
         if (endsEpoch)
             _run.LastRequests.Add(new(_key.ClientId, _session.Id, _session.NextNumber));
-        // Its sender looks at the state, and tries again.
-        Begin([Address(IConfigurationService.ServiceName, command.Encode())], static _ => { });
+        Begin([Address(IConfigurationService.ServiceName, command.Encode())], result => done?.Invoke(result));
     }
 
     /// <summary>Adds to the counter, in one request with other operations.</summary>
@@ -129,6 +133,14 @@ internal sealed class EpochClient
         Advance(ReadStep.Resend);
     }
 
+    void IEnvelopeSink.ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+        _route.Transport.Send(ReplicaSet.Empty.With(to), envelope, traceParent);
+
+    void IEnvelopeSink.ToClient(ClientId to, ReadOnlyMemory<byte> envelope)
+    {
+        // Clients send nothing to clients.
+    }
+
     private static long ValueOf(OperationResult result) =>
         Counter.TryRead(result.Data.Span, out var value) ? value : -1;
 
@@ -146,8 +158,13 @@ internal sealed class EpochClient
         var (before, cluster) = (_route, route.Cluster);
         _run.Checker.Believes(_name, cluster.Configuration!);
         _route = route;
-        _verifier = new(cluster.Membership, cluster.Options, _run.Signatures);
-        _signer = new(cluster.Membership.Id, _key, _verifier.Limits);
+        _sessions?.Dispose();
+        _sessions = UsesMacs
+            ? SessionKeys.OfClient(cluster.Membership.Id, cluster.Cluster.Replicas, _key, time: _run.Clock)
+            : null;
+        _sessions?.Attach(this);
+        _verifier = new(cluster.Membership, cluster.Options, _run.Signatures, sessions: _sessions);
+        _signer = new(cluster.Membership.Id, _key, _verifier.Limits, sessions: _sessions);
         if (before is null)
             return;
         if (cluster.Epoch >= before.Cluster.Epoch + 2)
@@ -168,12 +185,20 @@ internal sealed class EpochClient
     private void Receive(int from, ReadOnlyMemory<byte> envelope)
     {
         List<Input> inputs = [];
-        if ((!IsBusy && _poll is null) || _verifier.TryVerify(envelope, inputs) != RejectReason.None)
+        if (
+            EnvelopeFrame.TryRead(envelope, _verifier.Limits, out var frame) != RejectReason.None
+            || (!IsBusy && _poll is null && frame.Kind != MessageKind.SessionKey)
+            || _verifier.TryVerify(envelope, inputs) != RejectReason.None
+        )
             return;
+        if (frame.TagType == TagType.Mac && Configuration.Epoch > 0)
+            _run.Report.Count(EpochWitness.MacsOfRepliesVerified);
+        var isOfFaulty =
+            from == _run.ThiefAddress || _run.Faulty.Contains(Configuration.Epoch, _run.MemberAt(from)!);
         foreach (var input in inputs)
         {
             if (input.Kind == InputKind.ReadReply && input.ReadReply.Number == _poll?.Message.Number)
-                _poll.OnReply(input.ReadReply, isOfThief: from == _run.ThiefAddress);
+                _poll.OnReply(input.ReadReply, isOfFaulty);
             else if (input.Kind == InputKind.ReadReply && _read is { } read)
                 Advance(read.Machine.OnReply(Now, input.ReadReply));
             else if (input.Kind == InputKind.Reply && (Configuration.Epoch > DeafUpTo || from == _run.ThiefAddress))

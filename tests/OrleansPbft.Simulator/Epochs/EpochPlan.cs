@@ -38,7 +38,7 @@ internal enum BoundaryFault
 }
 
 /// <summary>A crash in a handover, which lasts from closing the old journal to deleting it.</summary>
-/// <param name="Write">The operation of the disk instead of which it happens, from 0.</param>
+/// <param name="Write">The handover's operation of the disk instead of which it happens, from 0.</param>
 /// <param name="Outcome">What happens to unflushed data.</param>
 internal readonly record struct HandoverCrash(int Write, CrashOutcome Outcome);
 
@@ -53,6 +53,8 @@ internal sealed record EpochPlan(ulong Seed, IReadOnlyList<EpochChange> Changes)
     /// <summary>About how many operations of the disk a handover has.</summary>
     private const int HandoverWrites = 50;
 
+    public static FaultMode[] AllModes { get; } = Enum.GetValues<FaultMode>()[1..];
+
     public int Founders { get; init; } = MinMembers;
 
     public NetworkConditions Network { get; init; } = NetworkConditions.Good;
@@ -65,6 +67,9 @@ internal sealed record EpochPlan(ulong Seed, IReadOnlyList<EpochChange> Changes)
 
     /// <summary>How many of a thousand starts of a process end in a crash.</summary>
     public int StartCrashPerMille { get; init; }
+
+    /// <summary>The faults that the Byzantine members of each epoch have in turn; empty if there are none.</summary>
+    public IReadOnlyList<FaultMode> Byzantine { get; init; } = [];
 
     /// <summary>True if f voting keys of each epoch are stolen, and used for lies.</summary>
     public bool HasThief { get; init; }
@@ -109,11 +114,13 @@ internal sealed record EpochPlan(ulong Seed, IReadOnlyList<EpochChange> Changes)
                     ? new(dice.Between(0, HandoverWrites), dice.Pick(Enum.GetValues<CrashOutcome>()))
                     : null,
             StartCrashPerMille = crashes / 2,
-            HasThief = random.Chance(750),
+            HasThief = random.Chance(600),
             HasLedger = random.Chance(300),
+            Byzantine = random.Chance(750) ? AllModes : [],
         };
     }
 
     public override string ToString() =>
-        $"seed {Seed}: {Founders} founders; {string.Join(", ", Changes)}; {Network}{(HasThief ? "; stolen keys" : "")}{(HasLedger ? "; a ledger" : "")}";
+        $"seed {Seed}: {Founders} founders; {string.Join(", ", Changes)}; {Network}{(HasThief ? "; stolen keys" : "")}{(HasLedger ? "; a ledger" : "")}"
+        + (Byzantine.Count > 0 ? "; Byzantine members" : "");
 }

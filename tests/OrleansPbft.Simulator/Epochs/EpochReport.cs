@@ -14,6 +14,41 @@ internal enum EpochWitness
     CrashesInStart,
     StartsWithoutVolume,
 
+    /// <summary>A node built a proposed epoch, before it confirmed that it is ready.</summary>
+    EpochsTried,
+    SilosReady,
+
+    /// <summary>The others had decided without this silo, so its confirmation was refused.</summary>
+    SilosReadyTooLate,
+    SilosSafeToStop,
+
+    /// <summary>A replica of a later epoch than the first accepted a PACK, which only a MAC can authenticate.</summary>
+    MacsOfPeersVerified,
+
+    /// <summary>A client accepted a reply under a MAC, in a later epoch than the first.</summary>
+    MacsOfRepliesVerified,
+
+    // One for each FaultMode.
+    ActedSilent,
+    ActedStuck,
+    ActedWrong,
+    ActedLie,
+    ActedEquivocate,
+    ActedSlow,
+    ActedCensor,
+    ActedForge,
+    ActedReplay,
+    ActedCorrupt,
+    ActedDrop,
+    ActedCrash,
+    EvidenceFound,
+
+    /// <summary>A Byzantine replica acted after the last batch of its epoch was proposed.</summary>
+    FaultsAtEnd,
+
+    /// <summary>A Byzantine replica acted while its stable checkpoint was the unsigned start of its epoch.</summary>
+    FaultsAtStart,
+
     /// <summary>A replica entered a view after the last batch of its epoch was proposed.</summary>
     ViewChangesAtEnd,
 

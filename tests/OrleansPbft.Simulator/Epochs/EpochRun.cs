@@ -20,16 +20,13 @@ internal sealed class EpochRun : Observer, IDisposable
 
     private readonly RandomLinks _links;
     private readonly SimulatedNetwork _network;
-    private readonly List<SimulatedMember> _members = [];
+    private readonly List<SimulatedSilo> _members = [];
     private readonly Dictionary<ClientId, int> _clients = [];
     private readonly List<EpochClient> _writers = [];
     private readonly EpochClient _reader;
     private readonly EpochClient _admin;
-    private readonly Administrators _administrators;
-    private readonly ProtocolOptions _options;
     private int _addresses;
     private long _lastAmount;
-    private long _ending = -1; // the newest epoch whose last batch was proposed
 
     private EpochRun(EpochPlan plan)
     {
@@ -47,15 +44,16 @@ internal sealed class EpochRun : Observer, IDisposable
             DrawNonce = Random.Fork().Next,
             Owner = "a simulated member",
         };
-        _options = OptionsWith(plan.CheckpointInterval ?? Random.Pick(1, 4, 8, 16), plan.Founders) with
+        Options = OptionsWith(plan.CheckpointInterval ?? Random.Pick(1, 4, 8, 16), plan.Founders) with
         {
             LedgerMiB = plan.HasLedger ? 1 : 0,
         };
         Checker = new(Found(), Time, Report);
         Ledger = plan.HasLedger ? new(Checker, Report) : null;
-        _writers.AddRange(Enumerable.Range(0, Writers).Select(i => new EpochClient(this, $"writer {i}")));
-        (_reader, _admin) = (new(this, "the reader"), new(this, "the administrators"));
-        _administrators = new(this, _admin);
+        for (var i = 0; i < Writers; i++)
+            _writers.Add(new(this, $"writer {i}") { UsesMacs = i > 0 });
+        (_reader, _admin) = (new(this, "the reader") { UsesMacs = true }, new(this, "the administrators"));
+        (Administrators, Faulty) = (new(this, _admin), new(this, censored: _writers[1].Id));
     }
 
     /// <summary>Gets certificates, from the given epoch on.</summary>
@@ -75,6 +73,13 @@ internal sealed class EpochRun : Observer, IDisposable
 
     public JournalOptions JournalOptions { get; }
 
+    /// <summary>The options of each silo. The agreed ones replace those of the same names.</summary>
+    public ProtocolOptions Options { get; }
+
+    public Administrators Administrators { get; }
+
+    public FaultyMembers Faulty { get; }
+
     public EpochReport Report { get; } = new();
 
     public EpochChecker Checker { get; }
@@ -89,6 +94,9 @@ internal sealed class EpochRun : Observer, IDisposable
 
     /// <summary>The requests that are expected to end an epoch.</summary>
     public HashSet<RequestId> LastRequests { get; } = [];
+
+    /// <summary>The newest epoch whose last batch was proposed.</summary>
+    public long Ending { get; private set; } = -1;
 
     public bool IsHealed { get; private set; }
 
@@ -116,30 +124,27 @@ internal sealed class EpochRun : Observer, IDisposable
         }
     }
 
-    public ProtocolOptions OptionsOf(ClusterConfiguration epoch) => ClusterParameters.Merge(_options, epoch.Options);
-
     /// <summary>Makes a replica's ledger, in which the first writer may erase. Null if the cluster keeps none.</summary>
-    public LedgerService? CreateLedger(ClusterConfiguration epoch, IStateMachine counter, KeyPair key) =>
+    public LedgerService? CreateLedger(ClusterConfiguration epoch, IStateMachine counter) =>
         Plan.HasLedger
             ? new(epoch.Options, epoch.AllServices.Split(','), [counter], authority: [_writers[0].Id])
             {
-                Signer = (epoch.Membership.ClusterId, key),
                 Retention = LedgerBytes,
             }
             : null;
 
-    public SimulatedMember AddMember()
+    public SimulatedSilo AddMember()
     {
         _members.Add(new(this, _members.Count));
         return _members[^1];
     }
 
-    public SimulatedMember MemberNamed(string name) => _members.Find(one => one.Name == name)!;
+    public SimulatedSilo MemberNamed(string name) => _members.Find(one => one.Name == name)!;
 
-    public SimulatedMember MemberOf(ClusterConfiguration epoch, ReplicaId replica) =>
+    public SimulatedSilo MemberOf(ClusterConfiguration epoch, ReplicaId replica) =>
         MemberNamed(epoch.Members[replica.Index].Name);
 
-    public SimulatedMember? MemberAt(int address) => _members.Find(one => one.Address == address);
+    public SimulatedSilo? MemberAt(int address) => _members.Find(one => one.Address == address);
 
     public int AddressOf(ClientId client) => _clients[client];
 
@@ -166,16 +171,14 @@ internal sealed class EpochRun : Observer, IDisposable
             Every(interval, action);
         });
 
-    /// <summary>Those who answer somebody who asks the members of an epoch for later ones.</summary>
-    public IEnumerable<Source> SourcesFor(ClusterConfiguration known, SimulatedMember? asker, bool isOnlyThief = false)
+    /// <summary>Those who answer a client that asks the members of an epoch for later ones.</summary>
+    public IEnumerable<Source> SourcesFor(ClusterConfiguration known, bool isOnlyThief)
     {
-        if (asker?.IsCutOff == true)
-            yield break;
         if (Thief is { } thief && (isOnlyThief || Random.Chance(200)))
             yield return from => thief.ForgePage(from, mayBeginTrue: !isOnlyThief);
         foreach (var member in known.Members.Select(one => MemberNamed(one.Name)))
         {
-            if (!isOnlyThief && member is { IsCutOff: false, File: { } file } && member != asker)
+            if (!isOnlyThief && member is { IsCutOff: false, Entered: { } file })
                 yield return file.PageFrom;
         }
     }
@@ -188,36 +191,38 @@ internal sealed class EpochRun : Observer, IDisposable
         Time.After(TimeSpan.FromMilliseconds(Random.Between(1, 10)), () => then(EpochCertificate.DecodePage(json)));
     }
 
-    public void OnCertified(SimulatedMember member, ClusterFile file)
+    /// <summary>A node knows this much of the cluster, from its own replica, a peer or its disk.</summary>
+    public void OnLearned(SimulatedSilo member, ClusterFile file)
     {
-        var isFirst = file.Current.Epoch > Epoch;
+        if (file.Current.Epoch <= Epoch)
+        {
+            Checker.Believes(member.Name, file);
+            return;
+        }
+
         Checker.Certified(member.Name, file);
-        if (isFirst)
-            Thief?.OnEpoch();
+        OnEpoch();
     }
 
-    public void OnEvent(SimulatedMember member, EpochReplica replica, ProtocolEvent what)
+    /// <summary>The node of a removed member says that its silo is no longer needed.</summary>
+    public void OnSafeToStop(SimulatedSilo member)
     {
-        var isAtStart = replica.Epoch > 0 && replica.Machine.StableCheckpoint == replica.File.Start.Sequence;
-        Checker.Require(what.Kind != ProtocolEventKind.StateDiverged, $"Agreement: {member.Name} has another state.");
-        if (what.Kind == ProtocolEventKind.Executed)
-            Checker.Executed(member.Name, replica.Epoch, what.Sequence, what.Digest);
-        if (what.Kind == ProtocolEventKind.ViewEntered && replica.Epoch == _ending)
-            Report.Count(EpochWitness.ViewChangesAtEnd);
-        if (what.Kind == ProtocolEventKind.ViewEntered && isAtStart)
-            Report.Count(EpochWitness.ViewChangesAtStart);
-        if (what.Kind == ProtocolEventKind.TransferStarted)
-            Checker.Fetches(member.Name, what.Sequence);
-        if (what.Kind == ProtocolEventKind.TransferCompleted && replica.Epoch > 0)
-            Report.Count(EpochWitness.StatesFetched);
+        var epoch = member.Entered!.Current;
+        var working = epoch.Members.Count(one => MemberNamed(one.Name).WorkedIn >= epoch.Epoch);
+        Checker.Require(
+            working >= epoch.Membership.Cluster.Quorum,
+            $"Handover: {member.Name} is called safe to stop, but only {working} have worked in epoch {epoch.Epoch}."
+        );
+        member.IsSafeToStop = true;
+        Report.Count(EpochWitness.SilosSafeToStop);
     }
 
     /// <summary>Starts the faults of the boundary, if this is the last batch of an epoch.</summary>
-    public void OnProposed(SimulatedMember primary, long epoch, Batch batch)
+    public void OnProposed(SimulatedSilo primary, long epoch, Batch batch)
     {
-        if (epoch <= _ending || IsHealed || !batch.Requests.Any(one => LastRequests.Contains(one.Id)))
+        if (epoch <= Ending || IsHealed || !batch.Requests.Any(one => LastRequests.Contains(one.Id)))
             return;
-        _ending = epoch;
+        Ending = epoch;
         var fault = Plan.Faults[Random.Between(0, Plan.Faults.Count - 1)];
         var delay = Random.Chance(300) ? TimeSpan.Zero : Random.Between(TimeSpan.Zero, 3 * Plan.Network.MaxDelay);
         var isCut = fault is BoundaryFault.CutOffPrimary or BoundaryFault.CutOffBackup or BoundaryFault.LoseProposal;
@@ -274,7 +279,7 @@ internal sealed class EpochRun : Observer, IDisposable
         var founding = ClusterConfiguration.Found(
             founders,
             nameof(Counter),
-            _options,
+            Options,
             clients: [],
             ClusterConfiguration.BuiltInProgram
         );
@@ -283,9 +288,15 @@ internal sealed class EpochRun : Observer, IDisposable
         );
     }
 
-    private void Run()
+    private void OnEpoch()
     {
         Thief?.OnEpoch();
+        Faulty.OnEpoch();
+    }
+
+    private void Run()
+    {
+        OnEpoch();
         foreach (var member in _members)
             member.Install(Checker.History);
         foreach (var client in Clients)
@@ -299,20 +310,30 @@ internal sealed class EpochRun : Observer, IDisposable
         if (Plan.HasLedger)
             Every(TimeSpan.FromMilliseconds(30), AskForReceipt);
         Every(TimeSpan.FromMilliseconds(60), Read);
-        Every(TimeSpan.FromMilliseconds(20), _administrators.Poll);
+        Every(TimeSpan.FromMilliseconds(20), Administrators.Poll);
+        Every(TimeSpan.FromMilliseconds(500), () => _members.ForEach(Faulty.Redraw));
         _reader.StaysBehind = true;
-        RunUntil(() => _administrators.IsDone);
-        var end = Time.Now.Plus(TimeSpan.FromMilliseconds(400)); // the last handover has faults, too
+        RunUntil(() => Administrators.IsDone);
+        // The last handover has faults, too. It ends with the deletion of the old journal.
+        RunUntil(() => Checker.History.Current.Members.All(one => MemberNamed(one.Name).Replica?.Epoch == Epoch));
+        var end = Time.Now.Plus(TimeSpan.FromMilliseconds(300));
         RunUntil(() => Time.Now >= end);
 
         Heal();
         Checker.Require(
-            RunUntil(() => _administrators.IsDone && !Clients.Any(static one => one.IsBusy)),
+            RunUntil(() => Administrators.IsDone && !Clients.Any(static one => one.IsBusy)),
             "Liveness: a call or a change does not end."
         );
-        _writers[0].Add(++_lastAmount, others: []);
-        Checker.Require(RunUntil(() => !_writers[0].IsBusy), "Liveness: the last epoch executes nothing.");
+        RequireProgress();
         Checker.Require(RunUntil(HasSettled), $"Liveness: not all members reach the value {Checker.Value}.");
+        _members.ForEach(one => Faulty.Set(one, isFaulty: true)); // and they stay so
+        RequireProgress();
+    }
+
+    private void RequireProgress()
+    {
+        _writers[1].Add(++_lastAmount, others: []);
+        Checker.Require(RunUntil(() => !_writers[1].IsBusy), "Liveness: the last epoch executes nothing.");
     }
 
     private bool RunUntil(Func<bool> isDone)
@@ -332,7 +353,7 @@ internal sealed class EpochRun : Observer, IDisposable
     private bool HasSettled() =>
         _members.TrueForAll(one =>
             Checker.History.Current.Find(one.Name) is null
-                ? one.Standing is MemberStanding.Removed or MemberStanding.Joining
+                ? one is { Standing: MemberStanding.Removed, IsSafeToStop: true } or { Standing: MemberStanding.Joining }
                 : one.Replica is { } replica && replica.Epoch == Epoch && replica.Value == Checker.Value
         );
 
@@ -375,7 +396,7 @@ internal sealed class EpochRun : Observer, IDisposable
     }
 
     /// <summary>Cuts a member off until the cluster is in an epoch, but at most for 2 s.</summary>
-    private void CutOff(SimulatedMember member, long until)
+    private void CutOff(SimulatedSilo member, long until)
     {
         var end = Time.Now.Plus(TimeSpan.FromSeconds(2));
         Poll();
@@ -392,5 +413,6 @@ internal sealed class EpochRun : Observer, IDisposable
     {
         (IsHealed, Thief, _reader.StaysBehind, _writers[0].DeafUpTo) = (true, null, false, -1);
         _links.Heal();
+        _members.ForEach(one => Faulty.Set(one, isFaulty: false));
     }
 }

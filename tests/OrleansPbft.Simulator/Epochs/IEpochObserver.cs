@@ -6,8 +6,8 @@ namespace OrleansPbft.Simulator.Epochs;
 internal interface IEpochObserver
 {
     /// <summary>A replica has read its journal, after a crash or a handover, and is about to start.</summary>
-    void OnRecovered(EpochReplica replica, IEnumerable<JournalRecord> records);
+    void OnRecovered(ReplicaProbe replica, IEnumerable<JournalRecord> records);
 
     /// <summary>A replica or its leader has finished a step. The input has no kind if it is not a replica's.</summary>
-    void OnStepped(EpochReplica replica, in Input input, ReadOnlySpan<Effect> effects);
+    void OnStepped(ReplicaProbe replica, in Input input, ReadOnlySpan<Effect> effects);
 }

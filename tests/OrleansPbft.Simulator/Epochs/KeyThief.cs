@@ -13,6 +13,8 @@ internal sealed class KeyThief(EpochRun run)
 
     private ClusterFile History => run.Checker.History;
 
+    public bool Has(PublicKey key) => _stolen.Contains(key);
+
     /// <summary>Steals what the limit allows, retired keys first.</summary>
     public void OnEpoch()
     {

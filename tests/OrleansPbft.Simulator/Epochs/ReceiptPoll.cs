@@ -24,23 +24,24 @@ internal sealed class ReceiptPoll
 
     public Read Message { get; }
 
-    public void OnReply(ReadReply reply, bool isOfThief)
+    public void OnReply(ReadReply reply, bool isOfFaulty)
     {
         if (
             reply.Status != ReadStatus.Answered
             || !OperationResults.TryRead(reply.Results, out var results)
+            || (isOfFaulty && results.Length != _answers.Commands.Length)
             || _answered.Contains(reply.Sender)
         )
             return;
         _answered = _answered.With(reply.Sender);
         var (member, ledger) = (_cluster.Configuration!.Members[reply.Sender.Index], _run.Ledger!);
         _run.Checker.Require(
-            results.All(static one => one.Status is OperationStatus.Done or OperationStatus.Rejected),
+            isOfFaulty || results.All(static one => one.Status is OperationStatus.Done or OperationStatus.Rejected),
             $"Ledger: {member.Name} fails on entry {_index}."
         );
         if (results[0].Status == OperationStatus.Rejected)
             return;
-        if (!isOfThief)
+        if (!isOfFaulty)
             ledger.Signed(member, _index, results[0].Data.Span[..EnvelopeEncoding.SignatureBytes]);
         EpochCertificate[] epochs = [.. _run.Checker.History.UpTo(_cluster.Epoch).Certificates];
         if (_isDone || _answers.Add(_cluster, epochs, reply.Sender, results) is not { } receipt)

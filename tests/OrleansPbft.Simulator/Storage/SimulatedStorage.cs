@@ -65,6 +65,9 @@ internal sealed class SimulatedStorage : IJournalStorage
     /// <summary>The names of the files that were flushed, in order. An empty name stands for the directory.</summary>
     public List<string> Flushed { get; } = [];
 
+    /// <summary>How many bytes were written to its files.</summary>
+    public long BytesWritten { get; private set; }
+
     /// <summary>How many bytes all files take together.</summary>
     public long BytesUsed
     {
@@ -287,6 +290,7 @@ internal sealed class SimulatedStorage : IJournalStorage
             }
 
             inode.Write(offset, bytes);
+            BytesWritten += bytes.Length;
             return true;
         });
 

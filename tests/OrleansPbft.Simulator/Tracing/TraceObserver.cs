@@ -20,7 +20,7 @@ internal sealed class TraceObserver(VirtualTime time, int replicas, Action<strin
     /// <summary>False to write nothing.</summary>
     public bool IsRecording { get; set; } = true;
 
-    /// <summary>True to write also what arrives, not only what is sent or lost.</summary>
+    /// <summary>True to write also what arrives, and every HEALTH, which no rule of the protocol reads.</summary>
     public bool ShowsArrivals { get; init; }
 
     public void Know(ClientId client, int number) => _wording.Know(client, number);
@@ -50,8 +50,8 @@ internal sealed class TraceObserver(VirtualTime time, int replicas, Action<strin
 
     public override void OnSent(int from, ReplicaSet to, in Input message)
     {
-        if (to == ReplicaSet.Empty || !IsRecording)
-            return; // the cluster has only one replica
+        if (to == ReplicaSet.Empty || !IsRecording || (message.Kind == InputKind.Health && !ShowsArrivals))
+            return;
         var all = ReplicaSet.FirstN(replicas);
         var receivers =
             to == all ? "all"
@@ -72,8 +72,11 @@ internal sealed class TraceObserver(VirtualTime time, int replicas, Action<strin
             Write(at, $"← {Name(from)}  rejected: {reason}");
     }
 
-    public override void OnLost(int from, int to, MessageKind kind) =>
-        Write(to, $"↚ {Name(from)}  {Wording.NameOf(kind)} lost");
+    public override void OnLost(int from, int to, MessageKind kind)
+    {
+        if (kind != MessageKind.Health || ShowsArrivals)
+            Write(to, $"↚ {Name(from)}  {Wording.NameOf(kind)} lost");
+    }
 
     public override void OnReplied(SimulatedReplica replica, Reply reply)
     {

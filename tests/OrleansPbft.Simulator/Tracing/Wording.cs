@@ -36,6 +36,7 @@ internal sealed class Wording
             InputKind.Batch => $"BATCH {message.Batch.Sequence} d:{message.Batch.Batch.Digest}",
             InputKind.Status =>
                 $"STATUS {message.Status.View}{(message.Status.IsActive ? "" : " changing")} h:{message.Status.StableCheckpoint} e:{message.Status.LastExecuted}",
+            InputKind.Health => $"HEALTH {message.Health.View} e:{message.Health.LastExecuted}",
             _ => message.ToString(),
         };
 

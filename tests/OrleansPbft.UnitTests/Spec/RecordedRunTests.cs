@@ -85,10 +85,10 @@ public sealed class RecordedRunTests
         public override void OnEffect(SimulatedReplica replica, in Effect effect) =>
             recorder.OnEffect(replica.Id, replica.Machine, effect);
 
-        public void OnRecovered(EpochReplica replica, IEnumerable<JournalRecord> records) =>
+        public void OnRecovered(ReplicaProbe replica, IEnumerable<JournalRecord> records) =>
             recorder.OnRecovered(replica.Id, replica.Epoch, replica.Machine, records);
 
-        public void OnStepped(EpochReplica replica, in Input input, ReadOnlySpan<Effect> effects)
+        public void OnStepped(ReplicaProbe replica, in Input input, ReadOnlySpan<Effect> effects)
         {
             if (input.Kind != InputKind.None)
                 recorder.OnStepped(replica.Id, replica.Machine, input);

@@ -51,7 +51,7 @@ internal static class CrashScenario
                 .. Enumerable.Repeat(
                     new LoopOptions
                     {
-                        DrainAfter = TimeSpan.FromMicroseconds(20),
+                        WakeTime = TimeSpan.FromMicroseconds(20),
                         FlushTime = TimeSpan.FromMicroseconds(100),
                     },
                     4

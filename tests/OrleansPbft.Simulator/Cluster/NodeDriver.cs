@@ -1,0 +1,83 @@
+using OrleansPbft.Node;
+
+namespace OrleansPbft.Simulator.Cluster;
+
+/// <summary>Runs a node in virtual time, as its thread does in a silo.</summary>
+/// <remarks>Time passes between a step and its flush, so a crash can fall there.</remarks>
+/// <param name="clock">The node's clock.</param>
+internal sealed class NodeDriver(VirtualTime time, LoopOptions options, HostClock clock)
+{
+    private PbftNode _node = null!; // set by Start
+    private Instant _timerAt = Instant.Never;
+    private bool _isIdle;
+    private bool _isWoken; // since the last step began
+    private bool _isStopped;
+
+    /// <summary>Calls <see cref="PbftNode.Step"/>. A silo's disk and checkers wrap it.</summary>
+    public Func<PbftNode, bool> StepNode { get; init; } = static node => node.Step();
+
+    public void Start(PbftNode node)
+    {
+        _node = node;
+        Step();
+    }
+
+    /// <summary>Ends the process. Whatever was not done by now will never be.</summary>
+    public void Stop() => _isStopped = true;
+
+    /// <summary>Tells the node that there may be something to do.</summary>
+    public void Wake()
+    {
+        _isWoken = true;
+        if (!_isIdle)
+            return;
+        _isIdle = false;
+        After(options.WakeTime, Step);
+    }
+
+    private void After(TimeSpan delay, Action action) => time.At(options.GoesOnAt(time.Now.Plus(delay)), action);
+
+    private void Step()
+    {
+        if (_isStopped)
+            return;
+        _isWoken = false;
+        if (StepNode(_node))
+            After(options.FlushTime, Flush);
+        else
+            Sleep();
+    }
+
+    private void Flush()
+    {
+        if (_isStopped)
+            return;
+        _node.Flush();
+        Sleep();
+    }
+
+    private void Sleep()
+    {
+        _isIdle = true;
+        var (due, now) = (_node.WakeAt, clock.Now);
+        if (_isWoken || due <= now)
+            Wake();
+        else if (due != Instant.Never)
+            SetTimer(options.When(options.Shown(time.Now).Plus(due.Since(now))));
+    }
+
+    /// <summary>An earlier timer stays. It causes a step that finds nothing to do, and sets the timer again.</summary>
+    private void SetTimer(Instant at)
+    {
+        if (at >= _timerAt)
+            return;
+        _timerAt = at;
+        time.At(at, () =>
+        {
+            if (_timerAt != at)
+                return;
+            _timerAt = Instant.Never;
+            Wake();
+        });
+    }
+}

@@ -1,0 +1,71 @@
+using OrleansPbft.Core;
+using OrleansPbft.Node;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Simulator.Epochs;
+
+/// <summary>Chooses the Byzantine members of each epoch, and gives their replicas the faults of the plan.</summary>
+/// <remarks>
+/// With the members that have lost a journal, they are at most f in each epoch. If there is a thief, only a member
+/// whose key it has is Byzantine.
+/// </remarks>
+/// <param name="censored">The client whose requests a censor drops.</param>
+internal sealed class FaultyMembers(EpochRun run, ClientId censored)
+{
+    private const double DropRate = 0.3;
+
+    private readonly List<SimulatedSilo[]> _byEpoch = [];
+
+    private ClusterConfiguration Current => run.Checker.History.Current;
+
+    /// <summary>Chooses those of a new epoch. Most stay Byzantine, and otherwise the first primary is preferred.</summary>
+    public void OnEpoch()
+    {
+        var before = _byEpoch.LastOrDefault([]);
+        SimulatedSilo[] members = [.. Current.Members.Select(one => run.MemberNamed(one.Name))];
+        var room = Current.Membership.Cluster.MaxFaulty - members.Count(static one => one.IsRecovering);
+        var candidates = members
+            .Where(one => run.Thief?.Has(Current.Find(one.Name)!.VotingKey) != false)
+            .Where(static one => !one.IsRecovering && one.Renewals < RenewVotingKey.MaxPerDay) // see MayLoseJournal
+            .OrderByDescending(one => run.Random.Between(0, before.Contains(one) || one == members[0] ? 3000 : 1000));
+        _byEpoch.Add([.. candidates.Take(run.Plan.Byzantine.Count == 0 ? 0 : room)]);
+    }
+
+    public bool Contains(long epoch, SimulatedSilo member) => _byEpoch[(int)epoch].Contains(member);
+
+    /// <summary>True if at most f are faulty when this member loses the journal, and no other one has lost it.</summary>
+    public bool MayLoseJournal(SimulatedSilo member) =>
+        _byEpoch[^1].Length < Current.Membership.Cluster.MaxFaulty || _byEpoch[^1].Contains(member);
+
+    /// <summary>Gives a Byzantine member's replica another fault, or none for a while.</summary>
+    public void Redraw(SimulatedSilo member)
+    {
+        if (!run.IsHealed)
+            Set(member, isFaulty: run.Random.Chance(750));
+    }
+
+    /// <summary>Gives a member's replica a fault, or clears it. It does nothing unless the member is Byzantine.</summary>
+    public void Set(SimulatedSilo member, bool isFaulty)
+    {
+        if (member.Replica is { } replica && Contains(replica.Epoch, member))
+            replica.Fault = isFaulty ? Draw() : null;
+    }
+
+    public void OnAccused(ClusterConfiguration epoch, Evidence evidence)
+    {
+        var accused = run.MemberOf(epoch, evidence.Accused);
+        run.Checker.Require(
+            Contains(epoch.Epoch, accused),
+            $"Accusation: the correct {accused.Name} is accused in epoch {epoch.Epoch}: {evidence}."
+        );
+        run.Report.Count(EpochWitness.EvidenceFound);
+    }
+
+    private Fault Draw() =>
+        run.Plan.Byzantine[run.Random.Between(0, run.Plan.Byzantine.Count - 1)] switch
+        {
+            FaultMode.Censor => Fault.Censor(censored),
+            FaultMode.Drop => Fault.Drop(DropRate),
+            var mode => Fault.Of(mode),
+        };
+}

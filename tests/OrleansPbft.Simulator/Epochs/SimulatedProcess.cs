@@ -1,0 +1,161 @@
+using Microsoft.Extensions.Logging;
+using OrleansPbft.Core;
+using OrleansPbft.Node;
+using OrleansPbft.Services;
+using OrleansPbft.Simulator.Cluster;
+using OrleansPbft.Simulator.Storage;
+using OrleansPbft.Storage;
+
+namespace OrleansPbft.Simulator.Epochs;
+
+/// <summary>A silo's process, from one start to the next crash. It gives a real node its clock, disk and network.</summary>
+internal sealed class SimulatedProcess : IMemberHost, ILogger
+{
+    // The node's log messages that no correct node has a reason for here: it is not ready for a proposal, could not
+    // report that it is, or was shown another history.
+    private static readonly int[] Alarms = [1306, 1307, 1310];
+
+    private readonly EpochRun _run;
+    private readonly SimulatedSilo _silo;
+    private readonly SimulatedStorage _disk;
+    private readonly HostClock _clock;
+    private readonly NodeDriver _driver;
+    private ReplicaProbe? _created; // of the replica that was made last
+
+    public SimulatedProcess(EpochRun run, SimulatedSilo silo, SimulatedStorage disk)
+    {
+        (_run, _silo, _disk, _clock) = (run, silo, disk, new(run.Clock));
+        var speed = new LoopOptions
+        {
+            WakeTime = TimeSpan.FromMicroseconds(run.Random.Between(1, 100)),
+            FlushTime = TimeSpan.FromMicroseconds(run.Random.Between(50, 1500)),
+        };
+        _driver = new(run.Time, speed, _clock) { StepNode = silo.Step };
+        Network = new SimulatedMemberNetwork(run, silo);
+        Node = new(this, _clock, OnWoken);
+    }
+
+    public PbftNode Node { get; }
+
+    /// <summary>Null while the member runs no replica.</summary>
+    public ReplicaProbe? Replica { get; private set; }
+
+    public IMemberFolder Folder => _silo;
+
+    public IMemberNetwork Network { get; }
+
+    ILogger IMemberHost.Log => this;
+
+    public IReadOnlyDictionary<string, string> Program => ClusterConfiguration.BuiltInProgram;
+
+    public ProtocolOptions Options => _run.Options;
+
+    public JournalOptions JournalOptions => _run.JournalOptions;
+
+    public string DeclareLostCommand => "declare-lost";
+
+    public void Run()
+    {
+        Node.FollowEpochs();
+        _driver.Start(Node);
+    }
+
+    /// <summary>Ends it at once, also in the middle of a step.</summary>
+    public void Kill()
+    {
+        _driver.Stop();
+        Node.StopFollowingEpochs();
+        Node.IsSuspended = true;
+        Node.Replica?.Dispose();
+    }
+
+    public MemberDirectory OpenDirectory() =>
+        MemberDirectory.Open(_disk, _silo.Name, _silo.File, JournalOptions, createKey: _run.Keys.CreateOwned);
+
+    public PbftCluster CreateCluster(
+        ClusterFile file,
+        KeyPair? votingKey,
+        string? inactive,
+        ClusterConfiguration? proposed
+    ) =>
+        PbftCluster.CreateMember(
+            file,
+            _silo.Name,
+            Options,
+            isOneOrleansCluster: false,
+            votingKey,
+            inactive,
+            proposed,
+            _run.Signatures
+        );
+
+    public ReplicaHost CreateReplica(PbftCluster cluster, RecoveredJournal? journal)
+    {
+        var probe = _created = new(_run, _silo, cluster);
+        var resources = new ReplicaResources
+        {
+            Clock = _clock,
+            Network = probe,
+            Wake = _driver.Wake,
+            Observe = machine => probe.Observe(machine, journal),
+            AllowsFaults = true,
+        };
+        return probe.Host = ReplicaHost.Create(cluster, probe.Id, probe.Services, journal, resources);
+    }
+
+    public void TryConnections(PbftCluster cluster, ReplicaHost replica, KeyPair identity) =>
+        _run.Report.Count(EpochWitness.EpochsTried);
+
+    public void Enter(PbftCluster cluster, ReplicaHost? replica)
+    {
+        (var left, Replica) = (Replica, replica is null ? null : _created);
+        _silo.OnEntered(cluster.File!, left);
+    }
+
+    public void CheckUpgrade(long epoch, StateLease lease) => throw NoUpgrades();
+
+    public void StopForUpgrade() => throw NoUpgrades();
+
+    public void OnSafeToStop() => _run.OnSafeToStop(_silo);
+
+    /// <summary>If the disk has crashed, the process ends with it. Anything else is a bug, or a broken property.</summary>
+    public void OnFailed(Exception failure)
+    {
+        if (failure is SimulatedCrashException)
+            _silo.Crash();
+        else
+            _run.Time.Fail(failure);
+    }
+
+    IDisposable? ILogger.BeginScope<TState>(TState state) => null;
+
+    bool ILogger.IsEnabled(LogLevel logLevel) => logLevel >= LogLevel.Warning;
+
+    /// <summary>A node logs the exceptions of a handover and tries again. That must not hide one.</summary>
+    void ILogger.Log<TState>(
+        LogLevel logLevel,
+        EventId eventId,
+        TState state,
+        Exception? exception,
+        Func<TState, Exception?, string> formatter
+    )
+    {
+        if (exception is not null)
+            OnFailed(exception);
+        else if (Alarms.Contains(eventId.Id))
+            OnFailed(new SimulationFailedException($"Log: {_silo.Name} says: {formatter(state, exception)}"));
+    }
+
+    private static NotSupportedException NoUpgrades() => new("No plan changes the program.");
+
+    /// <summary>A node wakes itself as soon as it knows a later epoch, before it writes anything for it.</summary>
+    private void OnWoken()
+    {
+        _driver.Wake();
+        var (entered, newest) = (Node.Epochs!.Cluster.Info.Epoch, Node.Epochs.Newest);
+        if (newest.Current.Epoch == entered)
+            return;
+        _run.OnLearned(_silo, newest);
+        _silo.OnLeaving(entered);
+    }
+}

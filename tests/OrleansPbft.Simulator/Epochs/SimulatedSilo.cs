@@ -1,0 +1,281 @@
+using System.Text;
+using OrleansPbft.Core;
+using OrleansPbft.Node;
+using OrleansPbft.Services;
+using OrleansPbft.Simulator.Storage;
+using OrleansPbft.Storage;
+
+namespace OrleansPbft.Simulator.Epochs;
+
+/// <summary>One member's machine: its disk, folder and power, and what its operator does.</summary>
+/// <remarks>It outlasts each <see cref="SimulatedProcess"/>, so it also checks what must survive a crash.</remarks>
+internal sealed class SimulatedSilo : IMemberFolder
+{
+    /// <summary>About how many operations of the disk the first start has.</summary>
+    private const int StartWrites = 30;
+
+    private static readonly TimeSpan OperatorDelay = TimeSpan.FromMilliseconds(100);
+
+    private readonly EpochRun _run;
+    private readonly List<ReplicaProbe> _retired = [];
+    private SimulatedStorage _disk;
+    private HandoverCrash? _crash; // what is left of the countdown to it
+    private long _entered = -1; // the newest epoch that it has entered with this disk
+    private long _lastLeft = -1; // the newest epoch that it has tried to leave
+    private bool _isLost; // until its operator has made a new directory
+    private ProvenKey? _keyOfNewDirectory;
+
+    public SimulatedSilo(EpochRun run, int number)
+    {
+        (_run, Number, Name) = (run, number, $"m{number}");
+        (Admin, Identity) = (run.Keys.Create(), run.Keys.Create());
+        var votingKey = run.Keys.Create();
+        Entry = new(Name, new(Name, 7000), Admin.PublicKey, Identity.PublicKey, votingKey.PublicKey);
+        Address = run.Attach(Receive);
+        _disk = new(Name);
+        MemberDirectory.Create(_disk, votingKey);
+        Client = new(run, $"the silo of {Name}");
+    }
+
+    public int Number { get; }
+
+    public string Name { get; }
+
+    public int Address { get; }
+
+    public KeyPair Admin { get; }
+
+    public KeyPair Identity { get; }
+
+    /// <summary>What it publishes before it joins.</summary>
+    public Member Entry { get; }
+
+    /// <summary>The copy in its folder, which survives a lost disk.</summary>
+    public ClusterFile File { get; private set; } = null!; // set by Install
+
+    /// <summary>Submits the commands of its node.</summary>
+    public EpochClient Client { get; }
+
+    /// <summary>Null while it is down.</summary>
+    public SimulatedProcess? Process { get; private set; }
+
+    public ReplicaProbe? Replica => Process?.Replica;
+
+    /// <summary>The epochs up to the one that it has entered; null while it is down.</summary>
+    public ClusterFile? Entered => Process?.Node.Epochs!.Cluster.File;
+
+    public MemberStanding? Standing => Process?.Node.Epochs!.Standing;
+
+    /// <summary>The newest epoch in which its replica has had a state; -1 for none.</summary>
+    public long WorkedIn { get; set; } = -1;
+
+    /// <summary>How many new voting keys it has asked for.</summary>
+    public int Renewals { get; private set; }
+
+    /// <summary>True from the loss of its journal until it has a state again.</summary>
+    public bool IsRecovering { get; private set; }
+
+    public bool IsCutOff { get; set; }
+
+    /// <summary>True once its node has said that the cluster works without it.</summary>
+    public bool IsSafeToStop { get; set; }
+
+    string IMemberFolder.Path => Name;
+
+    string IMemberFolder.Member => Name;
+
+    string? IMemberFolder.RetiredIdentityProblem => null;
+
+    /// <summary>Starts it for the first time.</summary>
+    public void Install(ClusterFile known)
+    {
+        File = known;
+        Client.Connect(known.Current);
+        Boot();
+    }
+
+    /// <summary>Cuts its power, and starts it again a little later.</summary>
+    public void Crash()
+    {
+        if (Process is null)
+            return;
+        var planned = _disk.Operations >= _disk.CrashAt ? _crash : null;
+        if (planned is not null)
+            _run.Report.Count(EpochWitness.CrashesInHandover);
+        Process.Kill();
+        _disk = _disk.AfterCrash(_run.Random, planned?.Outcome ?? _run.Random.Pick(Enum.GetValues<CrashOutcome>()));
+        (Process, _crash) = (null, null);
+        _run.Time.After(TimeSpan.FromMilliseconds(_run.Random.Pick(5, 50, 500)), Boot);
+    }
+
+    /// <summary>Stops it, and takes away its journals or its whole disk.</summary>
+    public void Lose(bool keepsKey)
+    {
+        _run.Checker.LostJournalOf(_run.Checker.History.Current.Find(Name)!.VotingKey);
+        Crash();
+        _run.Report.Count(keepsKey ? EpochWitness.JournalsLost : EpochWitness.DisksLost);
+        (_isLost, IsRecovering, Renewals, _keyOfNewDirectory) = (true, true, Renewals + 1, null);
+        if (!keepsKey)
+            _disk = new(Name);
+        for (var epoch = 0; epoch <= _run.Checker.History.Current.Epoch; epoch++)
+            MemberDirectory.JournalOf(_disk, epoch).DeleteAll();
+        _disk.FlushDirectory();
+    }
+
+    /// <summary>Notes that its administrator replaces a voting key that works.</summary>
+    public void Rotate() => (Renewals, _keyOfNewDirectory) = (Renewals + 1, null);
+
+    /// <summary>Gets the key that is to follow a voting key, as an administrator does. Null if it has none yet.</summary>
+    public ProvenKey? GetNextKey(PublicKey replaced) =>
+        IsRecovering && (_isLost || _keyOfNewDirectory is not null)
+            ? _keyOfNewDirectory
+            : Process?.Node.Epochs!.PrepareVotingKey(replaced.Fingerprint);
+
+    /// <summary>Steps its node. Only a handover writes in a step, so only these writes bring its crash nearer.</summary>
+    public bool Step(PbftNode node)
+    {
+        var disk = _disk;
+        Arm();
+        var needsFlush = node.Step();
+        if (disk != _disk)
+            return false; // the power was lost
+        if (_crash is { } crash)
+            _crash = crash with { Write = (int)(disk.CrashAt - disk.Operations) };
+        disk.CrashAt = long.MaxValue;
+
+        if (Replica is { } replica)
+        {
+            IsRecovering &= _isLost || !replica.Machine.HasSavedState;
+            replica.RequireOldJournal(disk);
+        }
+
+        return needsFlush;
+    }
+
+    /// <summary>Its node knows a later epoch than the one that it is in, and will hand over.</summary>
+    public void OnLeaving(long epoch)
+    {
+        if (epoch <= _lastLeft || _run.IsHealed)
+            return;
+        (_lastLeft, _crash) = (epoch, _run.Plan.Crash(Number, _run.Random));
+        Arm();
+    }
+
+    /// <summary>Its node has entered an epoch, after a start or a handover.</summary>
+    /// <param name="left">The replica that this process ran before; null if none.</param>
+    public void OnEntered(ClusterFile file, ReplicaProbe? left)
+    {
+        var (checker, epoch) = (_run.Checker, file.Current.Epoch);
+        _run.OnLearned(this, file);
+        checker.Require(epoch >= _entered, $"Handover: {Name} went back to an earlier epoch.");
+        checker.Require(Standing != MemberStanding.Superseded, $"Handover: {Name} has lost its voting key.");
+        _entered = epoch;
+        RequireErased(file);
+        Client.Enter(file.Current);
+        if (Replica is { } replica)
+        {
+            checker.Votes(Name, replica.Key);
+            replica.OnEntered(_disk, left);
+            _run.Faulty.Redraw(this);
+        }
+
+        if (left is null)
+            return;
+        _retired.Add(left);
+        if (epoch >= left.Epoch + 2)
+            _run.Report.Count(EpochWitness.ReplicasTwoEpochsBehind);
+    }
+
+    public override string ToString() =>
+        $"{Name}: {Standing?.ToString() ?? "down"} in epoch {_entered}, {Replica?.Machine.Snapshot()} {Replica?.Fault}";
+
+    void IMemberFolder.UseIdentityOf(ClusterConfiguration configuration)
+    {
+        // It has only one.
+    }
+
+    KeyPair? IMemberFolder.LoadIdentityOf(ClusterConfiguration configuration) => KeyPair.FromPem(Identity.ToPem());
+
+    IReadOnlyDictionary<string, string>? IMemberFolder.LoadNextProgram() => null;
+
+    string? IMemberFolder.TryUpdate(ClusterFile file)
+    {
+        if (Number % 2 == 1)
+            return "The folder is read-only.";
+        File = File.Newest(file);
+        return null;
+    }
+
+    private void Arm() => _disk.CrashAt = _disk.Operations + _crash?.Write ?? long.MaxValue;
+
+    private void Boot()
+    {
+        if (!_run.IsHealed && _run.Random.Chance(_run.Plan.StartCrashPerMille))
+            StartWithoutVolume();
+        if (!_run.IsHealed && _run.Random.Chance(_run.Plan.StartCrashPerMille))
+            _disk.CrashAt = _disk.Operations + _run.Random.Between(0, StartWrites);
+        try
+        {
+            Process = new(_run, this, _disk);
+            Process.Node.Epochs!.Start();
+            Process.Run();
+        }
+        catch (SimulatedCrashException)
+        {
+            _run.Report.Count(EpochWitness.CrashesInStart);
+            Crash();
+        }
+        catch (JournalLostException)
+        {
+            _run.Checker.Require(_isLost, $"Handover: a crash has cost {Name} its journal.");
+            DeclareLost();
+        }
+    }
+
+    private void DeclareLost()
+    {
+        var key = _run.Keys.Create();
+        (Process, _disk, _entered, _isLost) = (null, new(Name), -1, false);
+        MemberDirectory.Create(_disk, key);
+        _keyOfNewDirectory = ProvenKey.Of(Name, key);
+        _run.Time.After(OperatorDelay, Boot);
+    }
+
+    /// <summary>Starts it while its volume is not mounted. It must refuse, and leave nothing behind.</summary>
+    private void StartWithoutVolume()
+    {
+        var empty = new SimulatedStorage(Name);
+        try
+        {
+            new SimulatedProcess(_run, this, empty).Node.Epochs!.Start();
+        }
+        catch (JournalLostException)
+        {
+            _run.Report.Count(EpochWitness.StartsWithoutVolume);
+        }
+
+        _run.Checker.Require(empty.List().Count == 0, $"Lost disks: {Name} has acted without its operator.");
+    }
+
+    private void RequireErased(ClusterFile file)
+    {
+        var own = file.Configurations.Select(one => one.Find(Name)?.VotingKey).OfType<PublicKey>();
+        foreach (var retired in own.Distinct().Where(key => key != file.Current.Find(Name)?.VotingKey))
+        {
+            var pem = Encoding.UTF8.GetBytes(_run.Keys[retired].ToPem());
+            _run.Checker.Require(
+                !_disk.List().Any(name => _disk.Contents(name).AsSpan().SequenceEqual(pem)),
+                $"Retired keys: {Name} still has one in epoch {file.Current.Epoch}."
+            );
+            _run.Report.Count(EpochWitness.RetiredKeysErased);
+        }
+    }
+
+    private void Receive(int from, ReadOnlyMemory<byte> envelope)
+    {
+        var peer = _run.MemberAt(from)?.Name;
+        if (peer is null)
+            _retired.FindLast(one => one.IsFor(envelope.Span))?.AnswerRetired(envelope);
+        Replica?.Receive(peer, envelope);
+    }
+}
