@@ -84,22 +84,38 @@ public static class Substitutes
     public static bool IsLinux() => false;
 
     [Replaces("ManualResetEventSlim..ctor(Boolean, Int32)")]
-    public static ManualResetEventSlim CreateEvent(bool isSet, int spinCount) => Events.Create(isSet);
+    public static ManualResetEventSlim CreateEvent(bool isSet, int spinCount) => Unchecked.Create(isSet);
 
     [Replaces("ManualResetEventSlim.Set()")]
-    public static void Set(ManualResetEventSlim signal) => Events.Set(signal);
+    public static void Set(ManualResetEventSlim signal) => Unchecked.Set(signal);
 
     [Replaces("ManualResetEventSlim.Reset()")]
-    public static void Reset(ManualResetEventSlim signal) => Events.Reset(signal);
+    public static void Reset(ManualResetEventSlim signal) => Unchecked.Reset(signal);
 
     /// <summary>No wait times out, so a lost wake-up is a deadlock.</summary>
     [Replaces("ManualResetEventSlim.Wait(Int32)")]
     public static bool Wait(ManualResetEventSlim signal, int milliseconds)
     {
         if (milliseconds != 0)
-            WaitUntil(() => Events.IsSet(signal));
-        return Events.IsSet(signal);
+            WaitUntil(() => Unchecked.IsSet(signal));
+        return Unchecked.IsSet(signal);
     }
+
+    [Replaces("SynchronizationContext..ctor()")]
+    public static void Construct(SynchronizationContext context)
+    {
+        // That constructor is empty.
+    }
+
+    [Replaces("SynchronizationContext.get_Current()")]
+    public static SynchronizationContext? GetContext() => Unchecked.Context;
+
+    [Replaces("SynchronizationContext.SetSynchronizationContext(SynchronizationContext)")]
+    public static void SetContext(SynchronizationContext? context) => Unchecked.Context = context;
+
+    [Replaces("SynchronizationContext.Post(SendOrPostCallback, Object)")]
+    public static void Post(SynchronizationContext context, SendOrPostCallback work, object? state) =>
+        Unchecked.Post(context, work, state);
 
     [Replaces("Thread.UnsafeStart()")]
     public static void Start(Thread thread)
@@ -181,9 +197,18 @@ public static class Substitutes
     }
 }
 
-[SkipRewriting("Coyote refuses every use of these events, although these never block.")]
-internal static class Events
+[SkipRewriting("Coyote refuses every use of these types, although these uses never block.")]
+internal static class Unchecked
 {
+    public static SynchronizationContext? Context
+    {
+        get => SynchronizationContext.Current;
+        set => SynchronizationContext.SetSynchronizationContext(value);
+    }
+
+    public static void Post(SynchronizationContext context, SendOrPostCallback work, object? state) =>
+        context.Post(work, state);
+
     public static ManualResetEventSlim Create(bool isSet) => new(isSet);
 
     public static bool IsSet(ManualResetEventSlim signal) => signal.IsSet;
