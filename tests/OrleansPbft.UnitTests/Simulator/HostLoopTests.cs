@@ -3,7 +3,7 @@ using OrleansPbft.Simulator.Network;
 
 namespace OrleansPbft.Simulator.Tests;
 
-/// <summary>What a silo's host loop does for the state machines, in a whole cluster (ADR 0021).</summary>
+/// <summary>What a silo's host loop does for the state machines, in a whole cluster (ADR 0058).</summary>
 public sealed class HostLoopTests : IDisposable
 {
     private static readonly ProtocolOptions Options = new()
@@ -46,7 +46,7 @@ public sealed class HostLoopTests : IDisposable
         var replica = _cluster.Replicas[2];
         var storage = ((JournalDisk)replica.Disk).Storage;
         storage.MaxBytes = 0;
-        while (replica.Silent is null)
+        while (replica.DiskFullReason is null)
             Put(new byte[1000]);
         var executed = replica.Machine.LastExecuted;
         for (var i = 0; i < 3; i++)
@@ -56,7 +56,7 @@ public sealed class HostLoopTests : IDisposable
         storage.MaxBytes = long.MaxValue;
         Run(TimeSpan.FromSeconds(10));
 
-        Assert.Null(replica.Silent);
+        Assert.Null(replica.DiskFullReason);
         Assert.Equal(_cluster.Replicas[0].Machine.LastExecuted, replica.Machine.LastExecuted);
         Assert.Equal(_cluster.Replicas[0].State.ComputeDigest(), replica.State.ComputeDigest());
     }

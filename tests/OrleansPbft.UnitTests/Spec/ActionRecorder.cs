@@ -116,7 +116,7 @@ internal sealed class ActionRecorder(ClusterSize cluster, IReadOnlyCollection<Re
             _ => null,
         };
         if (text is not null)
-            _actions.Add(new(life, text, record, IsOfLeader: life.JustReported == ProtocolEventKind.Proposed));
+            _actions.Add(new(life, text, record));
         if (record.Kind != JournalRecordKind.StateFetched)
             return;
         life.Unsaved = record.Sequence;
@@ -130,9 +130,7 @@ internal sealed class ActionRecorder(ClusterSize cluster, IReadOnlyCollection<Re
         {
             if (action.By != life)
                 return false;
-            var isLost = action.Record is { } record && !Has(record);
-            isAfterLoss |= isLost && !action.IsOfLeader; // the replica does not wait for its leader's records
-            return isLost || isAfterLoss;
+            return isAfterLoss |= action.Record is { } record && !Has(record);
         });
 
         // A journal may drop what a checkpoint or a later view has replaced.
@@ -172,7 +170,7 @@ internal sealed class ActionRecorder(ClusterSize cluster, IReadOnlyCollection<Re
         + $"start: {one.Decision.Start.Sequence.Value}, reproposals: {ListOf(one.Decision.Reproposals)} }} }}";
 
     /// <summary>Its text is made at the end of the run. Only then is it known which batches ended an epoch.</summary>
-    private sealed record Action(Life By, Func<string> Text, JournalRecord? Record = null, bool IsOfLeader = false);
+    private sealed record Action(Life By, Func<string> Text, JournalRecord? Record = null);
 
     /// <summary>A replica, from one start to the next.</summary>
     private sealed class Life(ReplicaId id, long epoch)

@@ -50,6 +50,7 @@ public sealed class RecordedRunTests
                     Founders = 4,
                     Changes = [EpochChange.RenewKey, EpochChange.RaiseOption],
                     HasThief = false,
+                    Byzantine = [],
                     CheckpointInterval = CheckpointInterval,
                     Observer = record([]),
                 }

@@ -22,7 +22,7 @@ public sealed class DirectoryStorageTests : IDisposable
     }
 
     [Fact]
-    public async Task Flushed_records_are_there_when_the_journal_is_opened_again()
+    public void Flushed_records_are_there_when_the_journal_is_opened_again()
     {
         var cluster = new TestCluster(replicas: 1).Start();
         cluster.Submit(Make.Ping());
@@ -46,10 +46,10 @@ public sealed class DirectoryStorageTests : IDisposable
             {
                 recovered.Journal.Append(cluster.Records[0][from]);
                 if (from % 5 == 0)
-                    await recovered.Journal.FlushAsync(TestContext.Current.CancellationToken);
+                    recovered.Journal.Flush();
             }
 
-            await recovered.Journal.DisposeAsync();
+            recovered.Journal.Dispose();
         }
 
         var report = new JournalInspector(Path).Inspect();

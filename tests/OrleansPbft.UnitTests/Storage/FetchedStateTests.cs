@@ -172,15 +172,13 @@ public sealed class FetchedStateTests
         storage.MaxBytes = storage.BytesUsed + 100;
 
         journal.Append(fetched with { Subject = ((StateSnapshot)fetched.Subject!).CopyTo(opened.Pages) });
-        await Assert.ThrowsAsync<JournalOutOfSpaceException>(() =>
-            journal.FlushAsync(TestContext.Current.CancellationToken).AsTask()
-        );
+        Assert.Throws<JournalOutOfSpaceException>(journal.Flush);
         Assert.False(kept.Task.IsCompleted);
 
         storage.MaxBytes = long.MaxValue;
-        await journal.FlushAsync(TestContext.Current.CancellationToken);
+        journal.Flush();
         Assert.Equal(new(Fetched), await kept.Task.WaitAsync(TestContext.Current.CancellationToken));
-        await journal.DisposeAsync();
+        journal.Dispose();
     }
 
     /// <summary>The fetched pages are durable, but those that the snapshot flushes with them find no room.</summary>

@@ -14,7 +14,6 @@ public sealed class FullDiskNameTests
     [Fact]
     public async Task A_fetched_state_counts_as_saved_once_there_is_room_for_its_record()
     {
-        var cancellation = TestContext.Current.CancellationToken;
         var storage = new SimulatedStorage { MaxBytes = (8 << 10) + 8000 }; // for the state, but no second segment
         var journal = Disk.Open(storage, Disk.Options(snapshotLogBytes: long.MaxValue) with { Inline = false }).Journal;
         var kept = new TaskCompletionSource<SequenceNumber>(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -26,7 +25,7 @@ public sealed class FullDiskNameTests
             / (RecordHead.FrameBytesOf(RecordCodec.HeadBytes));
         for (var n = 1; n < records; n++)
             journal.Append(Make.Prepared(n));
-        await journal.FlushAsync(cancellation);
+        journal.Flush();
         Assert.Equal(JournalState.Healthy, journal.State);
 
         // 2. The record that names the state would need another segment.
@@ -39,7 +38,7 @@ public sealed class FullDiskNameTests
         // 3. The disk has room again. The replica has nothing to append, and waits for the report.
         storage.MaxBytes = long.MaxValue;
         Assert.Equal(new(16), await kept.Task.InTime());
-        await journal.DisposeAsync();
+        journal.Dispose();
     }
 
     private static JournalRecord Fetched()

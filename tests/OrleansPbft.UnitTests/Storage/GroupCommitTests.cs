@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Storage.Tests;
 
-/// <summary>One flush serves all that wait for it. Records that arrive meanwhile wait for the next flush.</summary>
+/// <summary>One flush serves all records before it. Those that arrive meanwhile wait for the next flush.</summary>
 public sealed class GroupCommitTests
 {
     // One large segment, so that no new segment is created while a test counts flushes.
@@ -15,21 +15,21 @@ public sealed class GroupCommitTests
     };
 
     [Fact]
-    public async Task An_invariant_that_is_violated_on_the_journals_thread_fails_the_flush()
+    public void An_invariant_that_is_violated_in_a_flush_fails_the_journal()
     {
-        await using var journal = Disk.Open(new GatedStorage(), Threaded).Journal;
+        using var journal = Disk.Open(new GatedStorage(), Threaded).Journal;
 
         // The pages of this state were never saved.
         journal.AppendReference(new(new(4), default, new(default, [new("", default, [])])));
 
-        var failure = await Assert.ThrowsAsync<JournalFailedException>(() => Flush(journal));
+        var failure = Assert.Throws<JournalFailedException>(journal.Flush);
 
         Assert.Contains("Invariant violated: a Snapshot record follows", failure.Message, StringComparison.Ordinal);
         Assert.Equal(JournalState.Failed, journal.State);
     }
 
     [Fact]
-    public async Task One_flush_serves_all_callers_that_asked_before_it_began()
+    public async Task One_flush_serves_all_records_that_were_appended_before_it_began()
     {
         var storage = new GatedStorage();
         var journal = Disk.Open(storage, Threaded).Journal;
@@ -38,28 +38,22 @@ public sealed class GroupCommitTests
         var first = Flush(journal);
         await storage.Begun();
 
-        var later = new List<Task>();
         for (var n = 2; n <= 20; n++)
-        {
-            journal.Append(Make.Prepared(n));
-            later.Add(Flush(journal));
-        }
+            journal.Append(Make.Prepared(n)); // does not wait for the disk
+        var later = Flush(journal);
 
         // Nothing is confirmed before it is durable.
-        Assert.False(first.IsCompleted || later.Any(static one => one.IsCompleted));
+        Assert.False(first.IsCompleted || later.IsCompleted);
         storage.AllowOne();
         await first;
         await storage.Begun();
-        Assert.DoesNotContain(later, static one => one.IsCompleted);
+        Assert.False(later.IsCompleted);
         storage.AllowOne();
-        await Task.WhenAll(later);
+        await later;
 
-        Assert.Equal(
-            (20, 20, 2),
-            (journal.Statistics.RecordsAppended, journal.Statistics.FlushesAsked, journal.Statistics.Flushes)
-        );
+        Assert.Equal((20, 2), (journal.Statistics.RecordsAppended, journal.Statistics.Flushes));
         storage.Open();
-        await journal.DisposeAsync();
+        journal.Dispose();
         Assert.Equal(20, Disk.Open(storage.Storage.AfterKill()).Records.Count());
     }
 
@@ -68,7 +62,7 @@ public sealed class GroupCommitTests
     {
         var storage = new GatedStorage();
         var journal = Disk.Open(storage, Threaded).Journal;
-        Assert.True(Flush(journal).IsCompletedSuccessfully); // there is nothing to flush
+        journal.Flush(); // there is nothing to flush
         journal.Append(Make.Prepared(1));
         storage.Close();
         var first = Flush(journal);
@@ -80,27 +74,7 @@ public sealed class GroupCommitTests
 
         Assert.Equal(1, journal.Statistics.Flushes);
         storage.Open();
-        await journal.DisposeAsync();
-    }
-
-    [Fact]
-    public async Task A_cancelled_wait_for_a_flush_does_not_affect_other_callers()
-    {
-        var storage = new GatedStorage();
-        var journal = Disk.Open(storage, Threaded).Journal;
-        journal.Append(Make.Prepared(1));
-        storage.Close();
-        using var source = new CancellationTokenSource();
-        var impatient = journal.FlushAsync(source.Token).AsTask();
-        var patient = Flush(journal);
-        await storage.Begun();
-
-        await source.CancelAsync();
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => impatient);
-        storage.Open();
-        await patient;
-
-        await journal.DisposeAsync();
+        journal.Dispose();
     }
 
     /// <summary>
@@ -132,11 +106,11 @@ public sealed class GroupCommitTests
         else
             Assert.IsType<JournalFencedException>(refusal);
         Assert.Equal(1, read[0]);
-        await recovered.Journal.DisposeAsync();
+        recovered.Journal.Dispose();
     }
 
     /// <summary>
-    /// Two loops append and flush at the same time, as a replica and its leader do, over many segments and snapshots.
+    /// Two threads append and flush at the same time, as a node and the saving of a snapshot do, over many segments.
     /// Nothing is lost, and each order is kept.
     /// </summary>
     [Fact]
@@ -149,7 +123,7 @@ public sealed class GroupCommitTests
             Task.Run(() => AppendAll(0), TestContext.Current.CancellationToken),
             Task.Run(() => AppendAll(1), TestContext.Current.CancellationToken)
         );
-        await journal.DisposeAsync();
+        journal.Dispose();
 
         JournalRecord[] read = [.. Disk.Open(storage.Storage.AfterKill(), options).Records];
 
@@ -163,20 +137,20 @@ public sealed class GroupCommitTests
 
         Assert.True(journal.Statistics.Flushes < 2000);
 
-        async Task AppendAll(long view)
+        void AppendAll(long view)
         {
             for (var n = 1; n <= 1000; n++)
             {
                 journal.Append(Make.Prepared(n, view));
                 if (n % 3 == 0)
-                    await Flush(journal);
+                    journal.Flush();
             }
         }
     }
 
     /// <summary>Snapshots are written on their own thread, in parallel with the records.</summary>
     [Fact]
-    public async Task Snapshots_are_written_in_parallel_with_records()
+    public void Snapshots_are_written_in_parallel_with_records()
     {
         var cluster = new TestCluster(replicas: 1).Start();
         cluster.Submit(Make.Ping());
@@ -188,10 +162,10 @@ public sealed class GroupCommitTests
         foreach (var record in cluster.Records[0])
         {
             journal.Append(record);
-            await Flush(journal);
+            journal.Flush();
         }
 
-        await journal.DisposeAsync();
+        journal.Dispose();
 
         Assert.True(journal.Statistics.SnapshotsWritten > 0);
         Assert.DoesNotContain("0000000001.segment", storage.List());
@@ -202,6 +176,12 @@ public sealed class GroupCommitTests
         );
     }
 
+    /// <summary>Flushes on a thread of its own, which may wait for the disk.</summary>
     private static Task Flush(ReplicaJournal journal) =>
-        journal.FlushAsync(TestContext.Current.CancellationToken).AsTask();
+        Task.Factory.StartNew(
+            journal.Flush,
+            TestContext.Current.CancellationToken,
+            TaskCreationOptions.LongRunning,
+            TaskScheduler.Default
+        );
 }

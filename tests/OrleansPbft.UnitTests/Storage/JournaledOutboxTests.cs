@@ -9,16 +9,14 @@ namespace OrleansPbft.Storage.Tests;
 /// </summary>
 public sealed class JournaledOutboxTests
 {
-    private readonly GatedJournal _journal = new();
+    private readonly RecordingJournal _journal = new();
     private readonly JournaledOutbox _leaving;
     private readonly List<EffectKind> _performed = [];
 
     public JournaledOutboxTests() => _leaving = new(_journal);
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
-
     [Fact]
-    public async Task Effects_are_performed_only_after_the_records_are_durable()
+    public void Effects_are_performed_only_after_the_records_are_durable()
     {
         Vote();
         var asked = _leaving
@@ -30,38 +28,34 @@ public sealed class JournaledOutboxTests
 
         Assert.True(_leaving.Append());
         Assert.NotEmpty(_journal.Appended);
-        Assert.Throws<UnreachableException>(() => Perform());
-        var flush = _leaving.FlushAsync(Stop).AsTask();
-        Assert.False(flush.IsCompleted);
-        Assert.Throws<UnreachableException>(() => Perform());
+        Assert.Throws<UnreachableException>(Perform);
         Assert.Empty(_performed);
 
-        _journal.Flush.SetResult();
-        await flush;
-        Assert.NotNull(Perform());
+        _leaving.Flush();
+        Perform();
+
         Assert.Equal(asked, _performed);
         Assert.Equal(0, _leaving.Outbox.Count);
     }
 
-    /// <summary>A flush that failed or was cancelled made nothing durable.</summary>
+    /// <summary>A flush that failed made nothing durable.</summary>
     [Fact]
-    public async Task No_effect_is_performed_after_a_failed_flush_until_another_succeeds()
+    public void No_effect_is_performed_after_a_failed_flush_until_another_succeeds()
     {
         Vote();
         _leaving.Append();
-        _journal.Flush.SetException(new IOException("no room"));
-        await Assert.ThrowsAsync<IOException>(() => _leaving.FlushAsync(Stop).AsTask());
-        Assert.Throws<UnreachableException>(() => Perform());
+        _journal.Failure = new IOException("no room");
+        Assert.Throws<IOException>(_leaving.Flush);
+        Assert.Throws<UnreachableException>(Perform);
 
-        _journal.Flush = new();
-        _journal.Flush.SetResult();
-        await _leaving.FlushAsync(Stop);
+        _journal.Failure = null;
+        _leaving.Flush();
         Perform();
         Assert.NotEmpty(_performed);
     }
 
     [Fact]
-    public async Task A_reply_precedes_the_flush_of_its_commit_record_but_a_message_to_a_peer_does_not()
+    public void A_reply_precedes_the_flush_of_its_commit_record_but_a_message_to_a_peer_does_not()
     {
         var (backup, proposal) = Vote();
         backup.Step(
@@ -69,9 +63,8 @@ public sealed class JournaledOutboxTests
             Input.Of(new Vote(VotePhase.Prepare, proposal.View, proposal.Sequence, proposal.Digest, new(2))),
             _leaving.Outbox
         );
-        _journal.Flush.SetResult();
         Assert.True(_leaving.Append());
-        await _leaving.FlushAsync(Stop);
+        _leaving.Flush();
         Perform();
         _performed.Clear();
 
@@ -92,17 +85,18 @@ public sealed class JournaledOutboxTests
 
         _leaving.Outbox.Add(Effect.Broadcast(new Checkpoint(proposal.Sequence, default, new(1))));
         Assert.True(_leaving.Append());
-        Assert.Throws<UnreachableException>(() => Perform());
+        Assert.Throws<UnreachableException>(Perform);
     }
 
     [Fact]
     public void A_step_without_records_needs_no_flush()
     {
         Assert.False(_leaving.Append());
-        Assert.Null(Perform());
+        Perform();
+        Assert.Empty(_performed);
     }
 
-    private Instant? Perform() =>
+    private void Perform() =>
         _leaving.Perform(Make.Noon, (Instant _, in Effect effect) => _performed.Add(effect.Kind));
 
     /// <summary>A backup receives a request, and votes for its proposal.</summary>
@@ -115,16 +109,20 @@ public sealed class JournaledOutboxTests
         return (backup.Replica, proposal);
     }
 
-    private sealed class GatedJournal : IReplicaJournal
+    private sealed class RecordingJournal : IReplicaJournal
     {
         public Action<SequenceNumber> OnStateSaved { get; set; } = static _ => { };
 
         public List<JournalRecord> Appended { get; } = [];
 
-        public TaskCompletionSource Flush { get; set; } = new();
+        public Exception? Failure { get; set; }
 
         public void Append(in JournalRecord record) => Appended.Add(record);
 
-        public ValueTask FlushAsync(CancellationToken cancellationToken) => new(Flush.Task);
+        public void Flush()
+        {
+            if (Failure is not null)
+                throw Failure;
+        }
     }
 }

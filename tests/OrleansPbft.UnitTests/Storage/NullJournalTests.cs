@@ -6,23 +6,7 @@ namespace OrleansPbft.Storage.Tests;
 /// <summary>The journal of a local cluster without a journal directory.</summary>
 public sealed class NullJournalTests
 {
-    private readonly IReplicaJournal _journal = new NullJournal();
-
-    public static IEnumerable<TheoryDataRow> Kinds =>
-        Enum.GetValues<JournalRecordKind>()
-            .Where(static kind => kind != JournalRecordKind.None)
-            .Select(static kind => new TheoryDataRow(kind));
-
-    [Theory]
-    [MemberData(nameof(Kinds))]
-    internal void A_flush_of_any_record_is_over_at_once(JournalRecordKind kind)
-    {
-        _journal.Append(new(kind, View.Initial, new(1), Digest.Zero, null));
-
-        var flush = _journal.FlushAsync(TestContext.Current.CancellationToken).AsTask();
-
-        Assert.True(flush.IsCompletedSuccessfully);
-    }
+    private readonly NullJournal _journal = new();
 
     /// <summary>
     /// A replica that fetched a state waits for the report that it is saved. With this journal there is nothing to wait
@@ -56,10 +40,6 @@ public sealed class NullJournalTests
 
     [Fact]
     public void An_empty_record_is_refused() => Assert.Throws<ArgumentException>(() => _journal.Append(default));
-
-    [Fact]
-    public void A_flush_with_a_cancelled_token_is_cancelled() =>
-        Assert.True(_journal.FlushAsync(new CancellationToken(canceled: true)).AsTask().IsCanceled);
 
     // Not inlined, because the caller's frame must not keep the proposal alive.
     [MethodImpl(MethodImplOptions.NoInlining)]

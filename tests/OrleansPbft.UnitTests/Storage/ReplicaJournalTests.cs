@@ -226,10 +226,10 @@ public sealed class ReplicaJournalTests
     }
 
     [Fact]
-    public async Task Nothing_is_appended_to_a_journal_that_is_closed()
+    public void Nothing_is_appended_to_a_journal_that_is_closed()
     {
         var journal = Disk.Open(new SimulatedStorage()).Journal;
-        await journal.DisposeAsync();
+        journal.Dispose();
 
         Assert.Throws<ObjectDisposedException>(() => journal.Append(Make.Prepared(1)));
         Assert.Throws<ArgumentException>(() => journal.Append(default));
@@ -237,13 +237,13 @@ public sealed class ReplicaJournalTests
     }
 
     [Fact]
-    public async Task Closing_flushes_what_was_appended()
+    public void Closing_flushes_what_was_appended()
     {
         var storage = new SimulatedStorage();
         var journal = Disk.Open(storage).Journal;
         journal.Append(Make.Prepared(1));
 
-        await journal.DisposeAsync();
+        journal.Dispose();
 
         Assert.Single(Disk.Open(storage.AfterCrash(new Prng(5))).Records);
     }

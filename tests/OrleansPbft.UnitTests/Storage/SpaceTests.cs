@@ -40,7 +40,7 @@ public sealed class SpaceTests
     }
 
     [Fact]
-    public async Task The_size_of_a_journal_does_not_depend_on_how_often_it_is_opened()
+    public void The_size_of_a_journal_does_not_depend_on_how_often_it_is_opened()
     {
         var storage = new SimulatedStorage { MaxBytes = (2 * (8 << 10)) + 10 }; // one segment, and its copy
         for (var start = 1; start <= 200; start++)
@@ -49,7 +49,7 @@ public sealed class SpaceTests
             if (start % 10 == 0)
                 journal.Save(Make.Prepared(start));
             if (start % 2 == 0)
-                await journal.DisposeAsync();
+                journal.Dispose();
             storage = storage.AfterKill();
         }
 
@@ -58,20 +58,20 @@ public sealed class SpaceTests
     }
 
     [Fact]
-    public async Task A_failed_flush_of_the_next_segment_fails_the_journal()
+    public void A_failed_flush_of_the_next_segment_fails_the_journal()
     {
         var storage = new SimulatedStorage
         {
             FailsFlushOf = static name => name.StartsWith("spare", StringComparison.Ordinal),
         };
-        await using var journal = Disk.Open(storage, Disk.Options() with { Inline = false }).Journal;
+        using var journal = Disk.Open(storage, Disk.Options() with { Inline = false }).Journal;
 
-        await Assert.ThrowsAsync<JournalFailedException>(async () =>
+        Assert.Throws<JournalFailedException>(() =>
         {
             for (var n = 1; n < 1000; n++)
             {
                 journal.Append(Make.Prepared(n));
-                await journal.FlushAsync(TestContext.Current.CancellationToken);
+                journal.Flush();
             }
         });
     }
@@ -218,20 +218,18 @@ public sealed class SpaceTests
     /// others.
     /// </summary>
     [Fact]
-    public async Task A_prepared_segment_that_does_not_fit_frees_its_room()
+    public void A_prepared_segment_that_does_not_fit_frees_its_room()
     {
         var storage = new SimulatedStorage { MaxBytes = (2 * (8 << 10)) - 100 };
         var journal = Disk.Open(storage, Disk.Options(snapshotLogBytes: long.MaxValue) with { Inline = false }).Journal;
         for (var n = 0; n < 100; n++)
             journal.Append(Make.Prepared(n)); // more than fit
 
-        await Assert.ThrowsAsync<JournalOutOfSpaceException>(() =>
-            journal.FlushAsync(TestContext.Current.CancellationToken).AsTask()
-        );
+        Assert.Throws<JournalOutOfSpaceException>(journal.Flush);
 
         Assert.DoesNotContain(storage.List(), static name => name.EndsWith(".new", StringComparison.Ordinal));
         storage.MaxBytes = long.MaxValue;
-        await journal.DisposeAsync();
+        journal.Dispose();
     }
 
     /// <summary>
@@ -239,14 +237,14 @@ public sealed class SpaceTests
     /// slower one could zero records.
     /// </summary>
     [Fact]
-    public async Task A_large_record_leaves_the_prepared_segment_to_the_next()
+    public void A_large_record_leaves_the_prepared_segment_to_the_next()
     {
         var storage = new GatedStorage();
         var journal = Disk.Open(storage, Disk.Options(snapshotLogBytes: long.MaxValue) with { Inline = false }).Journal;
 
         journal.Append(Make.PrePrepared(Make.PrePrepare(1, Make.Put(1, "key", valueBytes: 9_000))));
-        await journal.FlushAsync(TestContext.Current.CancellationToken);
-        await journal.DisposeAsync();
+        journal.Flush();
+        journal.Dispose();
 
         Assert.Equal(0, storage.Written);
     }

@@ -1,7 +1,5 @@
 using OrleansPbft.Core;
 using OrleansPbft.Node.Tests.EventLoop.Support;
-using OrleansPbft.Security;
-using OrleansPbft.Tests;
 
 namespace OrleansPbft.Node.Tests.EventLoop;
 
@@ -14,10 +12,8 @@ namespace OrleansPbft.Node.Tests.EventLoop;
 /// Old session keys would separate two correct replicas. An old CHECKPOINT would replace the one that its sender signed
 /// after it repaired its state.
 /// </remarks>
-public sealed class BroughtByOthersTests : IDisposable
+public sealed class BroughtByOthersTests
 {
-    private readonly KeyPair[] _keys = [.. Enumerable.Range(0, 4).Select(static _ => KeyPair.Create())];
-
     [Theory]
     [InlineData(MessageKind.FetchChunks, 1, 0)]
     [InlineData(MessageKind.FetchChunks, 2, 1)]
@@ -31,27 +27,17 @@ public sealed class BroughtByOthersTests : IDisposable
         int taken
     )
     {
-        var membership = new Membership([.. _keys.Select(static key => key.PublicKey)]);
-        var watch = new Watch();
-        var bounds = new LaneBounds(100, 1 << 20, LaneOrigin.Peer);
-        var pipeline = new InboundPipeline(
-            [bounds, bounds, bounds, bounds],
-            Loops.MakeContext(
-                watch,
-                new EnvelopeVerifier(membership, new() { Cluster = new(4) }, new(new())),
-                new ManualTime()
-            ),
-            static failure => Assert.Fail(failure.ToString())
-        );
+        var replica = new LoopUnderTest();
         IPeerMessage message =
             kind == MessageKind.Checkpoint
                 ? new Checkpoint(new(128), default, new(2))
                 : new FetchChunks(new(128), [PageId.Header], new(2));
-        var envelope = new ReplicaSigner(membership.Id, new(2), _keys[2]).Sign(message);
+        var envelope = LoopUnderTest.SignerOf(2).Sign(message);
 
-        Assert.True(pipeline.TryEnqueue(3, new(envelope, relayedBy)));
+        replica.Loop.Deliver(new(envelope, relayedBy));
+        var watch = replica.Run().Watch;
 
-        Assert.Equal(taken, pipeline.Backlog);
+        Assert.Equal(taken, watch.Steps.Count(step => step.Input.Kind == message.AsInput().Kind));
         Assert.Equal(1 - taken, watch.Rejected.GetValueOrDefault(RejectReason.Repeated));
     }
 
@@ -108,12 +94,6 @@ public sealed class BroughtByOthersTests : IDisposable
         Assert.True(
             EnvelopeEncoding.IsRepeated(HeaderOf(MessageKind.Status, sender: 0), relayedBy: 1, receiver: new(0))
         );
-    }
-
-    public void Dispose()
-    {
-        foreach (var key in _keys)
-            key.Dispose();
     }
 
     private static byte[] HeaderOf(MessageKind kind, int sender)

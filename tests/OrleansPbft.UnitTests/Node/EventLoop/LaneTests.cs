@@ -74,7 +74,7 @@ public sealed class LaneTests : IDisposable
     [InlineData(10, 100)]
     public void A_flooding_peer_is_heard_at_a_limited_rate(int replicas, int forOthers)
     {
-        var lane = new PeerLane(new(10, 1000, LaneOrigin.Peer), new(replicas));
+        var lane = new PeerLane(new(10, 1000), new(replicas));
         long verified = 0;
 
         Assert.Equal(PeerLane.Burst, Drain(Noon));
@@ -118,7 +118,7 @@ public sealed class LaneTests : IDisposable
     [Fact]
     public void A_peer_that_causes_more_work_has_fewer_messages_verified()
     {
-        var lane = new PeerLane(new(10, 1000, LaneOrigin.Peer), new(4));
+        var lane = new PeerLane(new(10, 1000), new(4));
         var verified = 0;
         for (; lane.MayVerify(Noon, PeerLane.Verification * verified); verified++)
             lane.OnVerified(PeerLane.Verification);
@@ -134,8 +134,8 @@ public sealed class LaneTests : IDisposable
     [Fact]
     public void Requests_that_a_peer_forwards_leave_room_for_its_votes()
     {
-        var votes = new PeerLane(new(10, 1000, LaneOrigin.Peer), new(4));
-        var requests = new PeerLane(new(10, 1000, LaneOrigin.Peer), new(4), votes);
+        var votes = new PeerLane(new(10, 1000), new(4));
+        var requests = new PeerLane(new(10, 1000), new(4), votes);
         var verified = 0;
         for (; requests.MayVerify(Noon, verified); verified++)
             requests.OnVerified(1);
@@ -152,7 +152,7 @@ public sealed class LaneTests : IDisposable
     [Fact]
     public void A_peer_is_not_held_back_when_the_clock_goes_back()
     {
-        var lane = new PeerLane(new(10, 1000, LaneOrigin.Peer), new(4));
+        var lane = new PeerLane(new(10, 1000), new(4));
         Assert.True(lane.MayVerify(Noon, 0));
         Assert.True(lane.MayVerify(Noon.Plus(TimeSpan.FromHours(-1)), 0));
         Assert.False(lane.IsHeld);

@@ -5,7 +5,7 @@ public sealed class RehearsalTests
 {
     [Fact]
     public void All_replicas_execute_a_request_in_the_next_view() =>
-        Assert.All(WarmUp.Run(), static replica =>
+        Assert.All(ViewChangeRehearsal.Run(), static replica =>
             Assert.Equal((1, 2, 0), (replica.View.Number, replica.LastExecuted.Value, replica.Pending))
         );
 }

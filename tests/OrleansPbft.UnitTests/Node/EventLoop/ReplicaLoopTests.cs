@@ -1,28 +1,206 @@
+using Microsoft.Extensions.Logging.Abstractions;
 using OrleansPbft.Core;
 using OrleansPbft.Core.Tests;
 using OrleansPbft.Node.Tests.EventLoop.Support;
 using OrleansPbft.Spec.Tests;
-using OrleansPbft.Tests;
 
 namespace OrleansPbft.Node.Tests.EventLoop;
 
-/// <summary>What only the loop of a replica does.</summary>
-public sealed class ReplicaLoopTests : ILeaderLink
+/// <summary>What replica and leader are told, and when their effects are performed.</summary>
+public sealed class ReplicaLoopTests
 {
-    private readonly Watch _watch = new();
-    private readonly ScriptedJournal _journal = new();
-    private readonly ReplicaLoop _loop;
-    private readonly List<LeaderUpdate> _told = [];
+    private readonly LoopUnderTest _primary = new LoopUnderTest().Run();
 
-    public ReplicaLoopTests()
+    private ReplicaLoop Loop => _primary.Loop;
+
+    private List<Arrival> Steps => _primary.Watch.Steps;
+
+    private PrePrepare[] Proposals => [.. _primary.Sent.Messages.Select(static one => one.Message).OfType<PrePrepare>()];
+
+    [Fact]
+    public void No_message_leaves_before_its_records_are_durable()
     {
-        var context = Loops.MakeContext(_watch, new RequestVerifier(), new ManualTime(), _journal);
-        _loop = new(
-            new(new(0), context.Options, new(context.Options, new(7), new KeyValueStore())),
-            context,
-            sessions: null,
-            this
-        );
+        Ask(1);
+
+        Assert.True(Loop.Step());
+        Assert.True(Loop.Step()); // stepping too early has no effect
+        Assert.Equal((1, 0), (_primary.Journal.Appended, Proposals.Length));
+
+        Loop.Flush();
+
+        var (to, _) = Assert.Single(_primary.Sent.Messages, static one => one.Message is PrePrepare);
+        Assert.Equal(ReplicaSet.FirstN(4), to); // its own replica votes on it too
+        Assert.False(Loop.Step());
+    }
+
+    [Fact]
+    public void Requests_that_arrive_together_make_one_batch_and_one_flush()
+    {
+        for (var client = 1; client <= 10; client++)
+            Ask(client);
+
+        _primary.Run();
+
+        Assert.Equal((10, 1), (Assert.Single(Proposals).Batch.Requests.Length, _primary.Journal.Flushes));
+    }
+
+    /// <summary>A client sent slow reads, and the primary said nothing until it had answered 64 of them.</summary>
+    [Fact]
+    public void An_iteration_of_slow_inputs_ends_early()
+    {
+        _primary.Watch.DuringStep = () => _primary.Time.Advance(TimeSpan.FromMilliseconds(10));
+        for (var i = 0; i < 10; i++)
+            Loop.Deliver(LoopUnderTest.HealthOf(1));
+
+        _primary.Run();
+
+        Assert.Equal((8, _primary.Context.Clock.Now), (Loop.Inbox.Count, Loop.WakeAt));
+    }
+
+    [Fact]
+    public void An_iteration_takes_a_limited_number_of_envelopes()
+    {
+        for (var i = 0; i < _primary.Context.EnvelopesPerIteration + 10; i++)
+            Loop.Deliver(LoopUnderTest.HealthOf(1));
+
+        Assert.Equal((10, Make.Noon), (_primary.Run().Loop.Inbox.Count, Loop.WakeAt));
+        Assert.Equal((0, true), (_primary.Run().Loop.Inbox.Count, Loop.WakeAt > Make.Noon));
+    }
+
+    [Fact]
+    public void A_full_disk_silences_the_replica_until_there_is_room()
+    {
+        _primary.Journal.Failure = new JournalOutOfSpaceException("disk", new IOException());
+        Ask(1);
+        for (var attempt = 1; attempt <= 3; attempt++)
+        {
+            _primary.Run().Run(); // the second is too early to try again
+            Assert.Equal((attempt, 0), (_primary.Journal.Flushes, Proposals.Length));
+            Assert.NotNull(Loop.DiskFullReason);
+            _primary.Time.Advance(ReplicaLoop.RetryFullDiskAfter);
+            Assert.Equal(_primary.Context.Clock.Now, Loop.WakeAt);
+        }
+
+        _primary.Journal.Failure = null;
+        _primary.Run();
+
+        Assert.Null(Loop.DiskFullReason);
+        Assert.Single(Proposals);
+    }
+
+    [Fact]
+    public void A_replica_whose_disk_fails_never_sends_again()
+    {
+        _primary.Journal.Failure = new IOException("The disk is gone.");
+        Ask(1);
+        _primary.Run();
+        _primary.Journal.Failure = null;
+
+        Assert.False(Loop.Step());
+        Loop.Flush();
+
+        Assert.Empty(Proposals);
+        Assert.IsType<IOException>(_primary.Watch.Halted);
+        Assert.Equal(("IOException: The disk is gone.", Instant.Never), (Loop.Halted, Loop.WakeAt));
+    }
+
+    [Fact]
+    public void A_replica_that_another_thread_halts_during_an_iteration_sends_nothing_of_it()
+    {
+        _primary.Watch.DuringStep = () => Loop.Halt(new IOException("Somebody has halted it."));
+        Ask(1);
+
+        Assert.False(Loop.Step());
+        Assert.Equal((0, Instant.Never), (Proposals.Length, Loop.WakeAt));
+    }
+
+    /// <summary>Otherwise clients see the old time for as long as it leads.</summary>
+    [Fact]
+    public void Replica_and_leader_are_told_when_the_wall_clock_was_set()
+    {
+        Assert.Equal([Make.Noon], WallClocksTold());
+
+        _primary.Time.Advance(TimeSpan.FromMilliseconds(100));
+        Loop.Post(Input.Tick);
+        _primary.Run();
+        Assert.Single(WallClocksTold()); // both clocks ran at the same speed
+
+        _primary.Time.SetWallClock(TimeSpan.FromMinutes(1));
+        Ask(1);
+        _primary.Run();
+
+        var now = _primary.Context.Clock.WallNow;
+        Assert.Equal([Make.Noon, now], WallClocksTold());
+        Assert.Equal(now, Assert.Single(Proposals).Batch.Timestamp);
+    }
+
+    /// <summary>A silo suspends its node while one of its grains has no activation.</summary>
+    [Fact]
+    public void A_suspended_node_takes_no_input()
+    {
+        using var node = new PbftNode(new(new LoopUnderTest().Machine, _primary.Context, NullLogger.Instance));
+        node.IsSuspended = true;
+        node.Replica!.Deliver(LoopUnderTest.HealthOf(1));
+
+        Assert.Equal((false, 1, Instant.Never), (node.Step(), node.Replica.Loop.Inbox.Count, node.WakeAt));
+
+        node.IsSuspended = false;
+        node.Step();
+        Assert.Equal(0, node.Replica.Loop.Inbox.Count);
+    }
+
+    /// <summary>The host's inputs come only once, so a replica would still wait for them after the fault.</summary>
+    [Fact]
+    public void Injected_faults_never_drop_the_hosts_own_inputs()
+    {
+        _primary.Context.Faults!.Set(new Deaf(new(new(0), new(4), Signer: null!, new(1))));
+        Steps.Clear();
+
+        Ask(1);
+        Loop.Post(Input.Tick);
+        _primary.Run();
+
+        Assert.Equal(InputKind.Tick, Assert.Single(Steps).Input.Kind);
+    }
+
+    [Fact]
+    public void An_already_verified_request_is_not_verified_again()
+    {
+        var request = Make.Request(1);
+        Steps.Clear();
+
+        Loop.Deliver(new("no envelope"u8.ToArray(), IncomingEnvelope.FromClients, Verified: request));
+        _primary.Run();
+
+        Assert.Same(request, Assert.Single(Steps).Input.Request);
+    }
+
+    [Fact]
+    public void The_leader_is_woken_when_a_request_has_waited_long_enough()
+    {
+        Ask(1);
+        _primary.Run();
+        Ask(2); // waits for the first one, but not longer than its limit
+        var due = _primary.Run().Loop.WakeAt;
+        Assert.InRange(due.Since(Make.Noon), TimeSpan.FromTicks(1), _primary.Context.Options.MaxBatchDelay);
+
+        Loop.Post(Input.Tick); // too early
+        Assert.Equal((due, 1), (_primary.Run().Loop.WakeAt, Proposals.Length));
+
+        _primary.Time.Advance(due.Since(Make.Noon));
+        Assert.Equal((true, 2), (_primary.Run().Loop.WakeAt > due, Proposals.Length));
+    }
+
+    [Fact]
+    public void A_wake_up_is_set_again_after_each_tick()
+    {
+        for (var ticks = 1; ticks <= 3; ticks++)
+        {
+            Assert.InRange(Loop.WakeAt.Microseconds - _primary.Context.Clock.Now.Microseconds, 1, 10_000_000);
+            _primary.Time.Advance(Loop.WakeAt.Since(_primary.Context.Clock.Now));
+            _primary.Run();
+            Assert.Equal(ticks, Steps.Count(static step => step.Input.Kind == InputKind.Tick));
+        }
     }
 
     /// <summary>
@@ -30,78 +208,50 @@ public sealed class ReplicaLoopTests : ILeaderLink
     /// starts or during a flush.
     /// </summary>
     [Fact]
-    public async Task A_replica_is_told_of_every_state_that_its_journal_keeps()
+    public void A_replica_is_told_of_every_state_that_its_journal_keeps()
     {
-        _journal.OnStateSaved(new(8));
-        while (_loop.Advance() is var wait && wait != WaitReason.Input)
-        {
-            if (wait != WaitReason.Flush)
-                continue;
-            _journal.OnStateSaved(new(16));
-            await _loop.FlushAsync(CancellationToken.None);
-        }
+        var replica = new LoopUnderTest();
+        replica.Journal.OnStateSaved(new(8));
+        replica.Loop.Deliver(RequestOf(1));
+        Assert.True(replica.Loop.Step());
+        replica.Journal.OnStateSaved(new(16));
+        replica.Loop.Flush();
+        replica.Journal.OnStateSaved(new(24));
 
-        _journal.OnStateSaved(new(24));
-        _loop.Advance();
+        var told = replica.Run().Watch.Steps.Where(static step => step.Input.Kind == InputKind.StateSaved);
 
-        var kept = _watch
-            .Steps.Where(static step => step.Input.Kind == InputKind.StateSaved)
-            .Select(static step => step.Input.Saved.Value)
-            .ToArray();
-        Assert.Equal(_journal.Flushes == 0 ? [8, 24] : [8, 16, 24], kept);
+        Assert.Equal([8, 16, 24], told.Select(static step => step.Input.Saved.Value));
     }
 
     [Fact]
-    public async Task The_end_of_an_epoch_is_told_only_when_the_journal_leads_to_it()
+    public void The_end_of_an_epoch_is_told_only_when_the_journal_leads_to_it()
     {
-        var context = Loops.MakeContext(_watch, new RequestVerifier(), new ManualTime(), _journal) with
-        {
-            Options = new() { Cluster = new(1) },
-        };
-        var machine = new Replica(new(0), context.Options, new(context.Options, new(7), new EpochCounter(0)));
-        var loop = new ReplicaLoop(machine, context, sessions: null, this);
-        loop.Advance();
-
+        var alone = new LoopUnderTest(
+            static context => context with { Options = new() { Cluster = new(1) } },
+            new EpochCounter(0)
+        );
+        var (loop, machine) = (alone.Run().Loop, alone.Machine);
         loop.Deliver(new(default, 0, Verified: Make.PrePrepare(1, Make.Request(1))));
 
-        Assert.Equal(WaitReason.Flush, loop.Advance());
+        Assert.True(loop.Step());
         Assert.Equal(machine.FinalState!.Sequence, machine.StableCheckpoint);
         Assert.Null(loop.End);
-        await loop.FlushAsync(CancellationToken.None);
-        loop.Advance();
+
+        loop.Flush();
+
         Assert.Equal(new(machine.FinalState, machine.Stable), loop.End);
     }
 
-    [Fact]
-    public void The_first_primarys_replica_tells_its_leader_to_lead()
+    private static IncomingEnvelope RequestOf(int client) =>
+        new(new byte[1], IncomingEnvelope.FromClients, Verified: Make.Request(1, client: client));
+
+    private void Ask(int client) => Loop.Deliver(RequestOf(client));
+
+    private Instant[] WallClocksTold() =>
+        [.. Steps.Where(static one => one.Input.Kind == InputKind.WallClock).Select(static one => one.Input.WallTime)];
+
+    private sealed class Deaf(BehaviourContext context) : Behaviour(context)
     {
-        _loop.Advance();
-
-        Assert.True(Assert.Single(_told).IsPrimary);
+        public override bool Accepts(in Input input) => false;
     }
-
-    /// <summary>
-    /// A link is not read while its peer has no room. Its votes would then wait for what clients made it forward.
-    /// </summary>
-    [Fact]
-    public void Requests_that_a_peer_forwards_do_not_hold_up_its_link()
-    {
-        var request = new byte[100];
-        request[1] = (byte)MessageKind.Request;
-        while (!_watch.Dropped.ContainsKey(DropReason.NoRoom))
-            _loop.Deliver(new(request, 1));
-        Assert.True(_loop.HasRoom(new(1)));
-
-        _watch.Dropped.Clear();
-        while (!_watch.Dropped.ContainsKey(DropReason.NoRoom))
-            _loop.Deliver(new(new byte[100], 1));
-        Assert.False(_loop.HasRoom(new(1)));
-
-        _loop.Forget(new(1));
-        Assert.Equal(0, _loop.Inbound.Waiting);
-    }
-
-    void ILeaderLink.Order(Request request, string? traceParent) => throw new NotSupportedException();
-
-    void ILeaderLink.Inform(LeaderUpdate update) => _told.Add(update);
 }

@@ -17,7 +17,7 @@ public sealed class MaintenanceSpanTests : IDisposable
     public MaintenanceSpanTests()
     {
         var request = new Request(new(new(7), new(1), 1), [], default);
-        _replica.Observer.OnStepping(new(Input.Of(request), null, ObservedReplica.NewTraceParent(Waiting), new(1), -1));
+        _replica.Observer.OnStepping(new(Input.Of(request), ObservedReplica.NewTraceParent(Waiting), new(1), -1));
     }
 
     private static ClusterId Cluster => ObservedReplica.Cluster;

@@ -73,7 +73,7 @@ internal sealed class ObservedReplica : IDisposable
     /// <summary>Lets a proposal arrive while the replica is in the proposal's view.</summary>
     public void Propose(PrePrepare proposal, string? traceParent, long at) =>
         Timelines.OnArrived(
-            new Arrival(Input.Of(proposal), null, traceParent, new(at), proposal.Sender.Index),
+            new Arrival(Input.Of(proposal), traceParent, new(at), proposal.Sender.Index),
             proposal.View,
             default
         );

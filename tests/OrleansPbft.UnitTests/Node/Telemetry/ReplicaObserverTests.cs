@@ -107,26 +107,26 @@ public sealed class ReplicaObserverTests : IDisposable
         void Run(PrePrepare proposal)
         {
             var n = proposal.Sequence.Value;
-            var request = new Arrival(Input.Of(Batch.Requests[0]), null, null, new(n), -1);
-            observer.Leader.OnStepping(request);
-            Assert.Null(observer.Leader.OnProposed(Event(ProtocolEventKind.Proposed, n), new(n)));
+            var request = new Arrival(Input.Of(Batch.Requests[0]), null, new(n), -1);
+            observer.OnPerforming(new(n), Effect.Order(Batch.Requests[0]));
+            Assert.Null(observer.OnPerforming(new(n), Effect.Broadcast(proposal)));
             observer.OnStepping(request);
-            observer.OnStepping(new(Input.Of(proposal), null, null, new(n)));
+            observer.OnStepping(new(Input.Of(proposal), null, new(n)));
             observer.OnReported(Event(ProtocolEventKind.PrePrepared, n), new(n));
             observer.OnReported(Event(ProtocolEventKind.Prepared, n), new(n));
             observer.OnStepping(
-                new(Input.Of(new Vote(VotePhase.Commit, new(0), new(n), default, new(1))), null, null, new(n), 1)
+                new(Input.Of(new Vote(VotePhase.Commit, new(0), new(n), default, new(1))), null, new(n), 1)
             );
             observer.OnExecuted(new(n - 1), new(n), new(n), new(n));
             observer.OnReported(Event(ProtocolEventKind.Committed, n), new(n));
             observer.OnReported(Event(ProtocolEventKind.Executed, n), new(n));
-            observer.OnDrained();
+            observer.OnPerformed();
             observer.OnReplied(new(n), [], ReplyFate.Sent);
         }
     }
 
     /// <summary>
-    /// One drain prepares, commits and executes, and performs all effects later. Each phase ends before the next
+    /// One iteration prepares, commits and executes, and performs all effects later. Each phase ends before the next
     /// begins, and executing has its real duration. The diagram has the times of the spans.
     /// </summary>
     [Theory]
@@ -215,19 +215,17 @@ public sealed class ReplicaObserverTests : IDisposable
     [Fact]
     public void Recorded_requests_of_one_batch_have_linked_traces()
     {
-        var leader = _replica.Observer.Leader;
+        var leader = new LeaderObserver(ObservedReplica.Id);
         var requests = Enumerable
             .Range(1, 3)
             .Select(static i => new Request(new(new(7), new(1), i), [], default))
             .ToArray();
         var traces = requests.Select(static _ => ActivityTraceId.CreateRandom()).ToArray();
         for (var i = 0; i < 3; i++)
-            leader.OnStepping(
-                new(Input.Of(requests[i]), null, i == 1 ? null : ObservedReplica.NewTraceParent(traces[i]), new(i))
-            );
+            leader.OnOrder(requests[i], i == 1 ? null : ObservedReplica.NewTraceParent(traces[i]), new(i));
 
         var batch = new Batch(new(1), [.. requests], default, default);
-        var sent = leader.OnProposed(Event(ProtocolEventKind.Proposed, 1) with { Batch = batch }, new(10));
+        var sent = leader.OnProposed(new(new(0), new(1), batch, new(0)), new(10));
 
         Assert.Equal([traces[0], traces[2]], _replica.Spans.Select(static span => span.TraceId));
         Assert.Equal(_replica.Spans[0].Id, sent);

@@ -162,7 +162,10 @@ public sealed class SabotageTests(ITestOutputHelper output)
 
         public void Append(in JournalRecord record) => journal.Append(record);
 
-        public ValueTask FlushAsync(CancellationToken cancellationToken) =>
-            ++_asked % 2 == 0 ? journal.FlushAsync(cancellationToken) : ValueTask.CompletedTask;
+        public void Flush()
+        {
+            if (++_asked % 2 == 0)
+                journal.Flush();
+        }
     }
 }

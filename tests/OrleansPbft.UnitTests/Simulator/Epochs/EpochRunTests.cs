@@ -1,3 +1,4 @@
+using OrleansPbft.Node;
 using OrleansPbft.Simulator.Epochs;
 using OrleansPbft.Simulator.Storage;
 
@@ -22,7 +23,11 @@ public sealed class EpochRunTests(ITestOutputHelper output)
             new(Seed: 1, changes) { HasThief = true },
             EpochWitness.StatesFetched,
             EpochWitness.RetiredKeysErased,
-            EpochWitness.CallsAnsweredByLaterEpoch
+            EpochWitness.CallsAnsweredByLaterEpoch,
+            EpochWitness.SilosReady,
+            EpochWitness.SilosSafeToStop,
+            EpochWitness.MacsOfPeersVerified,
+            EpochWitness.MacsOfRepliesVerified
         );
 
         Assert.Equal(6, report[EpochWitness.EpochsEnded]);
@@ -100,6 +105,24 @@ public sealed class EpochRunTests(ITestOutputHelper output)
             EpochWitness.FalseReceipts
         );
 
+    [Fact]
+    [Trait("Category", "Long")]
+    public void Byzantine_members_do_no_harm_on_either_side_of_a_boundary() =>
+        Run(
+            new(Seed: 1, [EpochChange.RaiseOption, EpochChange.LoseDisk, EpochChange.ReplaceMember])
+            {
+                Byzantine = [FaultMode.Lie, FaultMode.Equivocate, FaultMode.Forge, FaultMode.Replay],
+            },
+            EpochWitness.ActedLie,
+            EpochWitness.ActedEquivocate,
+            EpochWitness.ActedForge,
+            EpochWitness.ActedReplay,
+            EpochWitness.EvidenceFound,
+            EpochWitness.FaultsAtEnd,
+            EpochWitness.FaultsAtStart,
+            EpochWitness.MacsOfPeersVerified
+        );
+
     /// <summary>The four members crash at consecutive writes. The nightly sweep has each of them crash at each.</summary>
     [Fact]
     [Trait("Category", "Long")]
@@ -120,7 +143,7 @@ public sealed class EpochRunTests(ITestOutputHelper output)
     [Trait("Category", "Long")]
     public void The_same_seed_is_the_same_run()
     {
-        var plan = EpochPlan.Draw(5) with { Changes = [EpochChange.ReplaceMember] };
+        var plan = EpochPlan.Draw(5) with { Changes = [EpochChange.ReplaceMember], Byzantine = EpochPlan.AllModes };
 
         Assert.Equal(EpochRun.Execute(plan).ToString(), EpochRun.Execute(plan).ToString());
     }

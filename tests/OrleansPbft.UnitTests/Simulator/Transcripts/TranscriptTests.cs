@@ -28,7 +28,9 @@ public sealed class TranscriptTests
             configure: o => o with { Pipeline = 1 }
         );
         scene.WithFirstBatch();
-        for (var i = 0; i < 4; i++)
+        scene.Submit("increment k");
+        scene.Run(milliseconds: 1);
+        for (var i = 0; i < 3; i++)
             scene.Submit("increment k");
         scene.Run();
         Verify(scene);
@@ -196,6 +198,7 @@ public sealed class TranscriptTests
             configure: static o => o with { MaxPendingRequests = 1, BusyRetryAfter = TimeSpan.FromMilliseconds(30) }
         ).WithFirstBatch();
         scene.Submit("increment k");
+        scene.Run(milliseconds: 1);
         scene.Submit("increment k");
         scene.Run(milliseconds: 60);
         Verify(scene);

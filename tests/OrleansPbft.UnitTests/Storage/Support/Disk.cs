@@ -43,13 +43,6 @@ internal static class Disk
         return report.Snapshot?.Sequence.Value ?? 0;
     }
 
-    public static void Flush(this ReplicaJournal journal)
-    {
-        var flush = journal.FlushAsync(CancellationToken.None).AsTask();
-        Assert.True(flush.IsCompleted);
-        flush.GetAwaiter().GetResult();
-    }
-
     public static void Save(this ReplicaJournal journal, params ReadOnlySpan<JournalRecord> records)
     {
         foreach (ref readonly var record in records)

@@ -16,9 +16,10 @@ internal sealed class ScriptedJournal : IReplicaJournal
 
     public void Append(in JournalRecord record) => Appended++;
 
-    public ValueTask FlushAsync(CancellationToken cancellationToken)
+    public void Flush()
     {
         Flushes++;
-        return Failure is null ? ValueTask.CompletedTask : ValueTask.FromException(Failure);
+        if (Failure is not null)
+            throw Failure;
     }
 }

@@ -1,0 +1,109 @@
+using OrleansPbft.Core;
+using OrleansPbft.Core.Tests;
+using OrleansPbft.Node.Tests.EventLoop.Support;
+using OrleansPbft.Node.Tests.Telemetry;
+using OrleansPbft.Security;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.Node.Tests.EventLoop;
+
+/// <summary>Many signatures are verified on several threads, and the replica cannot tell.</summary>
+[Collection(nameof(ObservedReplica))]
+public sealed class ParallelVerificationTests
+{
+    private const int Count = 32;
+
+    private readonly Request[] _requests;
+
+    public ParallelVerificationTests()
+    {
+        Assert.SkipWhen(Environment.ProcessorCount == 1, "One processor verifies on one thread.");
+        using var key = KeyPair.Create();
+        var signer = new ClientSigner(LoopUnderTest.Membership.Id, key, new(new() { Cluster = new(4) }));
+        _requests = [.. Enumerable.Range(1, Count).Select(n => signer.SignRequest(Make.Session(), n, [new byte[1]]))];
+    }
+
+    [Fact]
+    public void Requests_that_no_client_port_has_verified_are_stepped_in_their_order()
+    {
+        Spoil(20);
+
+        var backup = Verify(isParallel: true, [.. _requests.Select(one => Of(one.Envelope, IncomingEnvelope.FromClients))]);
+
+        var stepped = backup.Watch.Steps.Where(static step => step.Input.Kind == InputKind.Request);
+        Assert.Equal(
+            _requests.Select(static one => one.Id).Where(static id => id.Number != 21),
+            stepped.Select(static step => step.Input.Request.Id)
+        );
+        Assert.Equal(new(RejectReason.BadSignature, 1), Assert.Single(backup.Watch.Rejected));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_proposal_without_macs_has_the_same_result_and_its_peer_pays_for_each_signature(bool isSpoiled)
+    {
+        if (isSpoiled)
+            Spoil(20);
+        var batch = Make.Batch(Make.Noon, _requests);
+        var relayed = Of(LoopUnderTest.SignerOf(0).Sign(new PrePrepare(View.Initial, new(1), batch, new(0))), origin: 1);
+
+        foreach (var isParallel in new[] { false, true })
+        {
+            var backup = Verify(isParallel, relayed);
+
+            var proposal = Assert.Single(backup.Watch.Steps, static step => step.Input.Kind == InputKind.PrePrepare);
+            Assert.Equal(isSpoiled, proposal.Input.PrePrepare.IsUnauthenticated);
+            Assert.Equal(
+                _requests.Select(static one => one.Id),
+                proposal.Input.PrePrepare.Batch.Requests.Select(static one => one.Id)
+            );
+
+            // The proposal's own signature, two imported keys, and a bad signature once more, because none is cached.
+            var verifications = Count + 3 + (isSpoiled && isParallel ? 1 : 0);
+            var paid = PeerLane.Burst - backup.Flood(LoopUnderTest.HealthOf(1));
+            Assert.Equal(1 + Count + (verifications * PeerLane.Verification), paid);
+        }
+    }
+
+    private static IncomingEnvelope Of(ReadOnlyMemory<byte> envelope, int origin) => new(envelope, origin);
+
+    /// <summary>Runs one iteration. In parallel, a verification waits until another thread has made one too.</summary>
+    private static LoopUnderTest Verify(bool isParallel, params IncomingEnvelope[] envelopes)
+    {
+        var backup = new LoopUnderTest(context =>
+            context with
+            {
+                Replica = new(3),
+                VerifiesInParallel = isParallel,
+                Verifier = new EnvelopeVerifier(LoopUnderTest.Membership, context.Options, new(new()))
+                {
+                    VerifiesInParallel = isParallel,
+                },
+            }
+        );
+        var own = Environment.CurrentManagedThreadId;
+        using var helped = new ManualResetEventSlim();
+        using var signatures = new SignatureCounter(number =>
+        {
+            if (Environment.CurrentManagedThreadId != own)
+                helped.Set();
+            else if (isParallel && number == 2 * SignatureVerifier.MinParallel)
+                helped.Wait(SafetyNet.Limit, TestContext.Current.CancellationToken);
+        });
+        foreach (var envelope in envelopes)
+            backup.Loop.Deliver(envelope);
+
+        backup.Run();
+
+        Assert.Equal((null, isParallel), (backup.Watch.Halted, helped.IsSet));
+        return backup;
+    }
+
+    private void Spoil(int index)
+    {
+        var envelope = _requests[index].Envelope.ToArray();
+        envelope[^1] ^= 1;
+        _requests[index] = new(_requests[index].Id, _requests[index].Operations, envelope);
+    }
+}

@@ -1,0 +1,214 @@
+using Microsoft.Extensions.Logging.Abstractions;
+using OrleansPbft.Core;
+using OrleansPbft.Node.Tests.EventLoop.Support;
+using OrleansPbft.Node.Tests.Telemetry;
+using OrleansPbft.Security;
+using OrleansPbft.Simulator.Costs;
+using OrleansPbft.Simulator.Epochs;
+using OrleansPbft.Simulator.Storage;
+using OrleansPbft.Storage;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.Node.Tests;
+
+/// <summary>What one durable write costs a cluster of four, in counts that do not depend on the machine.</summary>
+/// <remarks>
+/// The nodes are those of a silo, each with its own signature cache, journal and telemetry. Their clock stands still,
+/// so nothing periodic is counted, and they reach no checkpoint. If a count falls, lower it here. If it rises, the
+/// commit must say what the cost buys.
+/// </remarks>
+[Collection(nameof(ObservedReplica))]
+public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
+{
+    private const int FullBatch = 64;
+    private const int WritesOfClient = 8;
+    private const int Batches = 8;
+
+    /// <summary>Allocations differ a little between builds and runtimes.</summary>
+    private const double AllocationMargin = 0.15;
+
+    private static readonly ProtocolOptions Options = new() { Cluster = new(4), MaxBatchSize = FullBatch };
+
+    private readonly ManualTime _time = new();
+    private readonly SimulatedKeys _keys = new();
+    private readonly ReplicaMetrics _metrics = new();
+    private readonly EnvelopeTally _tally = new(new(Options));
+    private readonly List<(PbftNode Node, SimulatedStorage Disk)> _replicas = [];
+    private readonly List<(ClientSigner Signer, EnvelopeVerifier Verifier)> _clients = [];
+    private readonly List<IDisposable> _owned = [];
+    private readonly Queue<(int From, SessionParty To, ReadOnlyMemory<byte> Envelope)> _network = new(1024);
+    private long _requests;
+    private long _replies;
+    private long _allocated;
+
+    [Fact]
+    public void A_lone_write_costs_what_it_did() =>
+        Require(
+            writes: 1,
+            new(Messages: 29, BytesSent: 4816, Flushes: 8, BytesWritten: 3424, Signed: 2, Verified: 4),
+            allocated: 49_400
+        );
+
+    [Fact]
+    public void A_write_in_a_full_batch_costs_what_it_did() =>
+        Require(
+            writes: FullBatch,
+            new(
+                Messages: 5 + (24.0 / FullBatch),
+                BytesSent: 2015.125,
+                Flushes: 8.0 / FullBatch,
+                BytesWritten: 1530.5,
+                Signed: 1 + (1.0 / FullBatch),
+                Verified: 1 + (3.0 / FullBatch)
+            ),
+            allocated: 12_000
+        );
+
+    public void Dispose()
+    {
+        _owned.ForEach(static one => one.Dispose());
+        _metrics.Dispose();
+        _keys.Dispose();
+    }
+
+    /// <param name="writes">How many are in each batch.</param>
+    /// <param name="allocated">The bytes that the nodes and their simulated disks allocate for each write.</param>
+    private void Require(int writes, Cost expected, int allocated)
+    {
+        Start(clients: (writes + WritesOfClient - 1) / WritesOfClient);
+        WriteBatches(writes);
+        var (flushes, written) = (Total(static disk => disk.Flushed.Count), Total(static disk => disk.BytesWritten));
+        (_replies, _allocated) = (0, 0);
+        _tally.Clear();
+        using var signatures = new SignatureCounter();
+
+        WriteBatches(writes);
+
+        double count = Batches * writes;
+        var actual = new Cost(
+            _tally.Total.Messages / count,
+            _tally.Total.Bytes / count,
+            (Total(static disk => disk.Flushed.Count) - flushes) / count,
+            (Total(static disk => disk.BytesWritten) - written) / count,
+            signatures.Made / count,
+            signatures.Verified / count
+        );
+        output.WriteLine($"{actual}, {_allocated / count:0} bytes allocated");
+        Assert.Equal(4 * count, _replies);
+        Assert.All(_replicas, static one => Assert.Equal(2 * Batches, one.Node.Replica!.Gauges.LastExecuted));
+        Assert.Equal(expected, actual);
+        Assert.InRange(_allocated / count / allocated, 1 - AllocationMargin, 1 + AllocationMargin);
+    }
+
+    private long Total(Func<SimulatedStorage, long> count) => _replicas.Sum(one => count(one.Disk));
+
+    private void Start(int clients)
+    {
+        KeyPair[] keys = [_keys.Create(), _keys.Create(), _keys.Create(), _keys.Create()];
+        foreach (var id in Options.Cluster.All)
+            StartReplica(id, PbftCluster.CreateLocal(Options, new KeyValueStore().Name, [.. keys], roleAuthority: []));
+
+        var membership = _replicas[0].Node.Replica!.Cluster!.Membership;
+        for (var i = 0; i < clients; i++)
+        {
+            var key = _keys.Create();
+            var sessions = SessionKeys.OfClient(membership.Id, keys.Length, key, time: _time);
+            _owned.Add(sessions);
+            sessions.Attach(new Sink(this, IncomingEnvelope.FromClients));
+            sessions.Announce();
+            var verifier = new EnvelopeVerifier(membership, Options, new(new()), sessions: sessions);
+            _clients.Add((new(membership.Id, key, verifier.Limits, sessions: sessions), verifier));
+        }
+
+        RunUntilQuiet();
+    }
+
+    private void StartReplica(ReplicaId id, PbftCluster cluster)
+    {
+        var (disk, clock) = (new SimulatedStorage(), new HostClock(_time));
+        var options = new JournalOptions { SegmentBytes = 1 << 20, Inline = true };
+        var journal = JournalDirectory.Acquire(disk, cluster.Membership.Id, id, options).Open();
+        var history = new ProtocolHistory(Options, [id], true, _time);
+        var log = NullLogger.Instance;
+        var resources = new ReplicaResources
+        {
+            Clock = clock,
+            Network = new Sink(this, id.Index),
+            Wake = static () => { },
+            Observe = one => new ReplicaObserver(id, one, cluster.Membership.Id, Options, history, _metrics, clock, log),
+            StateCacheBytes = 64 << 20,
+        };
+        _replicas.Add((new(ReplicaHost.Create(cluster, id, [new KeyValueStore()], journal, resources)), disk));
+        _owned.Add(_replicas[^1].Node);
+    }
+
+    private void WriteBatches(int writes)
+    {
+        var session = SessionId.Create(new HostClock(_time).WallNow.Plus(TimeSpan.FromMinutes(5)), 1);
+        for (var batch = 0; batch < Batches; batch++)
+        {
+            for (var i = 0; i < writes; i++, _requests++)
+            {
+                var (number, client) = Math.DivRem(_requests, _clients.Count);
+                var put = KeyValueOperation.Put($"key {i:00}", new byte[100]);
+                var request = _clients[(int)client].Signer.SignRequest(session, number + 1, [put]);
+                _network.Enqueue((IncomingEnvelope.FromClients, SessionParty.Of(new ReplicaId(0)), request.Envelope));
+            }
+
+            RunUntilQuiet();
+        }
+    }
+
+    /// <summary>All envelopes take equally long. Those that arrive together are stepped in one iteration.</summary>
+    private void RunUntilQuiet()
+    {
+        do
+        {
+            while (_network.TryDequeue(out var sent))
+                Deliver(sent.From, sent.To, sent.Envelope);
+            var before = GC.GetAllocatedBytesForCurrentThread();
+            foreach (var (node, _) in _replicas)
+            {
+                if (node.Step())
+                    node.Flush();
+            }
+
+            _allocated += GC.GetAllocatedBytesForCurrentThread() - before;
+        } while (_network.Count > 0);
+    }
+
+    private void Deliver(int from, SessionParty to, ReadOnlyMemory<byte> envelope)
+    {
+        _tally.Add(envelope);
+        if (to.IsClient)
+        {
+            List<Input> inputs = [];
+            _clients.Single(one => one.Signer.Client == to.Client).Verifier.TryVerify(envelope, inputs);
+            _replies += inputs.Count(static one => one.Reply.Status == ReplyStatus.Executed);
+            return;
+        }
+
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        _replicas[to.Replica.Index].Node.Replica!.Deliver(new(envelope, from));
+        _allocated += GC.GetAllocatedBytesForCurrentThread() - before;
+    }
+
+    /// <summary>The counts for each write, summed over its client and all replicas.</summary>
+    private sealed record Cost(
+        double Messages,
+        double BytesSent,
+        double Flushes,
+        double BytesWritten,
+        double Signed,
+        double Verified
+    );
+
+    private sealed class Sink(WriteCostTests cluster, int from) : IEnvelopeSink
+    {
+        public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+            cluster._network.Enqueue((from, SessionParty.Of(to), envelope));
+
+        public void ToClient(ClientId to, ReadOnlyMemory<byte> envelope) =>
+            cluster._network.Enqueue((from, SessionParty.Of(to), envelope));
+    }
+}
