@@ -38,8 +38,8 @@ internal sealed class ShadowChecker(
     {
         if (message.Kind == InputKind.Checkpoint)
             Vouched(replica, message.Checkpoint.Sequence, $"{message.Checkpoint}");
-        // A proposal may be its leader's, which has flushed earlier.
-        if (message.Kind != InputKind.PrePrepare && _replied.Remove(replica, out var reply))
+        // A HEALTH causes no flush, because no rule of the protocol relies on it.
+        if (message.Kind != InputKind.Health && _replied.Remove(replica, out var reply))
             Vouched(replica, reply.Sequence, $"the answer to {reply.Request} at {reply.Sequence}");
     }
 

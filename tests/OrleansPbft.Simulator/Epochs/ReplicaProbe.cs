@@ -87,7 +87,9 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
     /// <summary>Checks that the last journal stays until this one has a state.</summary>
     public void RequireOldJournal(SimulatedStorage disk)
     {
-        if (_oldJournal is { } epoch && !Machine.HasSavedState)
+        if (Machine.HasSavedState)
+            _oldJournal = null;
+        if (_oldJournal is { } epoch)
             _run.Checker.Require(
                 HasJournal(disk, epoch),
                 $"Handover: {_silo.Name} has deleted the journal of epoch {epoch} before it had a later state."

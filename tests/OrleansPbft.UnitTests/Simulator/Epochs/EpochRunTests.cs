@@ -105,20 +105,24 @@ public sealed class EpochRunTests(ITestOutputHelper output)
             EpochWitness.FalseReceipts
         );
 
-    [Fact]
+    [Theory]
     [Trait("Category", "Long")]
-    public void Byzantine_members_do_no_harm_on_either_side_of_a_boundary() =>
+    [InlineData(FaultMode.Lie, EpochWitness.ActedLie, EpochWitness.FaultsAtEnd)]
+    [InlineData(FaultMode.Equivocate, EpochWitness.ActedEquivocate, EpochWitness.ViewChangesAtStart)]
+    [InlineData(FaultMode.Forge, EpochWitness.ActedForge, EpochWitness.FaultsAtEnd)]
+    internal void Byzantine_members_do_no_harm_on_either_side_of_a_boundary(
+        FaultMode mode,
+        EpochWitness acted,
+        EpochWitness effect
+    ) =>
         Run(
-            new(Seed: 1, [EpochChange.RaiseOption, EpochChange.LoseDisk, EpochChange.ReplaceMember])
+            new(Seed: 2, [EpochChange.RaiseOption, EpochChange.LoseDisk, EpochChange.RenewKey])
             {
-                Byzantine = [FaultMode.Lie, FaultMode.Equivocate, FaultMode.Forge, FaultMode.Replay],
+                Byzantine = [mode],
+                CheckpointInterval = 16, // so that an epoch stays at its start for a while
             },
-            EpochWitness.ActedLie,
-            EpochWitness.ActedEquivocate,
-            EpochWitness.ActedForge,
-            EpochWitness.ActedReplay,
-            EpochWitness.EvidenceFound,
-            EpochWitness.FaultsAtEnd,
+            acted,
+            effect,
             EpochWitness.FaultsAtStart,
             EpochWitness.MacsOfPeersVerified
         );

@@ -148,12 +148,12 @@ public sealed class ViewChangeTranscriptTests
     public void Partitions_and_false_votes_leave_no_request_stuck()
     {
         using var scene = SceneOf(
-            "3 is faulty; in round 5 2 is alone and 3 lies, in round 8 everybody is alone and 3 lies again; then the network is well."
+            "3 is faulty; in round 6 2 is alone and 3 lies, in round 9 everybody is alone and 3 lies again; then the network is well."
         );
         scene.Submit("increment k");
         scene.Run(milliseconds: 1); // or both would be in one batch
         scene.Submit("increment k");
-        scene.Run(milliseconds: 3);
+        scene.Run(milliseconds: 4);
         scene.Links.Lose(static (from, to, _) => (from == 2) != (to == 2));
         scene.Lie(3, 0, new Vote(VotePhase.Commit, new(0), new(2), Digest.Of("corrupt"u8), new(3)));
         scene.Lie(3, 1, new Vote(VotePhase.Commit, new(0), new(3), Digest.Of("corrupt"u8), new(3)));
