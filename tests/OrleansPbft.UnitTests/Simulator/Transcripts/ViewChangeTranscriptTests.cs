@@ -148,9 +148,10 @@ public sealed class ViewChangeTranscriptTests
     public void Partitions_and_false_votes_leave_no_request_stuck()
     {
         using var scene = SceneOf(
-            "3 is faulty; in round 5 2 is alone and 3 lies, in round 8 everybody is alone and 3 lies again; then the network is well."
+            "3 is faulty; in round 6 2 is alone and 3 lies, in round 9 everybody is alone and 3 lies again; then the network is well."
         );
         scene.Submit("increment k");
+        scene.Run(milliseconds: 1); // or both would be in one batch
         scene.Submit("increment k");
         scene.Run(milliseconds: 4);
         scene.Links.Lose(static (from, to, _) => (from == 2) != (to == 2));
