@@ -71,7 +71,7 @@ internal sealed class Callers(string tree, string target, string keyOrder, IEnum
 
     private double ReadProcessorTime() => servers.Average(static server => server.TotalProcessorTime.TotalSeconds);
 
-    /// <summary>Reads the voluntary and involuntary switches by thread, because a thread's counts end with it.</summary>
+    /// <summary>Reads the switches of both kinds by thread, because a thread's counts end with it.</summary>
     private Dictionary<string, long> ReadSwitches()
     {
         Dictionary<string, long> switches = [];

@@ -2,7 +2,7 @@ using System.Diagnostics;
 
 namespace OrleansPbft.Benchmarks;
 
-/// <summary>Three members of the etcd on the PATH, with default settings, on the same disk as a <see cref="MeasuredCluster"/>.</summary>
+/// <summary>Three members of the etcd on the PATH, with default settings, on the same disk as our clusters.</summary>
 internal sealed class MeasuredEtcd : IDisposable
 {
     private const int Members = 3;

@@ -166,7 +166,7 @@ internal static class SpeedReport
         Console.WriteLine($"{head}\n|{string.Join("", Enumerable.Repeat("---|", head.Count('|') - 1))}");
     }
 
-    /// <summary>Prints and returns the medians of this tree, of the baseline, and of etcd if the rounds have it.</summary>
+    /// <summary>Prints and returns the medians of this tree, the baseline, and etcd if it has run.</summary>
     private static Measurement[] Print(string work, List<Measurement[]> rounds)
     {
         Measurement[] all =

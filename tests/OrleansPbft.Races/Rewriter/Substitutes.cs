@@ -10,7 +10,7 @@ public static class Substitutes
 {
     private static readonly Queue<Thread> Threads = [];
 
-    /// <summary>The deliberate race: a method without locks and atomic operations, such as <c>Inbox.TryAdd</c>.</summary>
+    /// <summary>The deliberate race: a method without locks and atomics, such as <c>Inbox.TryAdd</c>.</summary>
     public static string? Unlocked { get; set; }
 
     /// <summary>Runs work on a new thread. As in the thread pool, an exception there is fatal.</summary>
