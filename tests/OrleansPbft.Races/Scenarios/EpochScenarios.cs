@@ -26,7 +26,7 @@ internal static class EpochScenarios
     {
         var (host, clock) = (new Newcomer(), new HostClock(new ManualTime()));
         using var thread = new NodeThread(clock, static _ => { });
-        var node = thread.Node = new(host, clock, thread.Poller.Wake);
+        var node = thread.Node = new(host, clock, thread.Wake);
         node.Epochs!.Start();
         thread.Start("node");
         Start(() => node.Epochs.Learn(First));

@@ -33,9 +33,9 @@ internal static class NodeScenarios
     }
 
     /// <summary>Two peers and the host give inputs while the node steps and flushes. Each is stepped once.</summary>
-    public static string Deliver()
+    public static string Deliver(bool usesThreadPool)
     {
-        var node = new Backup();
+        var node = new Backup(usesThreadPool);
         node.Thread.Attach(NodeRole.Replica);
         node.Thread.Attach(NodeRole.Leader);
         node.Thread.Start("node");
@@ -121,11 +121,11 @@ internal static class NodeScenarios
         private int _unflushed;
         private bool _hasStopped;
 
-        public Backup()
+        public Backup(bool usesThreadPool = false)
         {
             var clock = new HostClock(new ManualTime());
             _batch = BatchEncoding.Encode(clock.WallNow, []);
-            Thread = new(clock, _ => Activations++);
+            Thread = new(clock, _ => Activations++) { UsesThreadPool = usesThreadPool };
             var context = new LoopContext
             {
                 Replica = new(1),
@@ -135,7 +135,7 @@ internal static class NodeScenarios
                 Verifier = this,
                 Outgoing = this,
                 Observer = this,
-                Wake = Thread.Poller.Wake,
+                Wake = Thread.Wake,
             };
             var state = new ReplicatedState(Options, default, new KeyValueStore());
             Replica = new(new(context.Replica, Options, state), context, NullLogger.Instance);

@@ -8,7 +8,8 @@ using OrleansPbft.Races;
 Func<string> scenario = args[0] switch
 {
     "node-wake" => NodeScenarios.Wake,
-    "node-deliver" => NodeScenarios.Deliver,
+    "node-deliver" => static () => NodeScenarios.Deliver(usesThreadPool: false),
+    "node-pool" => static () => NodeScenarios.Deliver(usesThreadPool: true),
     "node-activate" => NodeScenarios.Activate,
     "node-stop" => NodeScenarios.Stop,
     "node-epochs" => EpochScenarios.Learn,
