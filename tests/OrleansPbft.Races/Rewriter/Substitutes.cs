@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Microsoft.Coyote.Rewriting;
 using Microsoft.Coyote.Runtime;
 
 namespace OrleansPbft.Races.Rewriter;
@@ -9,16 +10,11 @@ public static class Substitutes
 {
     private static readonly Queue<Thread> Threads = [];
 
-    /// <summary>The deliberate race: a method that takes no locks, such as <c>FramePump.Close</c>.</summary>
+    /// <summary>The deliberate race: a method without locks and atomics, such as <c>Inbox.TryAdd</c>.</summary>
     public static string? Unlocked { get; set; }
 
     /// <summary>Runs work on a new thread. As in the thread pool, an exception there is fatal.</summary>
-    public static void Start(Action work)
-    {
-        var thread = new Thread(() => work());
-        thread.Start();
-        Threads.Enqueue(thread);
-    }
+    public static void Start(Action work) => Start(new Thread(() => work()));
 
     /// <summary>Waits for all work that was started, also by the product.</summary>
     public static void JoinAll()
@@ -61,6 +57,73 @@ public static class Substitutes
             Monitor.Exit(gate);
     }
 
+    // Coyote's own take only classes, and no enums.
+    [Replaces("Interlocked.CompareExchange(!!0&, !!0, !!0)")]
+    public static T CompareExchange<T>(ref T location, T value, T expected, string caller)
+    {
+        var before = ReadToWrite(ref location, caller);
+        if (typeof(T).IsValueType ? Equals(before, expected) : ReferenceEquals(before, expected))
+            location = value;
+        return before;
+    }
+
+    [Replaces("Interlocked.Exchange(!!0&, !!0)")]
+    public static T Exchange<T>(ref T location, T value, string caller)
+    {
+        var before = ReadToWrite(ref location, caller);
+        location = value;
+        return before;
+    }
+
+    [Replaces("Interlocked.Add(Int32&, Int32)")]
+    public static int Add(ref int location, int value, string caller) =>
+        location = ReadToWrite(ref location, caller) + value;
+
+    /// <summary>So <c>SocketPoller</c> sleeps on an event, and not in a system call.</summary>
+    [Replaces("OperatingSystem.IsLinux()")]
+    public static bool IsLinux() => false;
+
+    [Replaces("ManualResetEventSlim..ctor(Boolean, Int32)")]
+    public static ManualResetEventSlim CreateEvent(bool isSet, int spinCount) => Unchecked.Create(isSet);
+
+    [Replaces("ManualResetEventSlim.Set()")]
+    public static void Set(ManualResetEventSlim signal) => Unchecked.Set(signal);
+
+    [Replaces("ManualResetEventSlim.Reset()")]
+    public static void Reset(ManualResetEventSlim signal) => Unchecked.Reset(signal);
+
+    /// <summary>No wait times out, so a lost wake-up is a deadlock.</summary>
+    [Replaces("ManualResetEventSlim.Wait(Int32)")]
+    public static bool Wait(ManualResetEventSlim signal, int milliseconds)
+    {
+        if (milliseconds != 0)
+            WaitUntil(() => Unchecked.IsSet(signal));
+        return Unchecked.IsSet(signal);
+    }
+
+    [Replaces("SynchronizationContext..ctor()")]
+    public static void Construct(SynchronizationContext context)
+    {
+        // That constructor is empty.
+    }
+
+    [Replaces("SynchronizationContext.get_Current()")]
+    public static SynchronizationContext? GetContext() => Unchecked.Context;
+
+    [Replaces("SynchronizationContext.SetSynchronizationContext(SynchronizationContext)")]
+    public static void SetContext(SynchronizationContext? context) => Unchecked.Context = context;
+
+    [Replaces("SynchronizationContext.Post(SendOrPostCallback, Object)")]
+    public static void Post(SynchronizationContext context, SendOrPostCallback work, object? state) =>
+        Unchecked.Post(context, work, state);
+
+    [Replaces("Thread.UnsafeStart()")]
+    public static void Start(Thread thread)
+    {
+        thread.Start();
+        Threads.Enqueue(thread);
+    }
+
     [Replaces("ThreadPool.UnsafeQueueUserWorkItem(IThreadPoolWorkItem, Boolean)")]
     public static bool Queue(IThreadPoolWorkItem work, bool preferLocal)
     {
@@ -94,6 +157,13 @@ public static class Substitutes
         return Task.CompletedTask;
     }
 
+    [Replaces("CancellationTokenRegistration.DisposeAsync()")]
+    public static ValueTask Unregister(ref CancellationTokenRegistration registration)
+    {
+        registration.Unregister();
+        return default;
+    }
+
     [Replaces("Task.WaitAsync(CancellationToken)")]
     public static async Task WaitAsync(Task task, CancellationToken cancellationToken)
     {
@@ -117,6 +187,35 @@ public static class Substitutes
         task.GetAwaiter().OnCompleted(() => ended.SetResult());
         return ended.Task.ConfigureAwait(false);
     }
+
+    private static T ReadToWrite<T>(ref T location, string caller)
+    {
+        var value = location;
+        if (caller == Unlocked)
+            Interleave();
+        return value;
+    }
+}
+
+[SkipRewriting("Coyote refuses every use of these types, although these uses never block.")]
+internal static class Unchecked
+{
+    public static SynchronizationContext? Context
+    {
+        get => SynchronizationContext.Current;
+        set => SynchronizationContext.SetSynchronizationContext(value);
+    }
+
+    public static void Post(SynchronizationContext context, SendOrPostCallback work, object? state) =>
+        context.Post(work, state);
+
+    public static ManualResetEventSlim Create(bool isSet) => new(isSet);
+
+    public static bool IsSet(ManualResetEventSlim signal) => signal.IsSet;
+
+    public static void Set(ManualResetEventSlim signal) => signal.Set();
+
+    public static void Reset(ManualResetEventSlim signal) => signal.Reset();
 }
 
 /// <summary>Names what a substitute replaces. A last parameter <c>caller</c> gets the calling method.</summary>

@@ -7,8 +7,12 @@ using OrleansPbft.Races;
 // A scenario asserts what must always hold, and returns a description of how this schedule went.
 Func<string> scenario = args[0] switch
 {
-    "host-takeover" => HostScenarios.TakeOver,
-    "host-halt" => HostScenarios.Halt,
+    "node-wake" => NodeScenarios.Wake,
+    "node-deliver" => static () => NodeScenarios.Deliver(usesThreadPool: false),
+    "node-pool" => static () => NodeScenarios.Deliver(usesThreadPool: true),
+    "node-activate" => NodeScenarios.Activate,
+    "node-stop" => NodeScenarios.Stop,
+    "node-epochs" => EpochScenarios.Learn,
     "journal-commit" => JournalScenarios.Commit,
     "journal-pages" => JournalScenarios.Pages,
     "journal-fence" => JournalScenarios.Fence,
@@ -37,6 +41,7 @@ HashSet<string> outcomes = [];
 using var engine = TestingEngine.Create(configuration, () =>
 {
     outcomes.Add(scenario());
+    JoinAll();
 });
 engine.SetLogger(new TextWriterLogger(TextWriter.Null, VerbosityLevel.None));
 engine.Run();
@@ -46,8 +51,11 @@ var schedules = report.NumOfExploredFairPaths;
 if (report.BugReports.FirstOrDefault() is { } bug)
 {
     Console.WriteLine($"Schedule {schedules} fails: {(Unlocked is null ? bug : bug.Split('\n')[0])}");
-    // A thread that blocks outside Coyote's control is a defect of the scenario, and does not count as the race.
-    return Unlocked is null || bug.StartsWith("Potential deadlock", StringComparison.Ordinal) ? 1 : 0;
+    // Anything outside Coyote's control is a defect of the scenario, and does not count as the race.
+    var isUncontrolled =
+        bug.StartsWith("Potential deadlock", StringComparison.Ordinal)
+        || bug.Contains("not intercepted and controlled", StringComparison.Ordinal);
+    return Unlocked is null || isUncontrolled ? 1 : 0;
 }
 
 Console.WriteLine(
