@@ -101,6 +101,14 @@ internal sealed class SiloNodes : IDisposable
     {
         foreach (var (index, thread) in _threads.Index())
             thread.Start($"pbft node {index}");
+
+        // The threads would retry for ever. These calls fail with the reason if a grain cannot be activated.
+        foreach (var key in All.Select(static one => one.Cluster!.GrainKeyOf(one.Id)))
+        {
+            await _grains.GetGrain<IReplicaGrain>(key).GetFault().WaitAsync(cancellationToken);
+            await _grains.GetGrain<ILeaderGrain>(key).Wake();
+        }
+
         while (_threads.Any(static one => one.Node.Replica is { HasStepped: false, Halted: null, DiskFullReason: null }))
             await Task.Delay(TimeSpan.FromMilliseconds(1), cancellationToken);
     }
