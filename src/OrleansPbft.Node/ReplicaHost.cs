@@ -107,9 +107,9 @@ internal sealed class ReplicaHost : ILoopObserver, IDisposable
         _health.Describe(
             Halted is { } halted ? $"has halted: {halted.TrimEnd('.')}"
             : DiskFullReason is not null ? "has a full disk"
-            : Loop.FlushWait > Doctor.HungFlush
-                ? $"has waited for its disk for {Loop.FlushWait.TotalSeconds:0} s"
-            : Cluster?.Configuration is { Program.IsEmpty: true } ? "waits until a quorum of the members runs the same build"
+            : Loop.FlushWait > Doctor.HungFlush ? $"has waited for its disk for {Loop.FlushWait.TotalSeconds:0} s"
+            : Cluster?.Configuration is { Program.IsEmpty: true }
+                ? "waits until a quorum of the members runs the same build"
             : _hasStarted ? null
             : "is executing its journal"
         ) with
@@ -437,13 +437,18 @@ internal sealed class ReplicaHost : ILoopObserver, IDisposable
         }
         catch (ArgumentException refused)
         {
-            throw new JournalMismatchException($"{id} cannot recover from its journal in {directory}. {refused.Message}");
+            throw new JournalMismatchException(
+                $"{id} cannot recover from its journal in {directory}. {refused.Message}"
+            );
         }
     }
 
     // The replica's id is the seed. So a fault does the same again if the messages are the same.
     private BehaviourContext MakeFaultContext() =>
-        new(Id, _options.Cluster, Cluster!.FaultSignerOf(Id), new Prng((ulong)Id.Index)) { Timeout = _options.RequestTimeout };
+        new(Id, _options.Cluster, Cluster!.FaultSignerOf(Id), new Prng((ulong)Id.Index))
+        {
+            Timeout = _options.RequestTimeout,
+        };
 
     private StateStorageDocument DescribeStorage()
     {

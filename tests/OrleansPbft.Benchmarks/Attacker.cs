@@ -72,8 +72,7 @@ internal sealed class Attacker(ClusterInfo cluster, Uri clientPort, X509Certific
             Enumerable.Range(1, 10 * Prepared).Select(i => signer.SignRequest(session, Prepared + i, [Put]).Envelope),
             to: 0
         );
-        return stop =>
-            Task.WhenAll(messages.Chunk(4).Select(own => AgainAsync(own, stop)));
+        return stop => Task.WhenAll(messages.Chunk(4).Select(own => AgainAsync(own, stop)));
     }
 
     /// <summary>Valid requests, each of which begins a new session.</summary>

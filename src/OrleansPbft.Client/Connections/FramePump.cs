@@ -17,8 +17,7 @@ namespace OrleansPbft.Client;
 /// <param name="isMoreLikely">
 /// Says whether more envelopes may come in a moment. A small message then waits briefly for them. Null for never.
 /// </param>
-internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMoreLikely = null)
-    : IThreadPoolWorkItem
+internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMoreLikely = null) : IThreadPoolWorkItem
 {
     // If more is likely, a message yields to other work this many times, or until it has this many bytes.
     private const int GatherYields = 2;

@@ -228,7 +228,10 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
         }
     }
 
-    private async Task<(bool IsOpen, PolledStream? Polled)> TryConnectAsync(ClientWebSocket socket, TimeSpan connectTimeout)
+    private async Task<(bool IsOpen, PolledStream? Polled)> TryConnectAsync(
+        ClientWebSocket socket,
+        TimeSpan connectTimeout
+    )
     {
         socket.Options.AddSubProtocol(LinkFrame.SubprotocolWithTraces);
         socket.Options.AddSubProtocol(LinkFrame.Subprotocol);
@@ -240,7 +243,8 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
         try
         {
             Stream? tcp = null;
-            using var handler = _tls?.CreateHandler(_options.ConnectTimeout) ?? new() { UseProxy = !Address.IsLoopback };
+            using var handler = _tls?.CreateHandler(_options.ConnectTimeout)
+                ?? new() { UseProxy = !Address.IsLoopback };
             handler.ConnectCallback = async (to, token) => tcp = await PolledStream.ConnectAsync(to.DnsEndPoint, token);
             using var invoker = new HttpMessageInvoker(handler, disposeHandler: false);
             await socket.ConnectAsync(Address, invoker, either.Token);

@@ -195,7 +195,13 @@ internal sealed class EpochManager(IMemberHost host, NodeScheduler scheduler) : 
         var (storage, id) = (_directory!.Journal, cluster.Hosted[0]);
         var recovered = JournalAccessException.Guard(storage.Name, () =>
         {
-            _ofReplica.Directory = JournalDirectory.Acquire(storage, cluster.Membership.Id, id, host.JournalOptions, _directory.Pages);
+            _ofReplica.Directory = JournalDirectory.Acquire(
+                storage,
+                cluster.Membership.Id,
+                id,
+                host.JournalOptions,
+                _directory.Pages
+            );
             return _ofReplica.Directory.Open();
         });
         _ofReplica.Journal = recovered.Journal;

@@ -27,7 +27,8 @@ internal sealed class MemberAgent(IMemberHost host, EpochManager epochs, NodeSch
     public Proposal[] Proposals =>
         epochs.Replica?.InspectService(
             static (ConfigurationService service) => service.HasEnded ? [] : service.Proposals.ToArray()
-        ) ?? [];
+        )
+        ?? [];
 
     private IMemberFolder Folder => host.Folder;
 
@@ -99,10 +100,7 @@ internal sealed class MemberAgent(IMemberHost host, EpochManager epochs, NodeSch
     private bool AwaitsThisSilo(Proposal proposal) => proposal.Round is not null && !proposal.Ready.Contains(Member);
 
     /// <summary>Confirms all at once, so that one refusal delays no other proposal.</summary>
-    private Task ConfirmReadyAsync(
-        ClusterConfiguration current,
-        IEnumerable<Proposal> proposals
-    ) =>
+    private Task ConfirmReadyAsync(ClusterConfiguration current, IEnumerable<Proposal> proposals) =>
         Task.WhenAll(
             proposals
                 .Select(one => TrySignReady(current, one))

@@ -41,7 +41,10 @@ internal sealed class Inbox
         foreach (var peer in options.Cluster.All.Without(self))
         {
             var main = new PeerLane(messages, options.Cluster);
-            (_lanes[peer.Index], _lanes[_replicas + peer.Index]) = (main, new PeerLane(forwarded, options.Cluster, main));
+            (_lanes[peer.Index], _lanes[_replicas + peer.Index]) = (
+                main,
+                new PeerLane(forwarded, options.Cluster, main)
+            );
         }
 
         (_lanes[self.Index], _lanes[_replicas + self.Index]) = (new(messages), new(default));

@@ -264,7 +264,12 @@ internal sealed class ReplicaLoop
             _inputs.Clear();
             var reason = Verify(envelope, _inputs);
             verifications = SignatureVerifier.DoneByThisThread - verifications;
-            Inbox.Charge(envelope.Bytes.Length, (int)verifications, _inputs, _context.Options.Cluster.PrimaryOf(_replica.View));
+            Inbox.Charge(
+                envelope.Bytes.Length,
+                (int)verifications,
+                _inputs,
+                _context.Options.Cluster.PrimaryOf(_replica.View)
+            );
             StepEnvelope(envelope, reason, _inputs);
         }
 
@@ -286,7 +291,9 @@ internal sealed class ReplicaLoop
     private void StepSignedRequests(IncomingEnvelope[] requests)
     {
         var verified = new (RejectReason Reason, List<Input> Inputs)[requests.Length];
-        SignatureVerifier.ForEach(requests.Length, i => verified[i].Reason = Verify(requests[i], verified[i].Inputs = []));
+        SignatureVerifier.ForEach(requests.Length, i =>
+            verified[i].Reason = Verify(requests[i], verified[i].Inputs = [])
+        );
         for (var i = 0; i < requests.Length; i++)
             StepEnvelope(requests[i], verified[i].Reason, verified[i].Inputs);
     }

@@ -16,7 +16,8 @@ internal sealed class LeaderObserver(ReplicaId replica)
     private readonly RequestTraces _waiting = new(PbftTelemetry.SourceOf(replica), beginsTraces: true);
 
     /// <summary>Notes that the leader got a request.</summary>
-    public void OnOrder(Request request, string? traceParent, Instant at) => _waiting.OnArrived(request, traceParent, at);
+    public void OnOrder(Request request, string? traceParent, Instant at) =>
+        _waiting.OnArrived(request, traceParent, at);
 
     /// <summary>Notes that the replica is no longer the primary, so that the leader has forgotten all requests.</summary>
     public void OnBackup() => _waiting.Clear();

@@ -46,7 +46,11 @@ internal sealed class SignatureVerifier(SignatureCache signatures, int maxKeys =
         }
 
         var total = _doneByThisThread;
-        var options = new ParallelOptions { MaxDegreeOfParallelism = Environment.ProcessorCount, TaskScheduler = TaskScheduler.Default };
+        var options = new ParallelOptions
+        {
+            MaxDegreeOfParallelism = Environment.ProcessorCount,
+            TaskScheduler = TaskScheduler.Default,
+        };
         Parallel.For(0, count, options, i =>
         {
             var before = _doneByThisThread;

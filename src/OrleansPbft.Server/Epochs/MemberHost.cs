@@ -70,13 +70,16 @@ internal sealed class MemberHost : LifecycleService, IMemberHost
         );
 
     /// <summary>The application code of this process.</summary>
-    private ApplicationProgram Application => field ??= new(_provider, _services.CreateApplication(_epochs.Cluster, _provider));
+    private ApplicationProgram Application =>
+        field ??= new(_provider, _services.CreateApplication(_epochs.Cluster, _provider));
 
     public override Task StartingAsync(CancellationToken cancellationToken)
     {
         try
         {
-            JournalAccessException.Guard(_options.JournalDirectory, () => Epochs.Start(_shared is null ? null : _shared.Exchange));
+            JournalAccessException.Guard(_options.JournalDirectory, () =>
+                Epochs.Start(_shared is null ? null : _shared.Exchange)
+            );
         }
         catch (InvalidDataException other)
         {
@@ -86,7 +89,11 @@ internal sealed class MemberHost : LifecycleService, IMemberHost
         }
 
         // The other silos would refuse its key, and Orleans would abort the process.
-        if (_shared is not null && Epochs.Standing == MemberStanding.Joining && Epochs.Newest.Current.Find(_folder.Member) is null)
+        if (
+            _shared is not null
+            && Epochs.Standing == MemberStanding.Joining
+            && Epochs.Newest.Current.Find(_folder.Member) is null
+        )
             throw new CannotJoinException(
                 $"{_folder.Member} is no member yet. In an Orleans cluster, start this silo after the proposal that adds it has taken effect."
             );
@@ -109,8 +116,7 @@ internal sealed class MemberHost : LifecycleService, IMemberHost
     {
         try
         {
-            var storage =
-                _provider.GetService<Func<string, IJournalStorage>>()?.Invoke(_options.JournalDirectory)
+            var storage = _provider.GetService<Func<string, IJournalStorage>>()?.Invoke(_options.JournalDirectory)
                 ?? new DirectoryStorage(_options.JournalDirectory);
             return MemberDirectory.Open(storage, _folder.Member, _folder.File, JournalOptions, LoadRecoveredState);
         }
@@ -124,11 +130,29 @@ internal sealed class MemberHost : LifecycleService, IMemberHost
         }
     }
 
-    public PbftCluster CreateCluster(ClusterFile file, KeyPair? votingKey, string? inactive, ClusterConfiguration? proposed) =>
-        PbftCluster.CreateMember(file, _folder.Member, Options, isOneOrleansCluster: _links is null, votingKey, inactive, proposed);
+    public PbftCluster CreateCluster(
+        ClusterFile file,
+        KeyPair? votingKey,
+        string? inactive,
+        ClusterConfiguration? proposed
+    ) =>
+        PbftCluster.CreateMember(
+            file,
+            _folder.Member,
+            Options,
+            isOneOrleansCluster: _links is null,
+            votingKey,
+            inactive,
+            proposed
+        );
 
     public ReplicaHost CreateReplica(PbftCluster cluster, RecoveredJournal? journal) =>
-        _nodes.CreateReplica(_prepared = new(cluster, _provider), cluster.Hosted[0], _services.Create(cluster, _provider), journal);
+        _nodes.CreateReplica(
+            _prepared = new(cluster, _provider),
+            cluster.Hosted[0],
+            _services.Create(cluster, _provider),
+            journal
+        );
 
     public void TryConnections(PbftCluster cluster, ReplicaHost replica, KeyPair identity)
     {
@@ -188,11 +212,7 @@ internal sealed class MemberHost : LifecycleService, IMemberHost
         _ = Task.Run(_lifetime.StopApplication);
     }
 
-    private ReplicaLinks.OfEpoch? CreateLinks(
-        PbftCluster cluster,
-        ReplicaHost replica,
-        X509Certificate2 certificate
-    ) =>
+    private ReplicaLinks.OfEpoch? CreateLinks(PbftCluster cluster, ReplicaHost replica, X509Certificate2 certificate) =>
         _links?.Create(
             new(
                 replica.Id,

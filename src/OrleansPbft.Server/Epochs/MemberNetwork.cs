@@ -50,7 +50,8 @@ internal sealed class MemberNetwork(
             }
         });
 
-    public Task SubmitAsync(ConfigurationCommand command) => Task.Run(() => _client.Value.SubmitAsync(command, _stopping));
+    public Task SubmitAsync(ConfigurationCommand command) =>
+        Task.Run(() => _client.Value.SubmitAsync(command, _stopping));
 
     public Task<Proposal[]> ReadProposalsAsync() => Task.Run(() => _client.Value.ReadProposalsAsync(_stopping));
 
@@ -62,7 +63,14 @@ internal sealed class MemberNetwork(
                 return [];
             var page = await services
                 .GetRequiredService<IGrainFactory>()
-                .AskAsync<byte[]>(cluster, replica, async grain => await grain.GetEpochs(from), GrainTimeout, time, cancelled);
+                .AskAsync<byte[]>(
+                    cluster,
+                    replica,
+                    async grain => await grain.GetEpochs(from),
+                    GrainTimeout,
+                    time,
+                    cancelled
+                );
             return page is null ? [] : EpochCertificate.DecodePage(page);
         };
 }

@@ -29,7 +29,9 @@ internal sealed class LeaderGrain(SiloNodes nodes) : Grain, ILeaderGrain, IDispo
     // Not on this turn: see ReplicaGrain.
     public Task<LeaderStatus> GetStatus() =>
         Thread?.Node?.Replica is { } host
-            ? Task.Run(() => host.InspectLeader(leader => new LeaderStatus(host.Id.Index, leader.Queued, leader.Outstanding)))
+            ? Task.Run(() =>
+                host.InspectLeader(leader => new LeaderStatus(host.Id.Index, leader.Queued, leader.Outstanding))
+            )
             : throw new InvalidOperationException("This silo runs no such leader.");
 
     public void Dispose() => Interlocked.Exchange(ref _attachment, null)?.Dispose();

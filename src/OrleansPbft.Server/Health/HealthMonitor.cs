@@ -5,12 +5,8 @@ using OrleansPbft.Node;
 namespace OrleansPbft.Server;
 
 /// <summary>Answers the probes of this silo, and logs what an operator should know before they fail.</summary>
-internal sealed class HealthMonitor(
-    CurrentEpoch epochs,
-    SiloNodes nodes,
-    TimeProvider time,
-    ILogger<HealthMonitor> log
-) : PeriodicService(HealthTracker.Interval, time)
+internal sealed class HealthMonitor(CurrentEpoch epochs, SiloNodes nodes, TimeProvider time, ILogger<HealthMonitor> log)
+    : PeriodicService(HealthTracker.Interval, time)
 {
     private static readonly TimeSpan RepeatAfter = TimeSpan.FromMinutes(10);
 
@@ -23,8 +19,7 @@ internal sealed class HealthMonitor(
 
     /// <summary>Healthy if a replica of this silo can vote and has a quorum.</summary>
     public HealthCheckResult CheckReadiness() =>
-        nodes.All.Select(static one => one.Health).MaxBy(static one => (one.IsReady, one.FaultTolerance))
-            is { } best
+        nodes.All.Select(static one => one.Health).MaxBy(static one => (one.IsReady, one.FaultTolerance)) is { } best
             ? new(best.IsReady ? HealthStatus.Healthy : HealthStatus.Unhealthy, best.Detail)
             : HealthCheckResult.Unhealthy(
                 $"This silo runs no replica. {epochs.Cluster.Inactive ?? "It is entering the next epoch."}"

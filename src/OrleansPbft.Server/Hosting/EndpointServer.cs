@@ -44,9 +44,7 @@ internal sealed class EndpointServer : IHostedService, IAsyncDisposable
 
         var services = builder.Services;
         if (application.GetService<MemberHost>() is { } member)
-            services
-                .AddSingleton(member)
-                .AddSingleton(application.GetRequiredService<BackupSource>());
+            services.AddSingleton(member).AddSingleton(application.GetRequiredService<BackupSource>());
         services.AddSingleton<IClientGateway>(ActivatorUtilities.CreateInstance<ClientGateway>(application));
         // Resolved on first use, because it needs a cluster with grains.
         services.AddSingleton(_ => application.GetRequiredService<GrainClient>());

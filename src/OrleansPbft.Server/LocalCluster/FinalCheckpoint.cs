@@ -1,17 +1,14 @@
 using System.Collections.Immutable;
 using OrleansPbft.Node;
 using OrleansPbft.Storage;
+
 namespace OrleansPbft.Server;
 
 /// <summary>
 /// Brings all replicas of a local cluster to one checkpoint before it stops, and saves the state there. The next start
 /// then executes nothing again, so it may have other code or another quota (ADR 0039).
 /// </summary>
-internal sealed class FinalCheckpoint(
-    PbftCluster cluster,
-    SiloNodes nodes,
-    ILogger<FinalCheckpoint> log
-)
+internal sealed class FinalCheckpoint(PbftCluster cluster, SiloNodes nodes, ILogger<FinalCheckpoint> log)
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(10);
 

@@ -119,10 +119,7 @@ internal sealed class LocalJournals(
     }
 
     private void Acquire(ClusterId cluster, ReplicaId replica) =>
-        _directories.Add(
-            replica,
-            Access(replica, () => JournalDirectory.Acquire(MediumOf(replica), cluster, replica))
-        );
+        _directories.Add(replica, Access(replica, () => JournalDirectory.Acquire(MediumOf(replica), cluster, replica)));
 
     private RecoveredJournal Open(ReplicaId replica)
     {
@@ -145,6 +142,5 @@ internal sealed class LocalJournals(
     private IJournalStorage MediumOf(ReplicaId replica) =>
         media?.Invoke(PathOf(replica)) ?? new DirectoryStorage(PathOf(replica));
 
-    private string PathOf(ReplicaId replica) =>
-        ConfigFolder.JournalOf(options.Value.JournalDirectory, replica.Index);
+    private string PathOf(ReplicaId replica) => ConfigFolder.JournalOf(options.Value.JournalDirectory, replica.Index);
 }

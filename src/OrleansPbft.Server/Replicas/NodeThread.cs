@@ -43,7 +43,8 @@ internal sealed class NodeThread(HostClock clock, Action<PbftNode> activate) : I
     public PbftNode Node { get; set; } = null!;
 
     /// <summary>True while the thread runs, and both grains have an activation.</summary>
-    public bool IsActive => _isStarted && !_isStopping && HasActivation(NodeRole.Replica) && HasActivation(NodeRole.Leader);
+    public bool IsActive =>
+        _isStarted && !_isStopping && HasActivation(NodeRole.Replica) && HasActivation(NodeRole.Leader);
 
     public void Start(string name)
     {

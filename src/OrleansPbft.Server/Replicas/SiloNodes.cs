@@ -38,7 +38,12 @@ internal sealed class SiloNodes : IDisposable
         (_epochs, _options, _peers, _grains) = (epochs, options.Value, peers, grains);
         (_metrics, _failures, _log, _clock) = (metrics, failures, log, new(time));
         var cluster = epochs.Cluster;
-        _threads = [.. Enumerable.Range(0, cluster.IsLocal ? cluster.Hosted.Length : 1).Select(_ => new NodeThread(_clock, Activate) { UsesThreadPool = !_options.HasJournals })];
+        _threads =
+        [
+            .. Enumerable
+                .Range(0, cluster.IsLocal ? cluster.Hosted.Length : 1)
+                .Select(_ => new NodeThread(_clock, Activate) { UsesThreadPool = !_options.HasJournals }),
+        ];
         metrics.Observe(() => All.Select(static one => one.Gauges));
         metrics.ObserveHealth(() => All.Select(static one => (one.Id.Index, one.Health)));
         if (!cluster.IsLocal)
@@ -47,11 +52,14 @@ internal sealed class SiloNodes : IDisposable
         var all = cluster.Hosted.Select(_ => services.Create(cluster, provider)).ToArray();
         var recovered = journals.Open(cluster, new ApplicationProgram(provider, all[0]));
         foreach (var id in cluster.Hosted)
-            _threads[id.Index].Node = new(CreateReplica(epochs.Value, id, all[id.Index], recovered.GetValueOrDefault(id)));
+            _threads[id.Index].Node = new(
+                CreateReplica(epochs.Value, id, all[id.Index], recovered.GetValueOrDefault(id))
+            );
     }
 
     /// <summary>The replicas that this process runs now.</summary>
-    public ImmutableArray<ReplicaHost> All => [.. _threads.Select(static one => one.Node?.Replica).OfType<ReplicaHost>()];
+    public ImmutableArray<ReplicaHost> All =>
+        [.. _threads.Select(static one => one.Node?.Replica).OfType<ReplicaHost>()];
 
     /// <summary>The replica of a member's silo; null while it runs none.</summary>
     public ReplicaHost? Own => _threads is [var only] ? only.Node?.Replica : null;
@@ -89,7 +97,16 @@ internal sealed class SiloNodes : IDisposable
 
         ReplicaObserver Observe(Replica replica)
         {
-            var observer = new ReplicaObserver(id, replica, cluster.Membership.Id, cluster.Options, epoch.History, _metrics, _clock, _log);
+            var observer = new ReplicaObserver(
+                id,
+                replica,
+                cluster.Membership.Id,
+                cluster.Options,
+                epoch.History,
+                _metrics,
+                _clock,
+                _log
+            );
             if (journal is not null)
                 observer.OnRecovered(began, _clock.Now);
             return observer;
@@ -109,7 +126,9 @@ internal sealed class SiloNodes : IDisposable
             await _grains.GetGrain<ILeaderGrain>(key).Wake();
         }
 
-        while (_threads.Any(static one => one.Node.Replica is { HasStepped: false, Halted: null, DiskFullReason: null }))
+        while (
+            _threads.Any(static one => one.Node.Replica is { HasStepped: false, Halted: null, DiskFullReason: null })
+        )
             await Task.Delay(TimeSpan.FromMilliseconds(1), cancellationToken);
     }
 

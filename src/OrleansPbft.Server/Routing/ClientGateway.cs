@@ -34,18 +34,15 @@ internal sealed class ClientGateway(CurrentEpoch epochs, SiloNodes nodes, ReplyR
     /// Serves one connection of clients: delivers their requests to the replicas, and gets their replies from the
     /// router.
     /// </summary>
-    private sealed class Link(SiloEpoch epoch, SiloNodes nodes, ReplyRouter replies, IReplyReceiver receiver) : IClientLink, IReplySink
+    private sealed class Link(SiloEpoch epoch, SiloNodes nodes, ReplyRouter replies, IReplyReceiver receiver)
+        : IClientLink,
+            IReplySink
     {
         public void Register(ClientId client) => replies.Register(client, this);
 
         public void Unregister(ClientId client) => replies.Unregister(client, this);
 
-        public void Deliver(
-            ReplicaId to,
-            ReadOnlyMemory<byte> envelope,
-            string? traceParent,
-            IClientMessage? verified
-        )
+        public void Deliver(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent, IClientMessage? verified)
         {
             // A member's own replica gets it without a grain call, which would be two more hand-overs.
             if (!epoch.Cluster.IsLocal && epoch.Cluster.Hosted.Contains(to))

@@ -26,7 +26,13 @@ internal static partial class TransportLog
         LogLevel.Warning,
         "Disconnected replica {Peer}: {Detail} ({Reason}). Reconnects are refused for {Seconds} s"
     )]
-    public static partial void PeerMisconduct(this ILogger log, int peer, string detail, LinkEnd reason, double seconds);
+    public static partial void PeerMisconduct(
+        this ILogger log,
+        int peer,
+        string detail,
+        LinkEnd reason,
+        double seconds
+    );
 
     [LoggerMessage(
         3206,

@@ -33,8 +33,7 @@ internal sealed class JournalAccessException(string directory, Exception cause)
     }
 
     /// <inheritdoc cref="Guard{T}"/>
-    public static void Guard(string directory, Action use) =>
-        Guard(directory, () =>
+    public static void Guard(string directory, Action use) => Guard(directory, () =>
         {
             use();
             return true;

@@ -193,8 +193,7 @@ internal sealed class EpochClient : IEnvelopeSink
             return;
         if (frame.TagType == TagType.Mac && Configuration.Epoch > 0)
             _run.Report.Count(EpochWitness.MacsOfRepliesVerified);
-        var isOfFaulty =
-            from == _run.ThiefAddress || _run.Faulty.Contains(Configuration.Epoch, _run.MemberAt(from)!);
+        var isOfFaulty = from == _run.ThiefAddress || _run.Faulty.Contains(Configuration.Epoch, _run.MemberAt(from)!);
         foreach (var input in inputs)
         {
             if (input.Kind == InputKind.ReadReply && input.ReadReply.Number == _poll?.Message.Number)

@@ -353,7 +353,9 @@ internal sealed class EpochRun : Observer, IDisposable
     private bool HasSettled() =>
         _members.TrueForAll(one =>
             Checker.History.Current.Find(one.Name) is null
-                ? one is { Standing: MemberStanding.Removed, IsSafeToStop: true } or { Standing: MemberStanding.Joining }
+                ? one
+                    is { Standing: MemberStanding.Removed, IsSafeToStop: true }
+                        or { Standing: MemberStanding.Joining }
                 : one.Replica is { } replica && replica.Epoch == Epoch && replica.Value == Checker.Value
         );
 

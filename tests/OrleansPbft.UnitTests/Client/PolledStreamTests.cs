@@ -84,7 +84,9 @@ public sealed class PolledStreamTests : IAsyncLifetime
         await cancel.CancelAsync();
 
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => reading.InTime());
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => _near.ReadAsync(new byte[1], cancel.Token).InTime());
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() =>
+            _near.ReadAsync(new byte[1], cancel.Token).InTime()
+        );
         await _far.WriteAsync(new byte[1], Cancelled);
         Assert.Equal(1, await _near.ReadAsync(new byte[1], Cancelled).InTime());
     }

@@ -135,7 +135,16 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
             Clock = clock,
             Network = new Sink(this, id.Index),
             Wake = static () => { },
-            Observe = one => new ReplicaObserver(id, one, cluster.Membership.Id, Options, history, _metrics, clock, log),
+            Observe = one => new ReplicaObserver(
+                id,
+                one,
+                cluster.Membership.Id,
+                Options,
+                history,
+                _metrics,
+                clock,
+                log
+            ),
             StateCacheBytes = 64 << 20,
         };
         _replicas.Add((new(ReplicaHost.Create(cluster, id, [new KeyValueStore()], journal, resources)), disk));

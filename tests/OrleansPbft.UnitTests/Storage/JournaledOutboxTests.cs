@@ -96,8 +96,7 @@ public sealed class JournaledOutboxTests
         Assert.Empty(_performed);
     }
 
-    private void Perform() =>
-        _leaving.Perform(Make.Noon, (Instant _, in Effect effect) => _performed.Add(effect.Kind));
+    private void Perform() => _leaving.Perform(Make.Noon, (Instant _, in Effect effect) => _performed.Add(effect.Kind));
 
     /// <summary>A backup receives a request, and votes for its proposal.</summary>
     private (Replica Backup, PrePrepare Proposal) Vote()

@@ -108,7 +108,11 @@ internal static class ReplicaLinkExtensions
         {
             var (current, context) = (certificate(), shown);
             if (!ReferenceEquals(context?.TargetCertificate, current))
-                context = shown = SslStreamCertificateContext.Create(current, additionalCertificates: null, offline: true);
+                context = shown = SslStreamCertificateContext.Create(
+                    current,
+                    additionalCertificates: null,
+                    offline: true
+                );
             return new()
             {
                 ServerCertificateContext = context,

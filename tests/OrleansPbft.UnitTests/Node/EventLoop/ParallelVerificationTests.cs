@@ -28,7 +28,10 @@ public sealed class ParallelVerificationTests
     {
         Spoil(20);
 
-        var backup = Verify(isParallel: true, [.. _requests.Select(one => Of(one.Envelope, IncomingEnvelope.FromClients))]);
+        var backup = Verify(
+            isParallel: true,
+            [.. _requests.Select(one => Of(one.Envelope, IncomingEnvelope.FromClients))]
+        );
 
         var stepped = backup.Watch.Steps.Where(static step => step.Input.Kind == InputKind.Request);
         Assert.Equal(
@@ -46,7 +49,10 @@ public sealed class ParallelVerificationTests
         if (isSpoiled)
             Spoil(20);
         var batch = Make.Batch(Make.Noon, _requests);
-        var relayed = Of(LoopUnderTest.SignerOf(0).Sign(new PrePrepare(View.Initial, new(1), batch, new(0))), origin: 1);
+        var relayed = Of(
+            LoopUnderTest.SignerOf(0).Sign(new PrePrepare(View.Initial, new(1), batch, new(0))),
+            origin: 1
+        );
 
         foreach (var isParallel in new[] { false, true })
         {

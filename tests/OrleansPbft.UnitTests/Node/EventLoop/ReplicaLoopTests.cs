@@ -15,7 +15,8 @@ public sealed class ReplicaLoopTests
 
     private List<Arrival> Steps => _primary.Watch.Steps;
 
-    private PrePrepare[] Proposals => [.. _primary.Sent.Messages.Select(static one => one.Message).OfType<PrePrepare>()];
+    private PrePrepare[] Proposals =>
+        [.. _primary.Sent.Messages.Select(static one => one.Message).OfType<PrePrepare>()];
 
     [Fact]
     public void No_message_leaves_before_its_records_are_durable()

@@ -17,15 +17,17 @@ internal sealed class SignatureCounter : IDisposable
             if (instrument.Name == "pbft.crypto.duration")
                 listener.EnableMeasurementEvents(instrument);
         };
-        _listener.SetMeasurementEventCallback<double>((_, _, tags, _) =>
-        {
-            if (tags[0].Value is "sign")
-                Interlocked.Increment(ref _made);
-            if (tags[0].Value is not "verify")
-                return;
-            var number = Interlocked.Increment(ref _verified);
-            onVerified?.Invoke(number);
-        });
+        _listener.SetMeasurementEventCallback<double>(
+            (_, _, tags, _) =>
+            {
+                if (tags[0].Value is "sign")
+                    Interlocked.Increment(ref _made);
+                if (tags[0].Value is not "verify")
+                    return;
+                var number = Interlocked.Increment(ref _verified);
+                onVerified?.Invoke(number);
+            }
+        );
         _listener.Start();
     }
 
