@@ -2,7 +2,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.TestingHost;
 using OrleansPbft.Node;
-using OrleansPbft.Server;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;

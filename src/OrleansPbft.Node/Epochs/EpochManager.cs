@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Logging;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Security;
 using OrleansPbft.Services;
 using OrleansPbft.Storage;
 

@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Node;
 
 /// <summary>Asks the other members whether there is a later epoch, for a node whose replica has not seen its own end.</summary>

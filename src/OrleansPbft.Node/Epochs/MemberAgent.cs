@@ -1,6 +1,5 @@
 using System.Security.Cryptography;
 using Microsoft.Extensions.Logging;
-using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
 using OrleansPbft.Services;

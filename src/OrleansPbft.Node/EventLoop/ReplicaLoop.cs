@@ -180,7 +180,7 @@ internal sealed class ReplicaLoop
         catch (JournalOutOfSpaceException full)
         {
             _retryFlushAt = _clock.Now.Plus(RetryFullDiskAfter);
-            _hasMore |= _diskFullReason is not null; // the wake-ups meanwhile have led to no iteration
+            _hasMore = true; // the wake-ups for what arrives meanwhile lead to no iteration
             SetDiskFull(full.Message);
         }
         catch (Exception failure)

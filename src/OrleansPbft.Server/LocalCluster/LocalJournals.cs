@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Options;
-using OrleansPbft.Core;
 using OrleansPbft.Node;
 using OrleansPbft.Security;
 using OrleansPbft.Storage;

@@ -10,6 +10,7 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.Simulator.Cluster;
 
 /// <summary>One replica of a cluster without epochs: a real node, with simulated clocks, disk and network.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "A simulated process ends by a crash, and closes nothing.")]
 internal sealed class SimulatedReplica : IEnvelopeSink, ILoopObserver
 {
     private readonly SimulatedCluster _cluster;

@@ -1,6 +1,5 @@
 using OrleansPbft.Admin;
 using OrleansPbft.Client;
-using OrleansPbft.Core;
 using OrleansPbft.Node;
 using OrleansPbft.Services;
 

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using OrleansPbft.Core;
 using OrleansPbft.Node;
 using OrleansPbft.Services;
 using OrleansPbft.Simulator.Cluster;

@@ -1,5 +1,4 @@
 using System.Text;
-using OrleansPbft.Core;
 using OrleansPbft.Node;
 using OrleansPbft.Services;
 using OrleansPbft.Simulator.Storage;
