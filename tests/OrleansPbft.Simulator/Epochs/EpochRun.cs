@@ -207,11 +207,13 @@ internal sealed class EpochRun : Observer, IDisposable
     /// <summary>The node of a removed member says that its silo is no longer needed.</summary>
     public void OnSafeToStop(SimulatedSilo member)
     {
-        var epoch = member.Entered!.Current;
-        var working = epoch.Members.Count(one => MemberNamed(one.Name).WorkedIn >= epoch.Epoch);
+        var without = member.Entered!.Configurations.Reverse().TakeWhile(epoch => epoch.Find(member.Name) is null);
         Checker.Require(
-            working >= epoch.Membership.Cluster.Quorum,
-            $"Handover: {member.Name} is called safe to stop, but only {working} have worked in epoch {epoch.Epoch}."
+            without.Any(epoch =>
+                epoch.Members.Count(one => MemberNamed(one.Name).WorkedIn >= epoch.Epoch)
+                >= epoch.Membership.Cluster.Quorum
+            ),
+            $"Handover: {member.Name} is called safe to stop, but no quorum has worked without it."
         );
         member.IsSafeToStop = true;
         Report.Count(EpochWitness.SilosSafeToStop);

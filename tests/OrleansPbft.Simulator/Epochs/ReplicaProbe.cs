@@ -82,6 +82,7 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
             $"Handover: {_silo.Name} has lost the last state of epoch {left?.Epoch}."
         );
         _oldJournal = left is not null && HasJournal(disk, left.Epoch) ? left.Epoch : null;
+        NoteState();
     }
 
     /// <summary>Checks that the last journal stays until this one has a state.</summary>
@@ -146,8 +147,7 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
     {
         _run.Ledger?.Stepped(Epoch, _ledger!);
         _run.Plan.Observer?.OnStepped(this, arrival.Input, effects);
-        if (Machine.LastExecuted >= File.Start.Sequence)
-            _silo.WorkedIn = Epoch;
+        NoteState();
         foreach (ref readonly var effect in effects)
         {
             if (effect.Kind == EffectKind.Report)
@@ -183,6 +183,12 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
 
     private static bool HasJournal(SimulatedStorage disk, long epoch) =>
         MemberDirectory.JournalOf(disk, epoch).List().Any(static name => FileNames.IsSegment(name, out _));
+
+    private void NoteState()
+    {
+        if (Machine.LastExecuted >= File.Start.Sequence)
+            _silo.WorkedIn = Epoch;
+    }
 
     private void OnReported(in ProtocolEvent what)
     {

@@ -116,7 +116,7 @@ public sealed class EpochRunTests(ITestOutputHelper output)
         EpochWitness effect
     ) =>
         Run(
-            new(Seed: 2, [EpochChange.RaiseOption, EpochChange.LoseDisk, EpochChange.RenewKey])
+            new(Seed: 2, [EpochChange.RaiseOption, EpochChange.RenewKey, EpochChange.RaiseOption, EpochChange.LoseDisk])
             {
                 Byzantine = [mode],
                 CheckpointInterval = 16, // so that an epoch stays at its start for a while
