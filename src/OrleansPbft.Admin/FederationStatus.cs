@@ -100,7 +100,7 @@ internal static class FederationStatus
             );
             return Read(json, replica) is { } status ? (status, null) : (null, $"{name} answers for another replica.");
         }
-        catch (Exception e) when (e is HttpRequestException or JsonException)
+        catch (Exception e) when (e is not OperationCanceledException) // a faulty replica can cause many types
         {
             return (null, tls.Problem ?? $"{name} cannot be reached: {e.GetBaseException().Message.TrimEnd('.')}.");
         }

@@ -102,6 +102,9 @@ internal static partial class NodeLog
     )]
     public static partial void WaitsForEpoch(this ILogger log, long epoch, int working, int needed);
 
+    [LoggerMessage(1317, LogLevel.Debug, "This silo could not ask {Member} for later epochs, and tries again")]
+    public static partial void EpochsNotFetched(this ILogger log, string member, Exception reason);
+
     [LoggerMessage(1310, LogLevel.Critical, "A member proves another history than this silo has. {Reason}")]
     public static partial void HistoriesDiffer(this ILogger log, string reason);
 }

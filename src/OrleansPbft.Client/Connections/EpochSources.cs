@@ -80,7 +80,7 @@ internal static class EpochSources
         return file;
     }
 
-    private static async Task<EpochCertificate[]> FetchAsync(
+    internal static async Task<EpochCertificate[]> FetchAsync(
         HttpMessageHandler handler,
         Uri server,
         long from,
@@ -97,7 +97,7 @@ internal static class EpochSources
                 )
             );
         }
-        catch (Exception failure) when (failure is HttpRequestException or OperationCanceledException)
+        catch (Exception) // anybody may answer here, and HttpClient throws other types than its own for some headers
         {
             return []; // whoever asks has other sources, and asks again
         }

@@ -17,6 +17,9 @@ internal sealed class PolledStream : Stream
     /// <summary>After this many bytes the reader waits for the next poll, so that other sockets get their turn.</summary>
     private const int MaxBytesPerPoll = 256 << 10;
 
+    /// <summary>The same after this time on the poller's thread. A few bytes may cost much, as those of a ping do.</summary>
+    private static readonly long MaxTicksPerPoll = Stopwatch.Frequency / 1000;
+
     private readonly Socket _socket;
     private readonly int _descriptor;
     private readonly Waiter _reader;
@@ -28,6 +31,7 @@ internal sealed class PolledStream : Stream
     private SocketEvents _watched; // a superset: most readers come back before the next poll
     private bool _isDisposed;
     private int _bytesLeft; // until the reader must wait again
+    private long _turnEndsAt; // a timestamp
 
     /// <summary>Takes over a socket. It must never have had an asynchronous call, or .NET would wait for it too.</summary>
     public PolledStream(Socket socket)
@@ -114,7 +118,7 @@ internal sealed class PolledStream : Stream
     {
         while (true)
         {
-            if (_bytesLeft <= 0)
+            if (_bytesLeft <= 0 || (_bytesLeft < MaxBytesPerPoll && Stopwatch.GetTimestamp() > _turnEndsAt))
             {
                 await WaitAsync(_reader, cancellationToken).ConfigureAwait(false);
                 _bytesLeft = MaxBytesPerPoll;
@@ -176,7 +180,11 @@ internal sealed class PolledStream : Stream
         if ((ready & SocketEvents.Writable) != 0)
             _writer.Continue(isInline);
         if ((ready & SocketEvents.Readable) != 0)
+        {
+            _turnEndsAt = isInline ? began + MaxTicksPerPoll : long.MaxValue;
             _reader.Continue(isInline);
+        }
+
         if (isInline)
             share!.Take(began, tokens: (long)Stopwatch.GetElapsedTime(began).TotalMicroseconds);
     }

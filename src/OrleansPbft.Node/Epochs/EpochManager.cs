@@ -100,6 +100,7 @@ internal sealed class EpochManager(IMemberHost host, NodeScheduler scheduler) : 
             return problem;
         try
         {
+            using var outside = NodeScheduler.Leave();
             using var votingKey = KeyPair.Create();
             var cluster = host.CreateCluster(Cluster.File!, votingKey, inactive: null, next);
             using var replica = host.CreateReplica(cluster, journal: null);
@@ -165,6 +166,7 @@ internal sealed class EpochManager(IMemberHost host, NodeScheduler scheduler) : 
     /// <summary>Starts the replica of the directory's epoch, or says why there is none.</summary>
     private void Enter()
     {
+        using var outside = NodeScheduler.Leave();
         var (file, standing) = (_directory!.Cluster, _directory.Standing);
         host.Folder.UseIdentityOf(_newest.Current);
         if (host.Folder.RetiredIdentityProblem is { } unerased)

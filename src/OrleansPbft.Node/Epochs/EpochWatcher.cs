@@ -46,6 +46,10 @@ internal sealed class EpochWatcher(IMemberHost host, EpochManager epochs, NodeSc
         {
             host.Log.HistoriesDiffer(forked.Message);
         }
+        catch (Exception failure) // nothing that a peer answers may stop this member
+        {
+            host.Log.EpochsNotFetched(name, failure);
+        }
         finally
         {
             _asked.Remove(name);

@@ -29,6 +29,15 @@ internal sealed class NodeScheduler(HostClock clock, Action wake, Action<Excepti
         return ended.Task;
     }
 
+    /// <summary>Leaves this context until the result is disposed of, for a call of the application's code.</summary>
+    /// <remarks>That code may wait for a task, which could never continue here while it waits.</remarks>
+    public static IDisposable Leave()
+    {
+        var context = Current;
+        SetSynchronizationContext(null);
+        return new Return(context);
+    }
+
     public override void Post(SendOrPostCallback d, object? state)
     {
         _posted.Enqueue((d, state));
@@ -66,5 +75,10 @@ internal sealed class NodeScheduler(HostClock clock, Action wake, Action<Excepti
         {
             onFailed(failure);
         }
+    }
+
+    private sealed class Return(SynchronizationContext? context) : IDisposable
+    {
+        public void Dispose() => SetSynchronizationContext(context);
     }
 }

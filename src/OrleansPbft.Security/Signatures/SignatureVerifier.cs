@@ -45,19 +45,12 @@ internal sealed class SignatureVerifier(SignatureCache signatures, int maxKeys =
             return;
         }
 
-        var total = _doneByThisThread;
-        var options = new ParallelOptions
-        {
-            MaxDegreeOfParallelism = Environment.ProcessorCount,
-            TaskScheduler = TaskScheduler.Default,
-        };
-        Parallel.For(0, count, options, i =>
-        {
-            var before = _doneByThisThread;
-            verify(i);
-            Interlocked.Add(ref total, _doneByThisThread - before);
-        });
-        _doneByThisThread = total;
+        var work = new SharedWork(count, verify);
+        for (var helpers = Math.Min(count, Environment.ProcessorCount) - 1; helpers > 0; helpers--)
+            ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal: false);
+        var before = _doneByThisThread;
+        work.Execute();
+        _doneByThisThread = before + work.WaitForClaimed();
     }
 
     /// <summary>
@@ -94,5 +87,45 @@ internal sealed class SignatureVerifier(SignatureCache signatures, int maxKeys =
 
         signatures.Add(hash, key, signature);
         return RejectReason.None;
+    }
+
+    /// <summary>Items that any thread claims one by one.</summary>
+    /// <remarks>
+    /// <see cref="Parallel"/> would also wait until the thread pool has started its helpers. A busy pool would then stop
+    /// the replica, and its threads may be waiting for the replica's lock.
+    /// </remarks>
+    private sealed class SharedWork(int count, Action<int> verify) : IThreadPoolWorkItem
+    {
+        private readonly TaskCompletionSource _finished = new();
+        private int _claimed;
+        private int _ended;
+        private long _verifications;
+
+        public void Execute()
+        {
+            for (int next; (next = Interlocked.Increment(ref _claimed)) <= count; )
+            {
+                var before = _doneByThisThread;
+                try
+                {
+                    verify(next - 1);
+                }
+                catch (Exception failure)
+                {
+                    _finished.TrySetException(failure);
+                }
+
+                Interlocked.Add(ref _verifications, _doneByThisThread - before);
+                if (Interlocked.Increment(ref _ended) == count)
+                    _finished.TrySetResult();
+            }
+        }
+
+        /// <summary>Returns how many signatures all threads have verified, or throws what one of them has.</summary>
+        public long WaitForClaimed()
+        {
+            _finished.Task.GetAwaiter().GetResult();
+            return Volatile.Read(ref _verifications);
+        }
     }
 }

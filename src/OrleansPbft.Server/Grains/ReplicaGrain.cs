@@ -9,8 +9,8 @@ namespace OrleansPbft.Server;
 /// <summary>One replica: it keeps the state of each view and the message log, votes, executes and replies.</summary>
 /// <remarks>
 /// The work is done by <see cref="Core.Replica"/>, and the three phases are in <see cref="Core.Agreement"/>. The grain
-/// feeds it envelopes, and it runs while the grain is active. It outlives the activation, on the thread of its node, so
-/// that a second activation cannot vote a second time (ADR 0058).
+/// feeds it envelopes, except in a federation, whose links deliver them directly. It runs while the grain is active, but
+/// outlives the activation on the thread of its node, so that a second one cannot vote a second time (ADR 0058).
 /// </remarks>
 [KeepAlive]
 [Immovable]

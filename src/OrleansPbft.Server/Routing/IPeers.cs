@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Carries authenticated envelopes away from a replica: by grain calls within one silo, and by links between
-/// organisations.
+/// Carries authenticated envelopes away from a replica: by grain calls in a local or an Orleans cluster, and by links
+/// in a federation.
 /// </summary>
 /// <remarks>
 /// Many threads call it, but for one sender in order. It never waits and never throws. What it cannot send is lost, and

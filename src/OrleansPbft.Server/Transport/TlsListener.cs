@@ -109,7 +109,7 @@ internal sealed class TlsConnection : ConnectionContext, ITlsConnectionFeature, 
         _tcp = SocketPoller.IsSupported ? new PolledStream(socket) : new NetworkStream(socket, ownsSocket: true);
         _tls = new(_tcp);
         Input = PipeReader.Create(_tls, new(leaveOpen: true, useZeroByteReads: true));
-        Output = PipeWriter.Create(_tls, new(leaveOpen: true));
+        Output = new AbortingWriter(this, PipeWriter.Create(_tls, new(leaveOpen: true)));
         (Transport, ConnectionClosed) = (this, _closed.Token);
         Features.Set(this);
         Features.Set<ITlsConnectionFeature>(this);
@@ -154,6 +154,19 @@ internal sealed class TlsConnection : ConnectionContext, ITlsConnectionFeature, 
         var connection = context.Features.GetRequiredFeature<TlsConnection>();
         await context.Features.GetRequiredFeature<IHttpUpgradeFeature>().UpgradeAsync();
         return (connection._tcp, connection._tls);
+    }
+
+    /// <summary>True if the caller of an upgrade has not waited for the answer: it has closed, or sent more.</summary>
+    public static bool HasHungUp(HttpContext context)
+    {
+        try
+        {
+            return context.Features.GetRequiredFeature<TlsConnection>()._socket.Poll(0, SelectMode.SelectRead);
+        }
+        catch (Exception failure) when (failure is SocketException or ObjectDisposedException)
+        {
+            return true;
+        }
     }
 
     /// <summary>The connection of a request; null if no <see cref="SocketPoller"/> serves it.</summary>
@@ -206,6 +219,39 @@ internal sealed class TlsConnection : ConnectionContext, ITlsConnectionFeature, 
             )
         {
             return false; // HandshakeLog reports it
+        }
+    }
+
+    /// <summary>Aborts the connection if a write fails. Kestrel would log an error for each caller that has left.</summary>
+    private sealed class AbortingWriter(TlsConnection connection, PipeWriter pipe) : PipeWriter
+    {
+        public override bool CanGetUnflushedBytes => pipe.CanGetUnflushedBytes;
+
+        public override long UnflushedBytes => pipe.UnflushedBytes;
+
+        public override Memory<byte> GetMemory(int sizeHint = 0) => pipe.GetMemory(sizeHint);
+
+        public override Span<byte> GetSpan(int sizeHint = 0) => pipe.GetSpan(sizeHint);
+
+        public override void Advance(int bytes) => pipe.Advance(bytes);
+
+        public override void CancelPendingFlush() => pipe.CancelPendingFlush();
+
+        // With an exception, the pipe does not try to write what a failed flush has left.
+        public override void Complete(Exception? exception = null) =>
+            pipe.Complete(exception ?? new ConnectionAbortedException());
+
+        public override async ValueTask<FlushResult> FlushAsync(CancellationToken cancellationToken = default)
+        {
+            try
+            {
+                return await pipe.FlushAsync(cancellationToken);
+            }
+            catch (Exception failure) when (failure is IOException or ObjectDisposedException)
+            {
+                connection.Abort(new(failure.Message, failure));
+                return new(isCanceled: false, isCompleted: true);
+            }
         }
     }
 

@@ -36,6 +36,16 @@ public sealed class EpochFollowerTests : IAsyncDisposable
 
     public ValueTask DisposeAsync() => _follower.DisposeAsync();
 
+    /// <summary>Anybody may answer at a member's address, and so choose what HttpClient throws.</summary>
+    [Fact]
+    public async Task Whatever_a_request_for_epochs_throws_counts_as_no_answer()
+    {
+        var handler = new SocketsHttpHandler();
+        handler.Dispose(); // so it throws a type that no failure of the network has
+
+        Assert.Empty(await EpochSources.FetchAsync(handler, new("http://127.0.0.1:1"), 0, TestContext.Current.CancellationToken));
+    }
+
     [Fact]
     public async Task It_follows_page_by_page_and_keeps_the_clusters_id()
     {

@@ -134,6 +134,29 @@ public sealed class PolledStreamTests : IAsyncLifetime
         Assert.False(await ContinuesOnAsync(thread));
     }
 
+    [Fact]
+    public async Task A_reader_that_has_kept_the_thread_for_long_waits_for_the_next_poll()
+    {
+        using var thread = new PollingThread();
+        _near.ContinueOn(thread.Poller, Unlimited);
+        var reading = ReadTwiceAsync();
+
+        await _far.WriteAsync(new byte[2], Cancelled);
+
+        Assert.True(await reading.InTime());
+
+        async Task<bool> ReadTwiceAsync()
+        {
+            await _near.ReadExactlyAsync(new byte[1], Cancelled).ConfigureAwait(false);
+            Thread.Sleep(5); // its work, which takes at least that long
+            var second = _near.ReadAsync(new byte[1], Cancelled).AsTask();
+            var hasWaited = !second.IsCompleted;
+            await second.ConfigureAwait(false);
+            await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding); // the test must not stay there
+            return hasWaited;
+        }
+    }
+
     /// <summary>Each wake-up races with the thread's way into its next wait, which has no time-out.</summary>
     [Fact]
     public void A_wake_up_is_never_lost()

@@ -61,13 +61,13 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
         }
     }
 
-    /// <summary>The median time of the recent flushes; zero before the first.</summary>
+    /// <summary>The median time of the recent flushes; zero until there are five, because the first are slow.</summary>
     public TimeSpan FlushTime
     {
         get
         {
             lock (_gate)
-                return TimeSpan.FromMicroseconds(_medianFlush);
+                return TimeSpan.FromMicroseconds(ReportedFlush);
         }
     }
 

@@ -50,10 +50,10 @@ function showJournals(journals) {
 function showLinks(links) {
   show(byId('link-table'), links !== null);
   setText(byId('link-note'), links === null ? 'There are no links, because all replicas are in this process.' : '');
-  replace(byId('link-rows'), ...(links ?? []).map((link) => {
+  replace(byId('link-rows'), ...(links ?? []).flatMap((link) => {
     const line = row(link.peer, link.address, link.isOpen ? 'open' : 'closed', bytes(link.queuedBytes), count(link.dropped));
-    line.append(el('td', {}, [link.problem, link.refusal].filter(Boolean).join(' ')));
-    return line;
+    const problem = [link.problem, link.refusal].filter(Boolean).join(' ');
+    return problem ? [line, el('tr', {}, el('td', { class: 'problem', colspan: 5 }, problem))] : [line];
   }));
 }
 

@@ -101,7 +101,8 @@ internal sealed class ClientPort : IHostedLifecycleService
                 KeepAliveTimeout = _options.MaxSilence,
             }
         );
-        await using var polled = gateway.Poller is { } poller
+        var isAllowed = caller.Client is { } client && gateway.Verifier.Allows(client);
+        await using var polled = isAllowed && gateway.Poller is { } poller
             ? TlsConnection.PolledStreamOf(context)?.ContinueOn(poller, _threadShare)
             : null;
         await ServeAsync(context.Connection.Id, caller, socket, gateway);

@@ -214,7 +214,7 @@ internal sealed class ReplicaLink(
 
     /// <summary>Accepts a valid greeting, and serves its connection to the end.</summary>
     /// <param name="epoch">The epoch of the greeting.</param>
-    /// <returns>False if it crossed a greeting of this silo that goes first. It is not answered then.</returns>
+    /// <returns>False, without an answer, if a greeting of this silo goes first, or the peer has given up.</returns>
     public async Task<bool> TryAcceptAsync(HttpContext context, long epoch, Action onAccepted)
     {
         var now = time.GetTimestamp();
@@ -227,6 +227,8 @@ internal sealed class ReplicaLink(
         LinkConnection connection;
         try
         {
+            if (TlsConnection.HasHungUp(context))
+                return false; // its dial has timed out, and a later one may have opened the link
             context.Response.Headers.Upgrade = ReplicaProtocol.Version;
             var (tcp, tls) = await TlsConnection.UpgradeAsync(context);
             NoteProcess(context.Request.Query["process"].ToString(), Caller.Of(context).Address);
@@ -287,7 +289,7 @@ internal sealed class ReplicaLink(
         {
             OnDialFailed(route, $"{route.PeerName} did not answer within {options.ConnectTimeout.TotalSeconds:0.#} s.");
         }
-        catch (Exception failure) when (LinkConnection.IsFailure(failure))
+        catch (Exception failure) // also an address that .NET refuses to dial: the link must keep trying
         {
             var isRefused = failure is SocketException { SocketErrorCode: SocketError.ConnectionRefused };
             if (isRefused && _openedAt is not null && _connection is null)

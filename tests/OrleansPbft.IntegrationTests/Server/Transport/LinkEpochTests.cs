@@ -85,6 +85,34 @@ public sealed class LinkEpochTests : IDisposable
         Assert.Equal([2], (await zero.NextAsync()).Envelope);
     }
 
+    /// <summary>A greeting for the next epoch waits at the silo, so its dialer has time to give up.</summary>
+    [Fact]
+    public async Task A_greeting_that_its_dialer_has_given_up_does_not_replace_the_link()
+    {
+        var (self, certificate) = (_cluster.IdentityOf(0), _cluster.IdentityOf(1).Certificate);
+        var next = self with { Membership = Next };
+        await using var zero = await LinkedSilo.StartAsync(self);
+        using var peer = await RawLink.DialAsync(self, certificate);
+
+        await RawLink.GiveUpAsync(next, certificate);
+        zero.Enter(next);
+
+        await zero.Counted.Reach("pbft.link.connections.refused/Duplicate", 1);
+        await peer.SendAsync([.. RawLink.Notice(ReplicaProtocol.NoticeOf(1)), .. PortUnderTest.Frame(new byte[] { 2 })]);
+        Assert.Equal([2], (await zero.NextAsync()).Envelope);
+    }
+
+    [Fact]
+    public async Task An_address_that_cannot_be_dialed_is_logged_and_does_not_fail_the_shutdown()
+    {
+        var self = _cluster.IdentityOf(0);
+        await using var zero = await LinkedSilo.StartAsync(self with { Addresses = self.Addresses.SetItem(1, new("0.0.0.0", 7001)) });
+
+        await zero.Log.LineAsync("replica 1 at 0.0.0.0:7001 cannot be reached");
+
+        await zero.StopAsync();
+    }
+
     [Fact]
     public async Task A_silo_that_runs_no_replica_any_more_tells_its_peers_that_it_is_not_stopping()
     {

@@ -323,7 +323,8 @@ public sealed class HealthTrackerTests
         Flush(times: 1, 100);
         Run(seconds: 1);
         Assert.Empty(SlowDisks());
-        Assert.Equal(TimeSpan.FromMilliseconds(100), _nodes[1].Tracker.FlushTime);
+        Assert.Equal(TimeSpan.FromMilliseconds(100), _nodes[0].Tracker.FlushTime);
+        Assert.Equal(TimeSpan.Zero, _nodes[1].Tracker.FlushTime);
 
         foreach (var node in _nodes[2..])
             node.Tracker.OnFlushed(TimeSpan.FromMilliseconds(2));

@@ -43,6 +43,17 @@ internal sealed class RawLink(SslStream tls) : IDisposable
         return link.Refusal;
     }
 
+    /// <summary>Greets a silo as replica 1, and hangs up without waiting for the answer.</summary>
+    public static async Task GiveUpAsync(LinkIdentity silo, X509Certificate2 certificate)
+    {
+        await using var tls = await ConnectAsync(silo, certificate);
+        using var late = new CancellationTokenSource();
+        var query = $"cluster={silo.Membership.ClusterId}&epoch={silo.Membership.Epoch}&from=1&to={silo.Replica.Index}";
+        var greeting = ReplicaProtocol.GreetAsync(tls, silo.Addresses[silo.Replica.Index], query, late.Token);
+        await late.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => greeting);
+    }
+
     /// <summary>Takes a silo's dial and reads its greeting, but does not answer yet.</summary>
     public static async Task<RawLink> AcceptAsync(LinkIdentity self)
     {
@@ -83,6 +94,15 @@ internal sealed class RawLink(SslStream tls) : IDisposable
 
     public void Dispose() => tls.Dispose();
 
+    private static async Task<SslStream> ConnectAsync(LinkIdentity silo, X509Certificate2? certificate)
+    {
+        var address = silo.Addresses[silo.Replica.Index];
+        var tls = new SslStream(await PolledStream.ConnectAsync(new(address.Host, address.Port), Cancelled));
+        var pinned = new PinnedTls(silo.Membership.Identities[silo.Replica.Index], "the silo", certificate);
+        await tls.AuthenticateAsClientAsync(pinned.CreateOptions(address.Host), Cancelled);
+        return tls;
+    }
+
     private static async Task<RawLink> GreetAsync(
         LinkIdentity silo,
         X509Certificate2? certificate,
@@ -92,9 +112,7 @@ internal sealed class RawLink(SslStream tls) : IDisposable
     {
         var (to, cluster) = (silo.Replica.Index, silo.Membership);
         var address = silo.Addresses[to];
-        var tls = new SslStream(await PolledStream.ConnectAsync(new(address.Host, address.Port), Cancelled));
-        var pinned = new PinnedTls(cluster.Identities[to], "the silo", certificate);
-        await tls.AuthenticateAsClientAsync(pinned.CreateOptions(address.Host), Cancelled);
+        var tls = await ConnectAsync(silo, certificate);
         query ??= $"cluster={cluster.ClusterId}&epoch={cluster.Epoch}&from={from}&to={to}";
         var (status, refusal) = await ReplicaProtocol.GreetAsync(tls, address, query, Cancelled);
         Assert.Equal(refusal is null, status == 101);
