@@ -43,7 +43,9 @@ public sealed class EpochFollowerTests : IAsyncDisposable
         var handler = new SocketsHttpHandler();
         handler.Dispose(); // so it throws a type that no failure of the network has
 
-        Assert.Empty(await EpochSources.FetchAsync(handler, new("http://127.0.0.1:1"), 0, TestContext.Current.CancellationToken));
+        Assert.Empty(
+            await EpochSources.FetchAsync(handler, new("http://127.0.0.1:1"), 0, TestContext.Current.CancellationToken)
+        );
     }
 
     [Fact]

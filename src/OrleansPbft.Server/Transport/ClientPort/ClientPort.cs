@@ -102,9 +102,10 @@ internal sealed class ClientPort : IHostedLifecycleService
             }
         );
         var isAllowed = caller.Client is { } client && gateway.Verifier.Allows(client);
-        await using var polled = isAllowed && gateway.Poller is { } poller
-            ? TlsConnection.PolledStreamOf(context)?.ContinueOn(poller, _threadShare)
-            : null;
+        await using var polled =
+            isAllowed && gateway.Poller is { } poller
+                ? TlsConnection.PolledStreamOf(context)?.ContinueOn(poller, _threadShare)
+                : null;
         await ServeAsync(context.Connection.Id, caller, socket, gateway);
     }
 

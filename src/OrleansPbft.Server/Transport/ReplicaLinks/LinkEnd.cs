@@ -47,7 +47,8 @@ internal static class LinkEnds
     public static string DescribeAsTold(this LinkEnd end) =>
         end switch
         {
-            LinkEnd.Replaced => "the peer has accepted another connection with this silo's identity key. If that repeats, two processes use it",
+            LinkEnd.Replaced =>
+                "the peer has accepted another connection with this silo's identity key. If that repeats, two processes use it",
             LinkEnd.Shutdown => "the peer is stopping",
             LinkEnd.EpochEnded => "the peer has left this epoch",
             _ when end.IsMisconduct() => $"the peer closed it because of what this silo sent ({end})",

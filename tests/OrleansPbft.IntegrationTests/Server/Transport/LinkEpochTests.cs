@@ -98,7 +98,10 @@ public sealed class LinkEpochTests : IDisposable
         zero.Enter(next);
 
         await zero.Counted.Reach("pbft.link.connections.refused/Duplicate", 1);
-        await peer.SendAsync([.. RawLink.Notice(ReplicaProtocol.NoticeOf(1)), .. PortUnderTest.Frame(new byte[] { 2 })]);
+        await peer.SendAsync([
+            .. RawLink.Notice(ReplicaProtocol.NoticeOf(1)),
+            .. PortUnderTest.Frame(new byte[] { 2 }),
+        ]);
         Assert.Equal([2], (await zero.NextAsync()).Envelope);
     }
 
@@ -106,7 +109,12 @@ public sealed class LinkEpochTests : IDisposable
     public async Task An_address_that_cannot_be_dialed_is_logged_and_does_not_fail_the_shutdown()
     {
         var self = _cluster.IdentityOf(0);
-        await using var zero = await LinkedSilo.StartAsync(self with { Addresses = self.Addresses.SetItem(1, new("0.0.0.0", 7001)) });
+        await using var zero = await LinkedSilo.StartAsync(
+            self with
+            {
+                Addresses = self.Addresses.SetItem(1, new("0.0.0.0", 7001)),
+            }
+        );
 
         await zero.Log.LineAsync("replica 1 at 0.0.0.0:7001 cannot be reached");
 
