@@ -65,6 +65,7 @@ internal static class SpeedReport
             {
                 await cluster.StartAsync();
                 await cluster.Callers.RunAsync(64, "put", Keys, WarmUpSeconds);
+                await cluster.Callers.RunAsync(1, "put", Keys, WarmUpSeconds); // other code is hot for one caller
             }
 
             foreach (var callers in (int[])[64, 1])

@@ -177,14 +177,11 @@ internal sealed class PolledStream : Stream
 
         var began = Stopwatch.GetTimestamp();
         var isInline = share?.HasToken(began) == true;
+        _turnEndsAt = isInline ? began + MaxTicksPerPoll : long.MaxValue; // the writer may continue the reader too
         if ((ready & SocketEvents.Writable) != 0)
             _writer.Continue(isInline);
         if ((ready & SocketEvents.Readable) != 0)
-        {
-            _turnEndsAt = isInline ? began + MaxTicksPerPoll : long.MaxValue;
             _reader.Continue(isInline);
-        }
-
         if (isInline)
             share!.Take(began, tokens: (long)Stopwatch.GetElapsedTime(began).TotalMicroseconds);
     }

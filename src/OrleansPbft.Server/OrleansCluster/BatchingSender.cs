@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using OrleansPbft.Client;
 
 namespace OrleansPbft.Server;
 
@@ -19,7 +20,7 @@ internal sealed class BatchingSender<T>(
     Func<T, int> bytesOf,
     Action<Exception?> onReached,
     TimeProvider time
-)
+) : IThreadPoolWorkItem
 {
     // What may wait, and how much of it leaves with one call.
     private const int MaxWaitingMessages = 16_384;
@@ -53,8 +54,12 @@ internal sealed class BatchingSender<T>(
             _isCalling = true;
         }
 
-        _ = Task.Run(CallAsync); // handles its own exceptions
+        // A node's thread makes the call itself at the end of its iteration, which saves a hand-over.
+        if (!SocketPoller.TryDefer(this))
+            ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: true);
     }
+
+    void IThreadPoolWorkItem.Execute() => _ = CallAsync(); // handles its own exceptions
 
     private async Task CallAsync()
     {

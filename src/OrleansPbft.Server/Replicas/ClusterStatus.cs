@@ -92,7 +92,7 @@ internal sealed class ClusterStatus(
 internal static class ReplicaQueries
 {
     /// <summary>
-    /// Asks one replica. Returns null if it does not answer in time, for example because its silo is gone.
+    /// Asks one replica. Returns null if it fails or does not answer in time, for example because its silo is gone.
     /// </summary>
     public static async Task<T?> AskAsync<T>(
         this IGrainFactory grains,
@@ -110,7 +110,7 @@ internal static class ReplicaQueries
             return await ask(grains.GetGrain<IReplicaGrain>(cluster.GrainKeyOf(replica)))
                 .WaitAsync(timeout, time, cancellationToken);
         }
-        catch (Exception failure) when (failure is TimeoutException or OrleansException)
+        catch (Exception) when (!cancellationToken.IsCancellationRequested) // another silo can answer with any type
         {
             return null;
         }
