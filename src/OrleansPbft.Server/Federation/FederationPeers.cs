@@ -7,6 +7,8 @@ namespace OrleansPbft.Server;
 /// </summary>
 internal sealed class FederationPeers(ReplicaLinks links, ReplyRouter replies) : IPeers
 {
+    public bool UsesSockets => true;
+
     public void Send(ReplicaId from, ReplicaId to, in Envelope envelope) =>
         links.Send(to, envelope.Bytes, envelope.TraceParent);
 

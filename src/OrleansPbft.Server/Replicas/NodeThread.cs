@@ -33,8 +33,8 @@ internal sealed class NodeThread(HostClock clock, Action<PbftNode> activate) : I
     public SocketPoller Poller { get; } = new();
 
     /// <summary>
-    /// True if the node has neither journal nor sockets. It never blocks then, so the thread pool runs the iterations for
-    /// the messages that it has brought, and this thread only those for time-outs.
+    /// True if the thread pool runs the iterations for the messages that it has brought, and this thread only those for
+    /// time-outs. That takes at most one thread of the pool, also for the flush.
     /// </summary>
     public bool UsesThreadPool { get; init; }
 

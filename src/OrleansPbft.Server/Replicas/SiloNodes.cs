@@ -38,11 +38,15 @@ internal sealed class SiloNodes : IDisposable
         (_epochs, _options, _peers, _grains) = (epochs, options.Value, peers, grains);
         (_metrics, _failures, _log, _clock) = (metrics, failures, log, new(time));
         var cluster = epochs.Cluster;
+        var count = cluster.IsLocal ? cluster.Hosted.Length : 1;
+
+        // Grain calls arrive on the thread pool. It can spare one thread for flushes, but not one for each of many nodes.
+        var usesThreadPool = !peers.UsesSockets && (count == 1 || !_options.HasJournals);
         _threads =
         [
             .. Enumerable
-                .Range(0, cluster.IsLocal ? cluster.Hosted.Length : 1)
-                .Select(_ => new NodeThread(_clock, Activate) { UsesThreadPool = !_options.HasJournals }),
+                .Range(0, count)
+                .Select(_ => new NodeThread(_clock, Activate) { UsesThreadPool = usesThreadPool }),
         ];
         metrics.Observe(() => All.Select(static one => one.Gauges));
         metrics.ObserveHealth(() => All.Select(static one => (one.Id.Index, one.Health)));

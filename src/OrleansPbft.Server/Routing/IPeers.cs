@@ -12,6 +12,9 @@ namespace OrleansPbft.Server;
 /// </remarks>
 internal interface IPeers
 {
+    /// <summary>True if envelopes arrive on the node's own sockets, and false if grain calls bring them.</summary>
+    bool UsesSockets => false;
+
     /// <summary>Sends an envelope to another replica.</summary>
     /// <param name="from">The replica that sends it.</param>
     /// <param name="to">The destination.</param>
