@@ -137,7 +137,7 @@ export class TraceStrip {
         this.onTrace(trace);
         const isOld = this.#items.some((one) => one.id === id && one.durationUs > trace.durationUs); // the list already knows a newer version
         if (!isOld) this.#bringUpToDate(trace);
-        if (trace.complete && !isOld) return;
+        if (trace.complete && !isOld && !trace.messages.some(isOnItsWay)) return;
       } catch (error) {
         if (!(error instanceof ApiError)) throw error;
         if (asked !== this.#asking) return;
@@ -214,6 +214,11 @@ export class TraceStrip {
     next.focus();
     next.scrollIntoView({ block: 'nearest', inline: 'nearest' });
   }
+}
+
+/** Such a message will either arrive or be marked as missing. No silo sees a reply arrive. */
+function isOnItsWay(message) {
+  return message.kind !== 'reply' && message.arrivedUs === undefined && !message.mark;
 }
 
 function anomaliesOf(trace) {

@@ -10,6 +10,9 @@ public sealed class EpochSweepTests(ITestOutputHelper output)
 {
     private const int SeedsByDefault = 40;
 
+    /// <summary>A rare case can be missing from that many new seeds by chance, but hardly from this many.</summary>
+    private const int MaxSeedsForCoverage = 400;
+
     [Fact]
     public void Many_seeds_keep_every_property_and_cover_every_case()
     {
@@ -17,17 +20,26 @@ public sealed class EpochSweepTests(ITestOutputHelper output)
         output.WriteLine($"From seed {NewSeeds.First} on; PBFT_SIM_BASE={NewSeeds.First} runs the same again.");
         var total = new EpochReport();
 
-        foreach (
-            var report in ParallelEnumerable
-                .Range(0, seeds)
-                .WithCancellation(TestContext.Current.CancellationToken)
-                .Select(static i => EpochRun.Execute(EpochPlan.Draw(NewSeeds.First + (ulong)i)))
-        )
-            total.Add(report);
+        var mustCover = seeds >= SeedsByDefault; // a few seeds need not cover everything
+
+        Run(0, seeds);
+        for (var next = seeds; mustCover && total.Missing.Any() && next < MaxSeedsForCoverage; next += 10)
+            Run(next, 10);
 
         output.WriteLine(total.ToString());
-        if (seeds >= SeedsByDefault)
-            Assert.Empty(total.Missing); // a few seeds need not cover everything
+        if (mustCover)
+            Assert.Empty(total.Missing);
+
+        void Run(int first, int count)
+        {
+            foreach (
+                var report in ParallelEnumerable
+                    .Range(first, count)
+                    .WithCancellation(TestContext.Current.CancellationToken)
+                    .Select(static i => EpochRun.Execute(EpochPlan.Draw(NewSeeds.First + (ulong)i)))
+            )
+                total.Add(report);
+        }
     }
 
     /// <summary>All members crash at the same write: those that stay, join, leave or get a new key.</summary>
