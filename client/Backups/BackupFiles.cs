@@ -141,24 +141,24 @@ internal static class BackupFiles
             throw new PbftConnectionException(
                 failure.HttpRequestError is HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError
                     ? $"No silo answers at {silo}. Is it running? {failure.Message}"
-                    : $"The silo at {silo} gave no whole backup. Its log says why, such as a damaged page that is not repaired yet. {failure.Message}",
+                    : $"The silo at {silo} gave no whole backup. Its log says why, such as damage that its replica is repairing now. Try again. {failure.Message}",
                 mayHaveExecuted: false,
                 failure
             );
         }
     }
 
-    private static BackupSummary Read(string path, ConsoleIo io, Action<string, PageEntry> onEntry)
+    private static BackupSummary Read(string path, ConsoleIo io, Action<string, Row> onEntry)
     {
         try
         {
             using var backup = BackupFile.Open(path);
-            var (trees, entries) = (backup.State.Header.Trees, 0L);
-            foreach (var (tree, entry) in backup.State.ReadEntries())
+            var (tables, entries) = (backup.State.Header.Tables, 0L);
+            foreach (var (table, entry) in backup.State.ReadEntries())
             {
-                if (tree == 0 || trees[tree].Name == IConfigurationService.TreeName)
+                if (table == 0 || tables[table].Name == IConfigurationService.TableName)
                     continue;
-                onEntry(trees[tree].Name, entry);
+                onEntry(tables[table].Name, entry);
                 if (++entries % ProgressEveryEntries == 0)
                     io.ShowProgress($"{entries} entries ...");
             }

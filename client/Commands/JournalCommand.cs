@@ -108,7 +108,7 @@ internal static class JournalCommand
         }
 
         if (report.Snapshot is { } snapshot)
-            yield return $"the saved state is at {snapshot.Sequence}, d:{snapshot.Digest}, {snapshot.Bytes} bytes";
+            yield return $"the saved state is at {snapshot.Sequence}, d:{snapshot.Digest}";
         foreach (var leftover in report.Leftovers)
             yield return $"{leftover}: no longer needed, or never completed";
         yield return report.Health switch

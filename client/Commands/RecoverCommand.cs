@@ -50,9 +50,9 @@ internal static class RecoverCommand
             var folder = parse.GetRequiredValue(output);
             KeyFolder.RequireEmpty(folder);
             var founders = Array.ConvertAll(parse.GetValue(members)!, static one => MemberFile.Load(one.FullName));
-            using var pages = new RecoveryPages();
+            using var storage = new RecoveryStorage();
             var program = parse.GetValue(build) ?? [];
-            var (old, state, report) = await RecoverStateAsync(sources, pages, program, context.Io, cancelled);
+            var (old, state, report) = await RecoverStateAsync(sources, storage, program, context.Io, cancelled);
             var time = TimeOf(state, context.Io.Time.GetUtcNow(), parse.GetValue(resetTime));
             if (time != state.Header.Timestamp)
                 report =
@@ -84,7 +84,7 @@ internal static class RecoverCommand
 
     private static async Task<(ClusterFile Cluster, StateSnapshot State, string[] Report)> RecoverStateAsync(
         RecoverySources sources,
-        RecoveryPages pages,
+        RecoveryStorage storage,
         string[] command,
         ConsoleIo io,
         CancellationToken cancelled
@@ -92,14 +92,14 @@ internal static class RecoverCommand
     {
         if (command is [])
         {
-            var recovery = new StateRecovery(sources, pages);
+            var recovery = new StateRecovery(sources, storage);
             return (recovery.Cluster, recovery.Run(CreateBuiltIn), [.. recovery.Report]);
         }
 
         using var silo = new SiloProgram();
         var result = await silo.RunAsync(command, new(sources, IsRecovery: true), io, cancelled);
         using var state = BackupFile.Open(silo.PathOf(OfflineTask.StateFile), isCertified: false);
-        return (state.Cluster, state.CopyTo(pages), result.Report);
+        return (state.Cluster, state.CopyTo(storage.Create()), result.Report);
     }
 
     private static IStateMachine[] CreateBuiltIn(ClusterConfiguration configuration)
@@ -181,31 +181,25 @@ internal static class RecoverCommand
                 last.Find(client.Name) is null && !founders.Any(one => one.Name == client.Name)
             ),
         ];
-        var (pages, sequence) = (new PageStore(state.Storage), state.Sequence.RoundUp(last.Options.CheckpointInterval));
-        StateTree[] trees = [new SessionTable(last.Options).State, .. state.OpenTrees(pages)[1..^1], new()];
+        var sequence = state.Sequence.RoundUp(last.Options.CheckpointInterval);
         // The old ledger may have gone further than this state, and receipts of that may exist.
-        var ledger = state.Header.Trees.Select(static tree => tree.Name).ToList().IndexOf(ILedger.TreeName);
-        if (ledger >= 0)
-            trees[ledger] = new();
+        var ledger = state.Header.Tables.Select(static table => table.Name).ToList().IndexOf(ILedger.TableName);
+        var buffer = new StateBuffer(state.Without(0, ledger, state.Header.Tables.Length - 1));
+        new SessionTable(last.Options).State.CommitTo(buffer.Tables[0]);
         if (last.Access == AccessMode.Listed)
         {
             var register = RegisterOf([]);
-            register.Restore(trees[^2].Fork());
+            register.Restore(new(buffer.Tables[^2]));
             register.SetPermanent(
                 founders
                     .Select(static one => one.ToClient())
                     .Concat(staying)
                     .Select(static one => (one.Key.ClientId, one.Name))
             );
-            trees[^2] = trees[^2].Commit(register.State, new(pages, last.Options.LeafBytes), sequence);
-            trees[^2].Save();
+            register.State.CommitTo(buffer.Tables[^2]);
         }
 
-        var header = new StateHeader(
-            time,
-            [.. state.Header.Trees.Zip(trees, static (named, tree) => StateHeader.Tree.Of(named.Name, tree))]
-        );
-        var start = new StateSnapshot(sequence, header.ComputeDigest(Digest.Zero, sequence), header, state.Storage);
+        var start = buffer.TakeSnapshot(sequence, time, Digest.Zero, last.Options.RangeBytes);
         KeyValuePair<string, string>[] more =
         [
             new(Setting.RecoveredFrom, old.Id.ToString()),

@@ -18,7 +18,7 @@ internal static class Doctor
 {
     private const double SlowFlushSeconds = 0.1;
     private const double QuotaWarning = 0.8;
-    private const long MinFreeBytes = 64L << 20; // for the next segment, a start, and a flush of the pages
+    private const long MinFreeBytes = 64L << 20; // for the next segment, a start, and a flush of the state
     private const long AmpleFreeBytes = 10L << 30;
 
     private const string HistoryRemedy =
@@ -116,12 +116,12 @@ internal static class Doctor
                 "damaged",
                 replica,
                 health.Storage.IsDamaged
-                    ? $"Replica {replica} has found damaged pages of its state, and is fetching them from the others."
-                    : $"Replica {replica} had damaged pages of its state, and has repaired them.",
+                    ? $"Replica {replica} has found damage to its state, and is fetching those parts from the others."
+                    : $"Replica {replica} had damage to its state, and has repaired it.",
                 "Check that machine's disk and memory."
                     + (
                         health.Storage.IsDamaged
-                            ? " If the repair does not end, no other replica has the pages either: see docs/guides/backups.md."
+                            ? " If the repair does not end, no other replica has those parts either: see docs/guides/backups.md."
                             : ""
                     )
             );

@@ -59,22 +59,8 @@ internal interface IReplicaState
     /// <summary>The state at the last stable checkpoint; null if this replica does not have it.</summary>
     StateSnapshot? StableState { get; }
 
-    /// <summary>The newest checkpoint at which this replica has had the certified state; null for none.</summary>
-    SequenceNumber? LastCertified { get; }
-
-    /// <summary>
-    /// A certified state that is not newer than the saved one, nor than those that are kept for peers. Null if none is
-    /// saved.
-    /// </summary>
-    StateSnapshot? OldestNeededState { get; }
-
-    // StateTransfer
-
-    /// <summary>True while it fetches a state, or the damaged pages of its own.</summary>
-    bool IsFetchingState { get; }
-
-    /// <summary>The states that peers, the host or a repair are reading.</summary>
-    IEnumerable<StateSnapshot> LeasedStates { get; }
+    /// <summary>The states that it keeps for peers, and its own where that was wrong.</summary>
+    IEnumerable<StateSnapshot> KeptStates { get; }
 
     // Executor
 

@@ -30,8 +30,8 @@ internal enum JournalRecordKind : byte
     ViewEntered,
 
     /// <summary>
-    /// Pages of the state at the stable checkpoint n were fetched, in a transfer or a repair. They are durable with
-    /// this record. The records before it may not lead to that state, so it is saved at once, and
+    /// The state at the stable checkpoint n was fetched or repaired. Its rows are durable after this record's flush.
+    /// The records before it may not lead to that state, so it is saved at once, and
     /// <see cref="InputKind.StateSaved"/> follows.
     /// </summary>
     StateFetched,
@@ -59,7 +59,8 @@ internal enum JournalRecordKind : byte
 /// What the record has beside these numbers, by <see cref="JournalRecordKind"/>. A <see cref="PrePrepare"/> for
 /// PrePrepared, and for a Committed whose batch no earlier record has. The <see cref="ViewChange"/> for ViewLeft. The
 /// <see cref="NewView"/> for ViewEntered. The <see cref="StableCheckpoint"/> for Certificate. The
-/// <see cref="StateSnapshot"/> for StableState and StateFetched. Otherwise null.
+/// <see cref="StateSnapshot"/> for StableState and StateFetched, unless the storage has another state after a restart.
+/// Otherwise null.
 /// </param>
 internal readonly record struct JournalRecord(
     JournalRecordKind Kind,

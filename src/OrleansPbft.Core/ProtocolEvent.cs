@@ -84,10 +84,10 @@ internal enum ProtocolEventKind : byte
     /// </summary>
     Deferred,
 
-    /// <summary>A page is missing or damaged. This replica verifies all pages of the state at n.</summary>
+    /// <summary>The storage is damaged. This replica verifies all ranges of the state at n.</summary>
     StateDamaged,
 
-    /// <summary>All pages of the state at n are there again, and saved.</summary>
+    /// <summary>All ranges of the state at n are there again, and saved.</summary>
     StateRepaired,
 }
 
@@ -198,7 +198,7 @@ internal readonly record struct ProtocolEvent(
 
     public long FetchedBytes => ValueIf(Kind is TransferCompleted);
 
-    public long FetchedPages => ValueIf(Kind is StateRepaired);
+    public long FetchedChunks => ValueIf(Kind is StateRepaired);
 
     public long Reproposals => ValueIf(Kind is ViewEntered);
 

@@ -7,7 +7,8 @@ namespace OrleansPbft;
 /// </summary>
 public sealed record ProtocolOptions
 {
-    internal const int DefaultLeafBytes = 2048;
+    internal const int DefaultRangeBytes = 4 << 20;
+    internal const int DefaultMinHistoryBytes = 1 << 20;
 
     /// <summary>n and its thresholds.</summary>
     public required ClusterSize Cluster { get; init; }
@@ -151,8 +152,20 @@ public sealed record ProtocolOptions
     /// <value>30 s by default.</value>
     public TimeSpan MaxTimestampSkew { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>The most bytes of a leaf's entries. It is part of the protocol. Only tests lower it.</summary>
-    internal int LeafBytes { get; init; } = DefaultLeafBytes;
+    /// <summary>The weight above which a <see cref="StateRange"/> is split. Part of the protocol; only tests lower it.</summary>
+    internal int RangeBytes { get; init; } = DefaultRangeBytes;
+
+    /// <summary>How much <see cref="ChangeHistory"/> is worth keeping beside a small state. Only tests lower it.</summary>
+    internal int MinHistoryBytes { get; init; } = DefaultMinHistoryBytes;
+
+    /// <summary>How many bytes a donor puts into one answer. Only tests lower it.</summary>
+    internal int ChunkBytes { get; init; } = Chunks.MaxBytes;
+
+    /// <summary>
+    /// Once the changes since the last checkpoint weigh this much, requests are deferred until the next. That bounds the
+    /// memory of uncertified changes, whatever grains write. Part of the protocol; only tests lower it.
+    /// </summary>
+    internal int MaxChangedWeight { get; init; } = 128 << 20;
 
     /// <summary>
     /// How long the leader proposes no empty batches after it has reached a requested checkpoint. Any client can

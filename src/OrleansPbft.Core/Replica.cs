@@ -46,7 +46,7 @@ internal sealed class Replica : IReplicaState
         _components =
         [
             _executor = new(_context, state),
-            _checkpointer = new(_context),
+            _checkpointer = new(_context, state.Store),
             _stateTransfer = new(_context, state),
             _reads = new(_context, state),
             _leader = new(_context, state),
@@ -56,9 +56,8 @@ internal sealed class Replica : IReplicaState
             _batchFetcher = new(_context),
             _agreement,
             _viewChanger,
-            _donor = new(_context, state.Pages),
-            new PageCollector(_context, state.Pages),
-            new Scrubber(_context, state.Pages),
+            _donor = new(_context, state),
+            new Scrubber(_context),
         ];
     }
 
@@ -76,8 +75,8 @@ internal sealed class Replica : IReplicaState
     /// <inheritdoc cref="IReplicaState.StableState"/>
     public StateSnapshot? StableState => _checkpointer.StableState;
 
-    /// <summary>True once the journal has saved a state, or had one.</summary>
-    public bool HasSavedState => _checkpointer.OldestNeededState is not null;
+    /// <inheritdoc cref="Checkpointer.HasSavedState"/>
+    public bool HasSavedState => _checkpointer.HasSavedState;
 
     /// <inheritdoc cref="ReplicatedState.Size"/>
     public long StateSize => _executor.StateSize;
@@ -90,9 +89,6 @@ internal sealed class Replica : IReplicaState
 
     /// <inheritdoc cref="IReplicaState.HasEnded"/>
     public bool HasEnded => _executor.HasEnded;
-
-    /// <inheritdoc cref="Executor.HasBatchLeft"/>
-    public bool HasBatchLeft => _executor.HasBatchLeft;
 
     /// <summary>The certificate of <see cref="StableCheckpoint"/>.</summary>
     public CheckpointCertificate Stable => _checkpointer.Stable;
@@ -135,14 +131,7 @@ internal sealed class Replica : IReplicaState
 
     bool IReplicaState.IsStateDurable => _checkpointer.IsStateDurable;
 
-    SequenceNumber? IReplicaState.LastCertified => _checkpointer.LastCertified;
-
-    StateSnapshot? IReplicaState.OldestNeededState => _checkpointer.OldestNeededState;
-
-    bool IReplicaState.IsFetchingState => _stateTransfer.IsFetching;
-
-    IEnumerable<StateSnapshot> IReplicaState.LeasedStates =>
-        _donor.Leased.Append(_stateTransfer.Target).OfType<StateSnapshot>();
+    IEnumerable<StateSnapshot> IReplicaState.KeptStates => _checkpointer.KeptStates;
 
     bool IReplicaState.IsStateLost => _executor.IsStateLost;
 
@@ -235,13 +224,13 @@ internal sealed class Replica : IReplicaState
         RunToCompletion();
     }
 
-    /// <summary>Keeps the pages of a state for the host, until <see cref="Release"/>.</summary>
+    /// <summary>Keeps a state for the host, until <see cref="Release"/>.</summary>
     public void Lease(StateSnapshot state) => _donor.LeasedByHost.Add(state);
 
     public void Release(StateSnapshot state) => _donor.LeasedByHost.Remove(state);
 
     /// <summary>
-    /// Says where this replica stands. Its cost depends on how much of the state changed since the last time.
+    /// Says where this replica stands.
     /// </summary>
     public ReplicaSnapshot Snapshot() =>
         new(
@@ -395,7 +384,6 @@ internal sealed class Replica : IReplicaState
             case ReplicaEvent.StateDiverged:
                 _agreement.OnStateDiverged();
                 _leader.OnStateDiverged();
-                _stateTransfer.OnStateDiverged();
                 break;
             case ReplicaEvent.StateUnavailable:
                 _checkpointer.SkipToLatest();

@@ -37,10 +37,8 @@ internal sealed class ReplicaHost : ILoopObserver, IDisposable
     private volatile DivergenceDocument? _divergence;
     private volatile LedgerDocument? _ledgerDocument;
     private volatile bool _hasStepped;
-    private volatile bool _hasStarted;
     private volatile bool _isDisposed;
     private View? _resignedIn; // because its disk is slow
-    private bool _lacksState; // it has started without any page, which operators do on purpose, and has not fetched one
 
     /// <summary>Puts a replica into a loop. It must recover before the first step.</summary>
     public ReplicaHost(Replica machine, LoopContext context, ILogger log)
@@ -68,11 +66,8 @@ internal sealed class ReplicaHost : ILoopObserver, IDisposable
     /// <summary>Is called, perhaps often, once the replica has certified the end of its epoch.</summary>
     public Action? OnEnded { get; set; }
 
-    /// <summary>True once the first iteration is over.</summary>
+    /// <summary>True once the first iteration is over. It executes all that the journal has.</summary>
     public bool HasStepped => _hasStepped;
-
-    /// <summary>True once the replica has executed all that its journal has. That may take several iterations.</summary>
-    public bool HasStarted => _hasStarted;
 
     /// <summary>The primary of the replica's view, as of the last iteration.</summary>
     public ReplicaId Primary => _options.Cluster.PrimaryOf(_stats.View);
@@ -110,13 +105,13 @@ internal sealed class ReplicaHost : ILoopObserver, IDisposable
             : Loop.FlushWait > Doctor.HungFlush ? $"has waited for its disk for {Loop.FlushWait.TotalSeconds:0} s"
             : Cluster?.Configuration is { Program.IsEmpty: true }
                 ? "waits until a quorum of the members runs the same build"
-            : _hasStarted ? null
+            : _hasStepped ? null
             : "is executing its journal"
         ) with
         {
             Disk = Disk?.Describe(_health.FlushTime, Loop.FlushWait),
             Divergence = _divergence,
-            Storage = _hasStarted ? DescribeStorage() : null,
+            Storage = _hasStepped ? DescribeStorage() : null,
         };
 
     private IStateMachine[] Services { get; init; } = [];
@@ -142,8 +137,8 @@ internal sealed class ReplicaHost : ILoopObserver, IDisposable
     {
         var ledger = services.OfType<LedgerService>().SingleOrDefault();
         ledger?.Signer = (cluster.Id, cluster.KeyOf(id));
-        var pages = new PageStore(journal?.Pages ?? new MemoryPageStorage(), resources.StateCacheBytes);
-        var state = new ReplicatedState(cluster.Options, cluster.Id, pages, services);
+        var storage = journal?.State ?? new MemoryStateStorage();
+        var state = new ReplicatedState(cluster.Options, cluster.Id, storage, resources.StateCacheBytes, services);
         var machine = new Replica(id, cluster.Options, state);
         if (journal is not null)
             Recover(id, machine, journal, resources.Log);
@@ -173,7 +168,6 @@ internal sealed class ReplicaHost : ILoopObserver, IDisposable
             Ledger = ledger,
             Disk = resources.Disk,
             OnPeerRejected = resources.OnRejected,
-            _lacksState = machine.IsStateDamaged && pages.Storage.List(default, 1) is [] && pages.Storage.Damage == 0,
         };
     }
 
@@ -386,7 +380,7 @@ internal sealed class ReplicaHost : ILoopObserver, IDisposable
             _machine.InFlight,
             _machine.Sessions,
             _machine.StateSize,
-            _machine.IsStateDamaged && !_lacksState,
+            _machine.IsStateDamaged,
             _machine.TransferProgress,
             Loop.Leader.Queued
         );
@@ -418,7 +412,6 @@ internal sealed class ReplicaHost : ILoopObserver, IDisposable
             Loop.Post(Input.ResignFor(SuspicionCause.SlowDisk));
         }
 
-        _hasStarted |= !_machine.HasBatchLeft;
         _hasStepped = true;
         if (Loop.End is not null)
             OnEnded?.Invoke();
@@ -484,7 +477,7 @@ internal sealed class ReplicaHost : ILoopObserver, IDisposable
         else if (what.Kind == ProtocolEventKind.RefusedBusy)
             _refusedBusy++;
         else if (what.Kind == ProtocolEventKind.StateRepaired)
-            (_repairs, _lacksState) = (_lacksState ? _repairs : _repairs + 1, false);
+            _repairs++;
         else if (what.Kind == ProtocolEventKind.StateDiverged)
             _divergence = new() { Sequence = what.Sequence.Value };
         else if (what.Kind == ProtocolEventKind.DifferenceFound)

@@ -23,7 +23,7 @@ internal sealed record ReplicaResources
 
     public SessionKeyOptions SessionKeys { get; init; } = new();
 
-    /// <summary>How many bytes of the state's pages are kept in memory.</summary>
+    /// <summary>About how much memory the unchanged rows of one table may take.</summary>
     public long StateCacheBytes { get; init; }
 
     public bool AllowsFaults { get; init; }

@@ -91,13 +91,13 @@ internal sealed class ViewChangeRehearsal : ILoopObserver
     {
         public string Name => "Echo/1";
 
-        public StateTree State { get; } = new();
+        public StateTable State { get; } = new();
 
         public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result) =>
             result.Write(operation);
 
         public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) => result.Write(operation);
 
-        public bool Restore(StateTree state) => false;
+        public bool Restore(StateTable state) => false;
     }
 }

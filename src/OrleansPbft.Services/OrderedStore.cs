@@ -3,65 +3,130 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-/// <summary>Adds versions and transactions to a <see cref="StateTree"/>. Not thread-safe.</summary>
+/// <summary>Adds versions, transactions and the deletion of prefixes to a <see cref="StateTable"/>. Not thread-safe.</summary>
 /// <remarks>
 /// Every write takes the next revision, which becomes the entry's version. Revisions are never reused, not even after
-/// deletions, so a version always names the same value.
+/// deletions, so a version always names the same value. No key may begin with <see cref="HiddenMark"/>.
 /// </remarks>
 internal sealed class OrderedStore
 {
-    private readonly Stack<Change> _undo = [];
-    private StateTree _tree = new();
+    /// <summary>Begins the key of a row that names a hidden prefix. It is never valid UTF-8.</summary>
+    public const byte HiddenMark = 0xFE;
+
+    /// <summary>How many bytes one <see cref="Purge"/> visits, or one row more. That is about 1,000 small rows.</summary>
+    private const int PurgeBytes = 1 << 20;
+
+    private static readonly KeyRange Marks = KeyRange.OfPrefix([HiddenMark]);
+
+    private readonly Stack<Row> _undo = [];
+    private StateTable _table = new();
     private long _revisionBefore;
     private bool _inTransaction;
+    private bool _mayHaveHidden; // it only saves searches, which are not charged
 
     /// <summary>The revision of the last write; 0 in a new store.</summary>
     public long Revision { get; private set; }
 
-    public long Count => _tree.LongCount;
+    public long Count => _table.LongCount;
 
-    /// <inheritdoc cref="StateTree.Size"/>
-    public long Size => _tree.Size;
+    /// <inheritdoc cref="StateTable.Size"/>
+    public long Size => _table.Size;
 
-    /// <inheritdoc cref="StateTree.BytesVisited"/>
+    /// <inheritdoc cref="StateTable.BytesVisited"/>
     public long BytesVisited
     {
-        get => _tree.BytesVisited;
-        set => _tree.BytesVisited = value;
+        get => _table.BytesVisited;
+        set => _table.BytesVisited = value;
     }
 
     /// <summary>All entries with their versions. The header is the revision.</summary>
-    public StateTree State
+    public StateTable State
     {
         get
         {
             Span<byte> header = stackalloc byte[sizeof(long)];
             BinaryPrimitives.WriteInt64LittleEndian(header, Revision);
-            _tree.SetHeader(header);
-            return _tree;
+            _table.SetHeader(header);
+            return _table;
         }
     }
 
     /// <summary>The keys that the last transaction has written, some perhaps several times.</summary>
-    public IEnumerable<ReadOnlyMemory<byte>> ChangedKeys => _undo.Select(static change => change.Entry.Key);
+    public IEnumerable<ReadOnlyMemory<byte>> ChangedKeys => _undo.Select(static change => change.Key).Where(static key => key.Span is not [HiddenMark, ..]);
 
-    public PageEntry? Find(ReadOnlySpan<byte> key) => _tree.Get(key);
+    public Row? Find(ReadOnlySpan<byte> key) => _table.Get(key) is { } row && HiddenPrefixOf(key) is null ? row : null;
 
-    /// <inheritdoc cref="StateTree.From"/>
-    public IEnumerable<PageEntry> From(ReadOnlySpan<byte> key) => _tree.From(key);
+    /// <inheritdoc cref="StateTable.Scan"/>
+    public IEnumerable<Row> Scan(KeyRange keys, bool isDescending = false)
+    {
+        while (!keys.IsEmpty)
+        {
+            KeyRange? skipped = null;
+            foreach (var row in _table.Scan(keys, isDescending))
+            {
+                if ((skipped = row.KeySpan is [HiddenMark, ..] ? Marks : HiddenPrefixOf(row.KeySpan)) is not null)
+                    break;
+                yield return row;
+            }
+
+            if (skipped is not { } hidden || (!isDescending && hidden.To is null))
+                yield break;
+            keys = isDescending ? keys.Below(hidden.From) : keys.AtLeast(hidden.To!);
+        }
+    }
 
     /// <summary>Writes a copy of the key and the value, and returns the entry.</summary>
     /// <exception cref="ArgumentException">It is larger than a <see cref="StateEntry"/> may be.</exception>
-    public PageEntry Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    /// <exception cref="InvalidOperationException">The key has a prefix that is still being deleted.</exception>
+    public Row Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         StateEntry.RequireFit(key, value);
-        var entry = new PageEntry(key.ToArray(), Revision + 1, value.ToArray());
-        Apply(new(entry));
+        if (HiddenPrefixOf(key) is not null)
+            throw new InvalidOperationException("The prefix of this key is being deleted. New entries need another one.");
+        var entry = new Row(key, Revision + 1, value);
+        Apply(entry);
         return entry;
     }
 
     /// <summary>Deletes an entry, and returns the version that it had; null if there is none.</summary>
-    public long? Delete(ReadOnlySpan<byte> key) => Apply(Change.Removal(key.ToArray()))?.Version;
+    public long? Delete(ReadOnlySpan<byte> key) =>
+        key.Length > StateEntry.MaxKeyBytes || HiddenPrefixOf(key) is not null ? null : Apply(Row.Removal(key))?.Version;
+
+    /// <summary>Hides all entries with a prefix at once, however many they are. <see cref="Purge"/> deletes them.</summary>
+    /// <remarks>Until then they count in <see cref="Count"/> and <see cref="Size"/>, and the prefix cannot be written.</remarks>
+    /// <exception cref="ArgumentException">The prefix is empty, or too long.</exception>
+    public void DeletePrefix(ReadOnlySpan<byte> prefix)
+    {
+        ArgumentOutOfRangeException.ThrowIfZero(prefix.Length);
+        byte[] mark = [HiddenMark, .. prefix];
+        StateEntry.RequireFit(mark, []);
+        if (HiddenPrefixOf(prefix) is not null)
+            return;
+        // No hidden prefix begins with another, so the one before a key is the only one that can cover it.
+        foreach (var longer in _table.Scan(KeyRange.OfPrefix(mark)))
+            Apply(Row.Removal(longer.KeySpan));
+        Apply(new(mark, Revision + 1, []));
+        _mayHaveHidden = true;
+    }
+
+    /// <summary>Deletes some hidden entries: the same ones at every replica. Call it outside of transactions.</summary>
+    public void Purge()
+    {
+        var (before, limit) = (BytesVisited, BytesVisited + PurgeBytes);
+        while (_mayHaveHidden && BytesVisited < limit)
+        {
+            if (_table.Scan(Marks).Cast<Row?>().FirstOrDefault() is not { } mark)
+            {
+                _mayHaveHidden = false;
+                break;
+            }
+
+            foreach (var row in _table.Scan(KeyRange.OfPrefix(mark.KeySpan[1..])).Append(mark).TakeWhile((_, i) => i == 0 || BytesVisited < limit))
+                _table.Make(Row.Removal(row.KeySpan));
+        }
+
+        BytesVisited = before;
+    }
 
     public void Begin()
     {
@@ -84,13 +149,13 @@ internal sealed class OrderedStore
     public void RollbackTo(Savepoint savepoint)
     {
         while (_undo.Count > savepoint.Changes)
-            _tree.Make(_undo.Pop());
+            _table.Make(_undo.Pop());
         Revision = savepoint.Revision;
     }
 
     /// <summary>Replaces the contents. The store owns <paramref name="state"/> from then on.</summary>
     /// <returns>False if it is not the state of a store. Then nothing changes.</returns>
-    public bool Restore(StateTree state)
+    public bool Restore(StateTable state)
     {
         ArgumentNullException.ThrowIfNull(state);
         if (state.Header.Length != sizeof(long))
@@ -98,18 +163,29 @@ internal sealed class OrderedStore
         _undo.Clear();
         _inTransaction = false;
         state.BytesVisited = BytesVisited; // an operation that is rolled back has still cost its work
-        (_tree, Revision) = (state, BinaryPrimitives.ReadInt64LittleEndian(state.Header));
+        (_table, Revision) = (state, BinaryPrimitives.ReadInt64LittleEndian(state.Header));
+        _mayHaveHidden = state.Fork().Scan(Marks).Any();
         return true;
     }
 
-    private PageEntry? Apply(Change change)
+    private KeyRange? HiddenPrefixOf(ReadOnlySpan<byte> key)
     {
-        var before = _tree.Make(change);
+        if (!_mayHaveHidden)
+            return null;
+        var visited = BytesVisited;
+        var before = _table.Scan(Marks.Below([HiddenMark, .. key, 0]), isDescending: true).Cast<Row?>().FirstOrDefault();
+        BytesVisited = visited;
+        return before is { } mark && key.StartsWith(mark.KeySpan[1..]) ? KeyRange.OfPrefix(mark.KeySpan[1..]) : null;
+    }
+
+    private Row? Apply(Row change)
+    {
+        var before = _table.Make(change);
         if (before is null && change.IsRemoval)
             return null;
         Revision++;
         if (_inTransaction)
-            _undo.Push(before is { } entry ? new(entry) : Change.Removal(change.Entry.Key));
+            _undo.Push(before ?? Row.Removal(change.KeySpan));
         return before;
     }
 }

@@ -10,10 +10,13 @@ internal sealed class ServiceState(OrderedStore store)
     /// <summary>The size limit of one value.</summary>
     public const int MaxBytes = 64 * PartBytes;
 
-    // A large value is split, because an entry must fit into one chunk of a state transfer. All parts but the last have
+    // A large value is split, because the size of an entry is limited. All parts but the last have
     // PartBytes. The first is at the key. The keys of the others begin with FurtherPart, which is never valid UTF-8.
     private const int PartBytes = 128 << 10;
     private const byte FurtherPart = 0xFF;
+
+    // Their last byte numbers them. It cannot follow a whole character in UTF-8, so no other key's prefix has it.
+    private const byte FirstPartByte = 0x7F;
 
     /// <summary>The value at <paramref name="key"/>; the default if there is none.</summary>
     public T? Get<T>(string key) => FindJson(key) is { } json ? ServiceJson.Decode<T>(json.Span) : default;
@@ -35,10 +38,18 @@ internal sealed class ServiceState(OrderedStore store)
         Entries(prefix, from: "").Select(entry => (Encoding.UTF8.GetString(entry.Key.Span), JsonOf(entry)));
 
     /// <summary>Enumerates the keys with a prefix, without that prefix, from <paramref name="from"/> on.</summary>
-    public IEnumerable<string> Keys(string prefix, string from = "") =>
-        Entries(prefix, from).Select(entry => Encoding.UTF8.GetString(entry.Key.Span)[prefix.Length..]);
+    /// <param name="isDescending">True to begin with the last key, and end at <paramref name="from"/>.</param>
+    public IEnumerable<string> Keys(string prefix, string from = "", bool isDescending = false) =>
+        Entries(prefix, from, isDescending).Select(entry => Encoding.UTF8.GetString(entry.Key.Span)[prefix.Length..]);
 
-    /// <inheritdoc cref="StateTree.Size"/>
+    /// <inheritdoc cref="OrderedStore.DeletePrefix"/>
+    public void DeletePrefix(string prefix)
+    {
+        store.DeletePrefix(BytesOf(prefix));
+        store.DeletePrefix([FurtherPart, .. BytesOf(prefix)]);
+    }
+
+    /// <inheritdoc cref="StateTable.Size"/>
     public long Size => store.Size;
 
     /// <inheritdoc cref="OrderedStore.ChangedKeys"/>
@@ -100,13 +111,8 @@ internal sealed class ServiceState(OrderedStore store)
         return true;
     }
 
-    private IEnumerable<PageEntry> Entries(string prefix, string from)
-    {
-        var start = BytesOf(prefix);
-        return store
-            .From(BytesOf(prefix + from))
-            .TakeWhile(entry => entry.Key.Span.StartsWith(start) && entry.Key.Span is not [FurtherPart, ..]);
-    }
+    private IEnumerable<Row> Entries(string prefix, string from, bool isDescending = false) =>
+        store.Scan(KeyRange.OfPrefix(BytesOf(prefix)).AtLeast(BytesOf(prefix + from)).Below([OrderedStore.HiddenMark]), isDescending);
 
     private static byte[] BytesOf(string key)
     {
@@ -114,15 +120,15 @@ internal sealed class ServiceState(OrderedStore store)
         return Encoding.UTF8.GetBytes(key);
     }
 
-    private static byte[] PartKey(byte[] key, int part) => part == 0 ? key : [FurtherPart, .. key, (byte)part];
+    private static byte[] PartKey(byte[] key, int part) => part == 0 ? key : [FurtherPart, .. key, (byte)(FirstPartByte + part)];
 
-    private ReadOnlyMemory<byte> JsonOf(PageEntry first)
+    private ReadOnlyMemory<byte> JsonOf(Row first)
     {
         if (first.Value.Length != PartBytes)
             return first.Value;
         var value = new ArrayBufferWriter<byte>(2 * PartBytes);
         var (key, part) = (first.Key.ToArray(), 0);
-        for (PageEntry? next = first; next is not null; next = store.Find(PartKey(key, ++part)))
+        for (Row? next = first; next is not null; next = store.Find(PartKey(key, ++part)))
             value.Write(next.Value.Value.Span);
         return value.WrittenMemory;
     }

@@ -39,6 +39,9 @@ internal sealed class MemberDirectory : IDisposable
 {
     private const string RetiredFile = "retired";
 
+    /// <summary>The next cluster file, while the state and the journal of its epoch are written.</summary>
+    private static readonly string NextClusterFile = ConfigFolder.NextOf(ConfigFolder.Cluster);
+
     private static readonly string NextKeyFile = ConfigFolder.NextOf(ConfigFolder.VotingKey);
 
     private readonly IJournalStorage _storage;
@@ -58,11 +61,11 @@ internal sealed class MemberDirectory : IDisposable
     {
         (_storage, Name, Cluster, _options, _createKey, _lock) = (storage, name, cluster, options, createKey, held);
         _bootstrapMarker = new(storage);
-        Pages = new(storage.CreateEngine());
+        State = new(storage.CreateEngine(cacheBytes: options.CacheBytes));
     }
 
-    /// <summary>The pages of the member's states. All epochs share them, so a handover copies nothing.</summary>
-    public BufferedPageStorage Pages { get; }
+    /// <summary>The member's state. All epochs share it, so a handover copies nothing.</summary>
+    public BufferedStateStorage State { get; }
 
     public string Name { get; }
 
@@ -85,16 +88,16 @@ internal sealed class MemberDirectory : IDisposable
     public static ClusterFile? ReadCluster(IJournalStorage storage) =>
         ReadCluster(storage, static text => ClusterFile.Parse(text));
 
-    private static ClusterFile? ReadCluster(IJournalStorage storage, Func<string, ClusterFile> parse)
+    private static ClusterFile? ReadCluster(IJournalStorage storage, Func<string, ClusterFile> parse, string file = ConfigFolder.Cluster)
     {
         try
         {
-            return storage.ReadText(ConfigFolder.Cluster) is { } text ? parse(text) : null;
+            return storage.ReadText(file) is { } text ? parse(text) : null;
         }
         catch (InvalidDataException damaged)
         {
             throw new JournalDamagedException(
-                $"{storage.Name}/{ConfigFolder.Cluster}",
+                $"{storage.Name}/{file}",
                 0,
                 damaged.Message.TrimEnd('.')
             );
@@ -140,7 +143,7 @@ internal sealed class MemberDirectory : IDisposable
     /// <summary>Takes ownership of the directory, and finishes what a crash has interrupted.</summary>
     /// <param name="known">The cluster. If the directory has a file already, it stays in the epoch of that.</param>
     /// <param name="loadStart">
-    /// Copies the state at which a recovered cluster starts into the pages; null if it is not there.
+    /// Copies the state at which a recovered cluster starts into the storage; null if it is not there.
     /// </param>
     /// <param name="createKey">Makes a voting key; a random one by default.</param>
     /// <exception cref="JournalLostException">The voting key or its journal is missing.</exception>
@@ -150,7 +153,7 @@ internal sealed class MemberDirectory : IDisposable
         string name,
         ClusterFile known,
         JournalOptions options,
-        Func<IPageStorage, StateSnapshot?>? loadStart = null,
+        Func<IStateStorage, StateSnapshot?>? loadStart = null,
         Func<KeyPair>? createKey = null
     )
     {
@@ -180,7 +183,9 @@ internal sealed class MemberDirectory : IDisposable
                 directory.RequireJournal(hasPointer: own is not null);
             storage.WriteText(FileNames.Owner, options.Owner + "\n");
             if (own is null)
-                directory.Enter(known, directory.HasVotingKeyOf(known) ? loadStart?.Invoke(directory.Pages) : null);
+                directory.Enter(known, directory.HasVotingKeyOf(known) ? loadStart?.Invoke(directory.State) : null);
+            else if (directory.FindInterruptedAdvance() is { } next)
+                directory.Enter(next, new StateStore(directory.State).State);
             else
                 directory.ReconcileKeys();
             return directory;
@@ -234,7 +239,7 @@ internal sealed class MemberDirectory : IDisposable
 
     public void Dispose()
     {
-        Pages.Dispose();
+        State.Dispose();
         _lock.Dispose();
     }
 
@@ -243,26 +248,39 @@ internal sealed class MemberDirectory : IDisposable
 
     private void Enter(ClusterFile cluster, StateSnapshot? state)
     {
+        _storage.WriteText(NextClusterFile, cluster.ToJson());
         if (HasVotingKeyOf(cluster))
         {
             // What is there is left from a crash before the pointer moved, so it has no votes.
             var journal = JournalOf(_storage, cluster.Current.Epoch);
             journal.DeleteAll();
-            var isStart = state is not null && new CheckpointId(state.Sequence, state.Digest) == cluster.Start;
+            var isStart = state is not null && state.Id == cluster.Start;
             JournalDirectory.Create(
                 journal,
                 cluster.Current.Membership.Id,
                 cluster.Current.ReplicaOf(Name)!.Value,
                 isStart ? state : null,
                 _options,
-                Pages
+                State
             );
         }
 
-        _storage.WriteText(ConfigFolder.Cluster, cluster.ToJson());
+        _storage.Rename(NextClusterFile, ConfigFolder.Cluster);
+        _storage.FlushDirectory();
         Cluster = cluster;
         ReconcileKeys();
     }
+
+    /// <summary>
+    /// Finds the epoch whose first state has replaced the one that the current journal builds on. There is no way back.
+    /// </summary>
+    private ClusterFile? FindInterruptedAdvance() =>
+        ReadCluster(_storage, ClusterFile.ParseVerified, NextClusterFile) is { } next
+        && next.Id == Cluster.Id
+        && next.Current.Epoch > Cluster.Current.Epoch
+        && new StateStore(State).State?.Id == next.Start
+            ? next
+            : null;
 
     /// <summary>Refuses another member's directory, whose key would otherwise pass for our next one.</summary>
     private void RequireOwnKey()

@@ -8,12 +8,12 @@ namespace OrleansPbft.Benchmarks;
 /// </summary>
 internal sealed class EchoService : IStateMachine
 {
-    private readonly StateTree _tree = new();
+    private readonly StateTable _tree = new();
     private long _count;
 
     public string Name => "Echo/1";
 
-    public StateTree State
+    public StateTable State
     {
         get
         {
@@ -28,7 +28,7 @@ internal sealed class EchoService : IStateMachine
         result.Advance(sizeof(long));
     }
 
-    public bool Restore(StateTree state)
+    public bool Restore(StateTable state)
     {
         if (state.Header.Length != sizeof(long))
             return false;

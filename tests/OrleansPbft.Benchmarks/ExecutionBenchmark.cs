@@ -25,8 +25,6 @@ internal sealed class ExecutionBenchmark
     private readonly ReplicatedState _state;
     private readonly byte[] _value;
     private readonly long[] _numbers = new long[Sessions];
-    private StateSnapshot? _last;
-    private StateSnapshot? _previous;
     private int _turn;
     private long _executed;
 
@@ -104,10 +102,8 @@ internal sealed class ExecutionBenchmark
         );
     }
 
-    /// <summary>
-    /// Keeps two snapshots, as a replica does. So a later change is copied once, and not made in place.
-    /// </summary>
-    private void TakeCheckpoint() => (_previous, _last) = (_last, _state.TakeSnapshot());
+    /// <summary>Saves the last checkpoint, as a replica does once it is certified.</summary>
+    private void TakeCheckpoint() => _state.Store.Save(_state.Checkpoint);
 
     private static double Median(IEnumerable<double> values)
     {

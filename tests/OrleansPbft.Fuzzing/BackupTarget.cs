@@ -7,12 +7,12 @@ using static OrleansPbft.Tests.TestMembers;
 namespace OrleansPbft.Fuzzing;
 
 /// <summary>
-/// A backup: its cluster file, its certificates and its pages. It is refused with an
+/// A backup: its cluster file, its certificates and its ranges. It is refused with an
 /// <see cref="InvalidDataException"/>. An accepted state is complete, and its header has only one encoding.
 /// </summary>
 /// <remarks>
-/// An input is the JSON of the head, the state's header and its pages, with separators between them. An input without
-/// a separator is the file itself. One without a head goes straight to the reader of pages, which is much faster.
+/// An input is the JSON of the head, the state's header, its index and its ranges, with separators between them. An input without
+/// a separator is the file itself. One without a head goes straight to the reader of states, which is much faster.
 /// </remarks>
 internal sealed class BackupTarget : ITarget
 {
@@ -49,13 +49,13 @@ internal sealed class BackupTarget : ITarget
 
     public TestCase Prepare(byte[] input)
     {
-        if (Repair.Split(input, Separator) is not [var head, var header, .. var pages])
+        if (Repair.Split(input, Separator) is not [var head, var header, .. var parts])
             return Save(input);
-        var chunks = RepairState(header, new(pages));
+        var chunks = RepairState(header, parts);
         if (head.Length == 0)
             return new(input.Length, () => Accepts(() => ReadEntries(chunks, header)));
         return Save([
-            .. "OrleansPbft backup 2\n"u8,
+            .. "OrleansPbft backup 3\n"u8,
             .. Frame(RepairHead(head, header)),
             .. chunks.SelectMany(static chunk => Frame([.. Encode(chunk.Id), .. chunk.Bytes.Span])),
             .. Frame([]),
@@ -71,7 +71,7 @@ internal sealed class BackupTarget : ITarget
     private void Restore()
     {
         using var backup = BackupFile.Open(_path);
-        backup.CopyTo(new MemoryPageStorage()).Verify();
+        backup.CopyTo(new MemoryStateStorage()).Verify();
     }
 
     private static void ReadEntries(List<Chunk> chunks, byte[] header)
@@ -94,42 +94,29 @@ internal sealed class BackupTarget : ITarget
         }
     }
 
-    /// <summary>Gives each reference the digest of the page that comes next, and returns the chunks.</summary>
-    private static List<Chunk> RepairState(byte[] header, Queue<byte[]> pages)
+    /// <summary>Gives each range in the index the checksum of its rows, and the header the index's digest.</summary>
+    private static List<Chunk> RepairState(byte[] header, byte[][] parts)
     {
-        List<Chunk> chunks = [new(PageId.Header, header)];
-        foreach (var root in StateHeader.TryRead(header, out var read) ? read.Roots : [])
+        List<Chunk> chunks = [new(ChunkId.Header(default), header)];
+        if (parts is not [var index, .. var rest])
+            return chunks;
+        chunks.Add(new(ChunkId.Index, index));
+        var (ranges, end) = (new Queue<byte[]>(rest), 0);
+        foreach (var (position, row) in (Row.DecodeAll(index) ?? []).Index())
         {
-            if (header.AsSpan().IndexOf(Encode(root.Id)) is >= 0 and var at)
-                Link(root.Id.Sequence, header.AsSpan(at + sizeof(long)));
+            end += row.Encoded.Length;
+            if (row is not { Version: not 0, Key.Length: > 0, Value.Length: >= Digest.Bytes } || !ranges.TryDequeue(out var rows))
+                continue;
+            chunks.Add(new(ChunkId.Range(position), rows));
+            var hash = new LtHash();
+            Row.DecodeAll(rows)?.ForEach(one => hash.Add(row.KeySpan[0], one.Encoded));
+            if (Repair.IsWanted(index.AsSpan((end - Digest.Bytes)..end)))
+                hash.Checksum.CopyTo(index.AsSpan(end - Digest.Bytes));
         }
 
-        return [.. chunks, .. pages.Select(static page => new Chunk(PageId.Header, page))];
-
-        void Link(SequenceNumber sequence, Span<byte> digest)
-        {
-            if (!pages.TryDequeue(out var page))
-                return;
-            var place = chunks.Count;
-            foreach (var child in ReferencesIn(page))
-                Link(new(child.Version), child.Value.Writable());
-            if (Repair.IsWanted(digest))
-                Digest.Of(page).CopyTo(digest);
-            chunks.Insert(place, new(new(sequence, new(digest[..Digest.Bytes])), page));
-        }
-    }
-
-    private static IEnumerable<PageEntry> ReferencesIn(byte[] page)
-    {
-        for (var at = 1; page is [> 0, ..] && page.Length - at >= PageEntry.HeadBytes; )
-        {
-            var (key, value) = PageEntry.LengthsOf(page.AsSpan(at));
-            if (value != Page.ReferenceBytes || key + value > page.Length - at - PageEntry.HeadBytes)
-                yield break;
-            var entry = PageEntry.Read(page.AsMemory(at));
-            at += entry.EncodedBytes;
-            yield return entry;
-        }
+        if (StateHeader.TryRead(header, out var read))
+            (read with { Index = ContentDescriptor.Of(index) }).Encode().CopyTo(header, 0);
+        return [.. chunks, .. ranges.Select(static rows => new Chunk(ChunkId.Index, rows))];
     }
 
     /// <summary>Lets the members sign the head, up to its first malformed part. The decoder must refuse that.</summary>
@@ -197,26 +184,20 @@ internal sealed class BackupTarget : ITarget
         return [.. head, .. state.ReadAll().SelectMany(static chunk => (byte[])[.. Separator, .. chunk.Bytes.Span])];
     }
 
-    /// <summary>Makes a state with leaves so small that a few entries need several of them.</summary>
+    /// <summary>Makes a state with ranges so small that a few entries need several of them.</summary>
     private static StateSnapshot StateOf(int entries)
     {
-        var (pages, content, sequence) = (
-            new PageStore(new MemoryPageStorage()),
-            new StateTree(),
-            new SequenceNumber(128)
-        );
+        var buffer = new StateBuffer(StateSnapshot.Empty(["S/0", "S/1", "S/2"], new MemoryStateStorage()));
         for (byte key = 0; key < entries; key++)
-            content.Set([key], [key]);
-        var tree = new StateTree(pages).Commit(content.Fork(), new(pages, 64), sequence);
-        tree.Save();
-        StateHeader header = new(new(7), [.. Enumerable.Range(0, 3).Select(i => StateHeader.Tree.Of($"S/{i}", tree))]);
-        return new(sequence, header.ComputeDigest(Digest.Zero, sequence), header, pages.Storage);
+            buffer.Tables[key % 2].Apply(new([key], 0, [key]));
+        return buffer.TakeSnapshot(new(128), new(7), Digest.Zero, rangeBytes: 400);
     }
 
-    private static byte[] Encode(PageId id)
+    private static byte[] Encode(ChunkId id)
     {
-        var bytes = new byte[PageId.EncodedBytes];
-        id.CopyTo(bytes);
+        var bytes = new byte[ChunkId.EncodedBytes];
+        var writer = new WireWriter(bytes);
+        id.Write(ref writer);
         return bytes;
     }
 

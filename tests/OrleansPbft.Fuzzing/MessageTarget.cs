@@ -263,8 +263,8 @@ internal sealed class MessageTarget : ITarget
             PeerMessages.NewView(Keys, R1),
             new FetchBatch(new(5), digest, R1),
             new FetchedBatch(new(5), batch, R1),
-            new FetchChunks(new(128), [PageId.Header, PeerMessages.Id(1, 1)], R1),
-            new Chunks(new(128), [new(PageId.Header, Bytes("header")), new(PeerMessages.Id(2, 2), Bytes("page"))], R1),
+            new FetchChunks(new(128), [ChunkId.Index, PeerMessages.Id(1, 1)], R1),
+            new Chunks(new(128), [new(ChunkId.Index, Bytes("index")), new(PeerMessages.Id(2, 2), Bytes("rows"))], R1),
         ];
         var results = StoreResults();
         Reply reply = new(new(2), Keys.Request().Id, new(5), ReplyStatus.Executed, results, R1);

@@ -4,10 +4,11 @@ using Microsoft.Extensions.DependencyInjection;
 using Orleans.Concurrency;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.Core.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-/// <summary>What grains can do while the state is full, and what they cannot do with a damaged page.</summary>
+/// <summary>What grains can do while the state is full, and what they cannot do with a damaged row.</summary>
 public sealed class StorageTests : IDisposable
 {
     private const int MiB = 1 << 20;
@@ -15,16 +16,17 @@ public sealed class StorageTests : IDisposable
     private const string Refused = $"Rejected: {StateQuota.Refusal}";
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("orleanspbft-quota-");
-    private readonly MemoryPageStorage _storage = new();
+    private readonly TestStorage _storage = new();
     private readonly ReplicatedState _state;
     private long _now = Second;
 
-    // Without a cache, so each use of a saved page reads it.
+    // Without a cache, so each use of a saved row reads it.
     public StorageTests() =>
         _state = new(
             new() { Cluster = new(4), MaxStateMiB = 1 },
             default,
-            new PageStore(_storage, maxBytes: 0),
+            _storage,
+            cacheBytes: 0,
             new ReplicatedGrainService(new([typeof(Pantry)], new ServiceCollection().BuildServiceProvider()))
         );
 
@@ -90,20 +92,21 @@ public sealed class StorageTests : IDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_grain_that_catches_the_exception_of_a_damaged_page_gives_no_result(bool isOrdered)
+    public void A_grain_that_catches_the_exception_of_a_damaged_row_gives_no_result(bool isOrdered)
     {
         var peek = Call("a", "Peek", "m");
         Execute(Call("a", "Stock", 3000), Call("b", "Stock", 3000), Call("m", "Stock", 9000), Call("z", "Stock", 3000));
         var sound = _state.TakeSnapshot();
-        Assert.True(_state.Restore(sound));
-        var page = sound.ReadAll().Single(static one => one.Bytes.Length > 9000);
-        _storage.Delete(page.Id);
+        Assert.True(_state.Store.Save(sound) && _state.Restore(sound));
+        var row = sound.Rows.Scan(1, KeyRange.All).Single(static one => one.Size > 9000);
+        _storage.Rot(1, row.KeySpan);
         Assert.Equal(["3000"], Query(Call("a", "Length"))); // so the grain itself can run
 
         Assert.Empty(isOrdered ? Execute(peek) : Query(peek));
 
         Assert.True(_state.IsLost);
-        _storage.Write(page.Id, page.Bytes.ToArray());
+        _storage.Corrupt(1, row);
+        _storage.RepairedDamage = _storage.Damage;
         Assert.True(_state.Restore(sound));
         Assert.Equal(["9000"], isOrdered ? Execute(peek) : Query(peek));
     }

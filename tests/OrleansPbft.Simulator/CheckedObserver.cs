@@ -32,7 +32,7 @@ internal sealed class CheckedObserver : Observer
     private readonly Dictionary<ReplicaId, List<(int Restores, OperationContext Context, byte[] Operation)>> _applied =
     [];
     private readonly Dictionary<ReplicaId, int> _restores = []; // as far as the effects have shown them
-    private readonly HashSet<ReplicaId> _startedSpoiled = [];
+    private readonly HashSet<ReplicaId> _startedWithoutState = [];
     private readonly Dictionary<ReplicaId, HashSet<SequenceNumber>> _prePrepared = [];
     private readonly Dictionary<ReplicaId, HashSet<SequenceNumber>> _prepared = [];
     private readonly Dictionary<ReplicaId, SequenceNumber> _digested = [];
@@ -58,8 +58,8 @@ internal sealed class CheckedObserver : Observer
         _doubleVotes = new(report);
         _accounts = new(report);
         _company = new(plan.Options.Cluster, IsHonest);
-        Pages = new(report);
-        Shadows = new(plan.Options, cluster, _accounts, Pages, report);
+        Storage = new(plan.Options, report);
+        Shadows = new(plan.Options, cluster, _accounts, Storage, report);
         for (var i = 0; i < plan.Options.Cluster.Replicas; i++)
         {
             _applied[new(i)] = [];
@@ -77,7 +77,7 @@ internal sealed class CheckedObserver : Observer
     public ShadowChecker Shadows { get; }
 
     /// <summary>Checks that no page is lost that is needed.</summary>
-    public PageChecker Pages { get; }
+    public StorageChecker Storage { get; }
 
     public bool IsHonest(ReplicaId replica) =>
         _plan.Faults.TryGetValue(replica, out var fault) ? fault.IsHonest() : !_plan.IsFaulty(replica);
@@ -135,14 +135,14 @@ internal sealed class CheckedObserver : Observer
                 _accounts.Shown(entered); // a Byzantine replica may have sent another one than its machine decided
                 break;
             case EffectKind.Persist
-                when effect.Record is { Kind: JournalRecordKind.StableState, Subject: StateSnapshot stable }:
-                Pages.BecameStable(replica.Id, stable);
-                break;
-            case EffectKind.Persist
                 when effect.Record is { Kind: JournalRecordKind.StateFetched, Subject: StateSnapshot restored }
                     && IsHonest(replica.Id)
-                    && _restores[replica.Id] < replica.Service.Restores: // a repair may leave the state as it is
+                    && _restores[replica.Id] < replica.Service.Restores:
                 OnRestored(replica.Id, restored);
+                break;
+            case EffectKind.Send when effect.Message is Chunks { Items: [.., var last] } && IsHonest(replica.Id):
+                _report.Count(Occurrence.ChangeSetsSent, last.Id.Kind == ChunkKind.Changes ? 1 : 0);
+                _report.Count(Occurrence.ChunksContinued, last.Offset > 0 ? 1 : 0);
                 break;
             case EffectKind.Relay when effect.Request is not null:
                 _report.Count(Occurrence.RequestsRelayed);
@@ -153,7 +153,7 @@ internal sealed class CheckedObserver : Observer
     public override void OnStateReported(SimulatedReplica replica, in ProtocolEvent what)
     {
         if (!_plan.IsFaulty(replica.Id))
-            Pages.Reported(replica, what);
+            Storage.Reported(replica, what);
     }
 
     public override void OnApplied(
@@ -180,7 +180,7 @@ internal sealed class CheckedObserver : Observer
     {
         _report.Count(Occurrence.Restarts);
         Shadows.Restarted(replica.Id);
-        Pages.Restarted(replica.Id);
+        Storage.Restarted(replica.Id);
         if (replica.Machine.LastExecuted > SequenceNumber.Zero)
             _report.Count(Occurrence.RestartsFromSnapshot);
         if (replica.Machine is { IsActive: true, View.Number: > 0 })
@@ -194,11 +194,11 @@ internal sealed class CheckedObserver : Observer
         var executed = replica.Machine.LastExecuted;
         _applied[replica.Id].Clear();
         _restores[replica.Id] = replica.Service.Restores;
-        _startedSpoiled.Remove(replica.Id);
-        if (!_plan.IsFaulty(replica.Id) && !Pages.CheckSaved(replica, records))
+        _startedWithoutState.Remove(replica.Id);
+        if (!_plan.IsFaulty(replica.Id) && !Storage.CheckSaved(replica, replica.Disk.ReadAfterCrash()))
         {
-            _startedSpoiled.Add(replica.Id);
-            _report.Count(Occurrence.RestartsWithSpoiledPages);
+            _startedWithoutState.Add(replica.Id);
+            _report.Count(Occurrence.RestartsWithoutState);
         }
 
         _digested[replica.Id] = executed;
@@ -214,7 +214,7 @@ internal sealed class CheckedObserver : Observer
     /// in contrast, finds everything that was written.</remarks>
     public override void OnRecovered(SimulatedReplica replica)
     {
-        if (!_plan.IsFaulty(replica.Id) && !_startedSpoiled.Contains(replica.Id))
+        if (!_plan.IsFaulty(replica.Id) && !_startedWithoutState.Contains(replica.Id))
             Shadows.RequireRebuilt(replica.Id, replica.Machine.LastExecuted);
     }
 
@@ -393,11 +393,11 @@ internal sealed class CheckedObserver : Observer
             case ProtocolEventKind.TransferCompleted when IsHonest(replica.Id):
                 _report.Count(Occurrence.TransfersCompleted);
                 break;
-            case ProtocolEventKind.StateDamaged when !_plan.IsFaulty(replica.Id):
-                Pages.FoundDamage(replica, _time.Now);
+            case ProtocolEventKind.StateDamaged or ProtocolEventKind.TransferStarted when !_plan.IsFaulty(replica.Id):
+                Storage.BeganTransfer(replica, isRepair: what.Kind == ProtocolEventKind.StateDamaged);
                 break;
-            case ProtocolEventKind.StateRepaired when what.FetchedPages > 0:
-                _report.Count(Occurrence.PagesRepaired);
+            case ProtocolEventKind.StateRepaired when what.FetchedChunks > 0:
+                _report.Count(Occurrence.RangesRepaired);
                 break;
             case ProtocolEventKind.Suspected:
                 OnSuspected(what.SuspicionCause);

@@ -10,12 +10,12 @@ namespace OrleansPbft.Simulator;
 /// </remarks>
 internal sealed class Counter : IStateMachine
 {
-    private readonly StateTree _state = new(); // without entries: the header is enough for one number
+    private readonly StateTable _state = new(); // without entries: the header is enough for one number
     private long _value;
 
     public string Name => "Counter/1";
 
-    public StateTree State
+    public StateTable State
     {
         get
         {
@@ -57,7 +57,7 @@ internal sealed class Counter : IStateMachine
         Write(result, _value);
     }
 
-    public bool Restore(StateTree state)
+    public bool Restore(StateTable state)
     {
         if (state.Count > 0 || !TryRead(state.Header, out var value))
             return false;

@@ -83,8 +83,8 @@ internal sealed class FaultSchedule(
             case PrimaryLost lost:
                 Lose(Primary, lost);
                 break;
-            case PagesSpoiled spoiled:
-                SpoilPages(spoiled);
+            case RowsSpoiled spoiled:
+                SpoilRows(spoiled);
                 break;
             case Pause:
                 _report.Count(Occurrence.ProcessesPaused); // LoopOptions.Pauses does it
@@ -120,14 +120,14 @@ internal sealed class FaultSchedule(
         _time.After(loss.For, () => Restart(replica));
     }
 
-    /// <summary>Not beside a replica that is set back, because then no correct one might have a page.</summary>
-    private void SpoilPages(PagesSpoiled incident)
+    /// <summary>Not beside a replica that is set back, because then no correct one might have a range.</summary>
+    private void SpoilRows(RowsSpoiled incident)
     {
         var replica = cluster.Replicas[incident.Replica.Index];
         if (replica.IsCrashed || plan.IsFaulty(replica.Id) || plan.DiskLoss is not null)
             return;
 
-        replica.SpoilPages(incident.PerMille, _rot);
+        replica.SpoilRows(incident.PerMille, _rot);
         if (incident.For > TimeSpan.Zero)
             TakeDown(ReplicaSet.Empty.With(replica.Id), incident.For);
     }

@@ -110,12 +110,12 @@ internal sealed record PowerLost(
         + $"{(Again is { } again ? $"and at operation {again} of its new start, " : "")}{When}";
 }
 
-/// <summary>Pages on the disk of a running replica rot or disappear. The replica still counts as correct.</summary>
+/// <summary>Rows on the disk of a running replica rot. The replica still counts as correct.</summary>
 /// <param name="At">When it happens.</param>
 /// <param name="For">How long the replica is down afterwards; zero if it goes on.</param>
 /// <param name="Replica">The replica. It is the same one in a whole run, so that another correct one has each page.</param>
 /// <param name="PerMille">How many of a thousand pages.</param>
-internal sealed record PagesSpoiled(TimeSpan At, TimeSpan For, ReplicaId Replica, int PerMille) : Incident(At, For)
+internal sealed record RowsSpoiled(TimeSpan At, TimeSpan For, ReplicaId Replica, int PerMille) : Incident(At, For)
 {
     public override string ToString() =>
         $"{PerMille}‰ of the pages of {Replica} spoiled{(For > TimeSpan.Zero ? ", and then down" : "")} {When}";

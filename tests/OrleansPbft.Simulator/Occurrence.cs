@@ -359,32 +359,35 @@ internal enum Occurrence
     /// <summary>Somebody set the wall clock of a correct replica.</summary>
     ClocksSet,
 
-    /// <summary>A page on the disk of a running, correct replica was damaged or deleted.</summary>
-    PagesSpoiled,
+    /// <summary>A donor sent a change set.</summary>
+    ChangeSetsSent,
 
-    /// <summary>A replica took a step after its service had met such a page, and before the repair.</summary>
-    StepsWithLostState,
+    /// <summary>A donor sent a later piece of a chunk that did not fit into one answer.</summary>
+    ChunksContinued,
 
-    /// <summary>A replica started from a saved state that had such a page.</summary>
-    RestartsWithSpoiledPages,
+    /// <summary>The first range of a table was compared with its checksum.</summary>
+    RangesVerified,
 
-    /// <summary>A replica fetched the pages that it had found damaged.</summary>
-    PagesRepaired,
-
-    /// <summary>The garbage collector deleted a root of a state that had been stable.</summary>
-    StatesCollected,
-
-    /// <summary>A leaf of a saved or stable state, or a parent of leaves, was looked for on the disk.</summary>
-    PagesVerified,
-
-    /// <summary>The same for a page above those, so a tree had three levels or more.</summary>
-    HighPagesVerified,
+    /// <summary>The same for a later one, so a range was split.</summary>
+    SplitRangesVerified,
 
     /// <summary>
     /// A run in which each replica kept a real journal. The occurrences from here to <see cref="FinalStatesCompared"/>
     /// occur only in such runs.
     /// </summary>
     DurableRuns,
+
+    /// <summary>A row on the disk of a running, correct replica was damaged.</summary>
+    RowsSpoiled,
+
+    /// <summary>A replica took a step after it had found such a row, and before the repair.</summary>
+    StepsWithLostState,
+
+    /// <summary>A replica started with rows that were damaged, or that it had been fetching.</summary>
+    RestartsWithoutState,
+
+    /// <summary>A replica fetched what it had found damaged.</summary>
+    RangesRepaired,
 
     /// <summary>A machine lost power at an operation of its disk.</summary>
     PowerLost,

@@ -112,7 +112,7 @@ internal static class PlanGenerator
         var incidents = DrawIncidents(random.Fork(), options, clients, safetyPhase);
         DrawFarewells(new(seed ^ 0xFA2E_3E11), incidents);
         incidents.AddRange(DrawStandstills(new(seed ^ 0xC10C_57E9), options, safetyPhase));
-        incidents.AddRange(DrawSpoiledPages(new(seed ^ 0x5B01_1ED0), cluster, drawnFaults, safetyPhase));
+        incidents.AddRange(DrawSpoiledRows(new(seed ^ 0x5B01_1ED0), cluster, drawnFaults, safetyPhase));
         var isDurable = changes.IsDurable == true;
         // Its own generator, so that a seed draws everything else as without journals.
         var disks = new DiskPlanGenerator(new(seed ^ 0x9E6C63D0876A9A47));
@@ -126,6 +126,7 @@ internal static class PlanGenerator
                 .Select(static (incident, i) => (i, incident))
                 .Where(one => kept is null || kept.Contains(one.i)),
         ];
+        var storage = new Prng(seed ^ 0x1EAF_B17E);
         // Faulty clients bundle two operations.
         if (maxValueBytes > 1000)
             options = WithResultsThatJustFit(options, Math.Max(bundle, 2), maxValueBytes);
@@ -134,7 +135,9 @@ internal static class PlanGenerator
             changes,
             options with
             {
-                LeafBytes = new Prng(seed ^ 0x1EAF_B17E).Pick(32, 32, 256, ProtocolOptions.DefaultLeafBytes),
+                RangeBytes = storage.Pick(512, 2048, 8192, ProtocolOptions.DefaultRangeBytes),
+                MinHistoryBytes = storage.Pick(0, 16 << 10, ProtocolOptions.DefaultMinHistoryBytes),
+                ChunkBytes = storage.Pick(maxValueBytes > 1000 ? 32 << 10 : 2048, Chunks.MaxBytes),
             }
         )
         {
@@ -398,7 +401,7 @@ internal static class PlanGenerator
     }
 
     /// <summary>The first replicas have the smallest caches, so they meet the damage most often.</summary>
-    private static IEnumerable<Incident> DrawSpoiledPages(
+    private static IEnumerable<Incident> DrawSpoiledRows(
         Prng random,
         ClusterSize cluster,
         SortedDictionary<ReplicaId, FaultKind> faults,
@@ -414,11 +417,11 @@ internal static class PlanGenerator
 
         var replica = random.Chance(600) ? correct[0] : random.Pick<ReplicaId>(correct);
         for (var i = random.Pick(0, 2, 3, 5); i > 0; i--)
-            yield return new PagesSpoiled(
+            yield return new RowsSpoiled(
                 random.Between(TimeSpan.Zero, safetyPhase),
                 TimeSpan.FromMilliseconds(random.Pick(0, 0, 0, 50)),
                 replica,
-                random.Pick(100, 500, 1000)
+                random.Pick(20, 100, 500, 1000)
             );
     }
 

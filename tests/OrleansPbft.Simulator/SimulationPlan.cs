@@ -140,7 +140,7 @@ internal sealed record SimulationPlan
             CultureInfo.InvariantCulture,
             $"seed {Seed}: {Options.Cluster} K={Options.CheckpointInterval} L={Options.LogWindow} W={Options.SessionWindow}"
                 + $" batch {Options.MaxBatchSize} in {Options.MaxBatchDelay.TotalMilliseconds} ms, pipeline {Options.Pipeline}, pending {Options.MaxPendingRequests},"
-                + $" sessions {Options.MaxSessions}, leaves of {Options.LeafBytes} B, {(!IsSigned ? "plain" : Changes.HasMacs == true ? "with MACs" : "signed")}"
+                + $" sessions {Options.MaxSessions}, ranges of {Options.RangeBytes} B, {(!IsSigned ? "plain" : Changes.HasMacs == true ? "with MACs" : "signed")}"
         );
         text.AppendLine(
             CultureInfo.InvariantCulture,

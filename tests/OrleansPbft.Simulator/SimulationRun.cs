@@ -372,7 +372,7 @@ internal sealed class SimulationRun : IDisposable
                 throw new SimulationFailedException($"Liveness: {replica.Id} has not repaired its pages.");
 
             _observer.Digested(replica);
-            _observer.Pages.CheckAtEnd(replica);
+            _observer.Storage.CheckAtEnd(replica);
         }
     }
 }

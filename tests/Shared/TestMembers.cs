@@ -102,24 +102,21 @@ internal static class TestMembers
         );
 
     /// <summary>Makes a state without sessions, whose only service has this content.</summary>
-    public static StateSnapshot StateWith(string service, StateTree content, SequenceNumber sequence, Instant time)
+    public static StateSnapshot StateWith(string service, StateTable content, SequenceNumber sequence, Instant time)
     {
-        var pages = new PageStore(new MemoryPageStorage());
-        var empty = new StateTree(pages);
-        var tree = empty.Commit(content.Fork(), new(pages, ProtocolOptions.DefaultLeafBytes), sequence);
-        tree.Save();
-        var header = new StateHeader(time, [StateHeader.Tree.Of("", empty), StateHeader.Tree.Of(service, tree)]);
-        return new(sequence, header.ComputeDigest(Digest.Zero, sequence), header, pages.Storage);
+        var buffer = new StateBuffer(StateSnapshot.Empty(["", service], new MemoryStateStorage()));
+        content.Fork().CommitTo(buffer.Tables[1]);
+        return buffer.TakeSnapshot(sequence, time, Digest.Zero, ProtocolOptions.DefaultRangeBytes);
     }
 
     /// <summary>Makes a state with which the current epoch would end.</summary>
     public static StateSnapshot FinalState(this ClusterFile file, ConfigurationChanges changes)
     {
-        var (tree, next) = (new StateTree(), new byte[Digest.Bytes]);
+        var (table, next) = (new StateTable(), new byte[Digest.Bytes]);
         file.Current.Next(changes).Digest.CopyTo(next);
-        tree.SetHeader(next);
+        table.SetHeader(next);
         var sequence = file.Start.Sequence.Plus(file.Current.Options.CheckpointInterval);
-        return StateWith(IConfigurationService.TreeName, tree, sequence, new(1));
+        return StateWith(IConfigurationService.TableName, table, sequence, new(1));
     }
 
     /// <summary>Makes a certificate that ends the current epoch with its <see cref="FinalState"/>.</summary>

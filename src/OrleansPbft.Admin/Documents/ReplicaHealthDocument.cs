@@ -74,7 +74,7 @@ public sealed record StateStorageDocument
     public LedgerDocument? Ledger { get; init; }
 
     /// <summary>
-    /// True from when it finds a damaged page, until it has verified all and saved those that it lacked.
+    /// True from when it finds damage, until it has verified all rows and saved those that it lacked.
     /// </summary>
     public bool IsDamaged { get; init; }
 

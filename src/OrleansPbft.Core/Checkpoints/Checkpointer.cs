@@ -5,17 +5,19 @@ namespace OrleansPbft.Core;
 /// </summary>
 /// <remarks>Only a certificate moves the window. If this replica's own state is then older than the window, or differs
 /// from the certified one, <see cref="StateTransfer"/> fetches it.</remarks>
-internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(context)
+internal sealed class Checkpointer(ReplicaContext context, StateStore store) : ReplicaComponent(context)
 {
+    /// <summary>How long earlier states are kept after the last checkpoint. They hold the room of deleted rows.</summary>
+    private static readonly TimeSpan QuietTime = TimeSpan.FromMinutes(1);
+
     private readonly CheckpointLog _log = new(context.Options);
     private readonly List<StateSnapshot> _snapshots = []; // in ascending order
-    private readonly List<StateSnapshot> _certified = []; // our own stable states, from the oldest that is needed
 
     // May be ahead of Stable.
     private CheckpointCertificate _latest = CheckpointCertificate.OfStart(context.Options.Start);
     private StateSnapshot? _wrongState; // our own, where it differed from the certified one
     private SequenceNumber? _lastFetched;
-    private SequenceNumber? _saved;
+    private Instant _dropEarlierAt = Instant.Never;
     private SequenceNumber _lastSplit;
 
     /// <inheritdoc cref="IReplicaState.Stable"/>
@@ -33,11 +35,11 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
     /// <inheritdoc cref="IReplicaState.StableState"/>
     public StateSnapshot? StableState => NeedsState ? null : FindSnapshot(Stable.Sequence);
 
-    /// <inheritdoc cref="IReplicaState.LastCertified"/>
-    public SequenceNumber? LastCertified => _certified is [.., var last] ? last.Sequence : null;
+    /// <inheritdoc cref="IReplicaState.KeptStates"/>
+    public IEnumerable<StateSnapshot> KeptStates => _wrongState is null ? _snapshots : _snapshots.Append(_wrongState);
 
-    /// <inheritdoc cref="IReplicaState.OldestNeededState"/>
-    public StateSnapshot? OldestNeededState => _certified is [var first, ..] && first.Sequence <= _saved ? first : null;
+    /// <summary>True once the journal has saved a state, or had one.</summary>
+    public bool HasSavedState { get; private set; }
 
     public override bool HasOpenWork =>
         NeedsState
@@ -53,8 +55,7 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
     {
         Stable = _latest = checkpoints.Stable;
         _snapshots.AddRange(snapshots);
-        _certified.AddRange(snapshots);
-        _saved = checkpoints.Saved?.Sequence;
+        HasSavedState = snapshots.Count > 0;
     }
 
     /// <summary>Keeps the state after a multiple of K for peers that fall behind, and signs its digest.</summary>
@@ -139,16 +140,16 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
             _latest = certificate;
         var message = new StableCheckpoint(certificate, Self);
         Emit(Effect.Persist(JournalRecordKind.Certificate, Replica.View, sequence, digest, message));
-        if (own?.Digest == digest)
+        if (own?.Digest == digest && store.Save(own))
         {
             Emit(Effect.Persist(JournalRecordKind.StableState, Replica.View, sequence, digest, own));
-            _certified.Add(own);
             Report(ProtocolEventKind.CheckpointStable, sequence, digest);
         }
 
+        _snapshots.RemoveAll(one => one.Sequence < sequence && one.Unsaved is not null);
         while (_snapshots.Count > SnapshotsKept && _snapshots[SnapshotsKept].Sequence <= sequence)
             _snapshots.RemoveAt(0);
-        ReleaseOldStates();
+        _dropEarlierAt = Now.Plus(QuietTime);
         Raise(new ReplicaEvent.CheckpointStable());
     }
 
@@ -171,9 +172,7 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
 
         _snapshots.Clear();
         _snapshots.Add(snapshot);
-        _certified.Clear();
-        _certified.Add(snapshot);
-        (_lastFetched, _saved, IsStateDurable) = (snapshot.Sequence, null, false);
+        (_lastFetched, HasSavedState, IsStateDurable) = (snapshot.Sequence, false, false);
     }
 
     /// <summary>
@@ -181,8 +180,7 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
     /// </summary>
     public void OnStateSaved(SequenceNumber saved)
     {
-        _saved = SequenceNumber.Max(_saved ?? saved, saved);
-        ReleaseOldStates();
+        HasSavedState |= !(saved < _lastFetched);
         if (IsStateDurable || saved < _lastFetched)
             return;
         IsStateDurable = true;
@@ -198,6 +196,10 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
     {
         if (_lastFetched == Replica.LastExecuted && !NeedsState)
             SkipToLatest();
+        if (Now < _dropEarlierAt)
+            return;
+        _dropEarlierAt = Instant.Never;
+        _snapshots.RemoveAll(one => one.Sequence < Stable.Sequence);
     }
 
     /// <summary>
@@ -221,12 +223,6 @@ internal sealed class Checkpointer(ReplicaContext context) : ReplicaComponent(co
             if (own.Sequence > peer.StableCheckpoint)
                 Emit(Effect.Send(peer.Sender, own));
         }
-    }
-
-    private void ReleaseOldStates()
-    {
-        while (_certified is [_, { Sequence: var next }, ..] && next <= _saved && next <= _snapshots[0].Sequence)
-            _certified.RemoveAt(0);
     }
 
     private IEnumerable<Checkpoint> OwnCheckpoints() =>

@@ -1,9 +1,9 @@
 namespace OrleansPbft.Core;
 
 /// <summary>What a journal says about checkpoints.</summary>
-/// <param name="Digests">The digests of all certificates in the journal.</param>
+/// <param name="Digests">The digests of the epoch's start, and of all certificates in the journal.</param>
 /// <param name="Saved">
-/// The newest state that was saved; null if none was. It is never beyond <paramref name="Stable"/>.
+/// The newest state that the journal names; null if none, or if the storage has another. It is never beyond <paramref name="Stable"/>.
 /// </param>
 internal sealed record RecoveredCheckpoints(
     CheckpointCertificate Stable,
@@ -14,10 +14,13 @@ internal sealed record RecoveredCheckpoints(
     public static RecoveredCheckpoints Read(IEnumerable<JournalRecord> records, CheckpointId start)
     {
         var stable = CheckpointCertificate.OfStart(start);
-        Dictionary<SequenceNumber, Digest> digests = [];
+        Dictionary<SequenceNumber, Digest> digests = start == default ? [] : new() { [start.Sequence] = start.Digest };
         StateSnapshot? saved = null;
+        var named = SequenceNumber.Zero;
         foreach (var record in records)
         {
+            if (record.Kind is JournalRecordKind.StableState or JournalRecordKind.StateFetched)
+                named = SequenceNumber.Max(named, record.Sequence);
             if (record.Subject is StateSnapshot snapshot && !(saved?.Sequence > snapshot.Sequence))
                 saved = snapshot;
             if (record.Subject is not StableCheckpoint { Certificate: var certificate })
@@ -27,11 +30,13 @@ internal sealed record RecoveredCheckpoints(
                 stable = certificate;
         }
 
-        return saved?.Sequence > stable.Sequence
+        return named > stable.Sequence
             ? throw new ArgumentException(
-                $"The journal has the state at {saved.Sequence}, but not its certificate. {ErrorHints.FetchFromOthers}",
+                $"The journal has the state at {named}, but not its certificate. {ErrorHints.FetchFromOthers}",
                 nameof(records)
             )
             : new(stable, digests, saved);
     }
+
+    public bool Proves(StateSnapshot state) => Digests.TryGetValue(state.Sequence, out var digest) && digest == state.Digest;
 }

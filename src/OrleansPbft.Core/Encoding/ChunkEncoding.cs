@@ -5,10 +5,13 @@ namespace OrleansPbft.Core;
 /// <summary>The canonical bodies of FETCH-CHUNKS and CHUNKS (docs/reference/wire-format.md).</summary>
 internal static class ChunkEncoding
 {
-    private const int HeaderBytes = sizeof(long) + sizeof(uint);
-    private const int MinItemBytes = PageId.EncodedBytes + sizeof(uint);
+    /// <summary>The most bytes of a CHUNKS body.</summary>
+    public const int MaxChunksBytes = HeaderBytes + (FetchChunks.MaxIds * MinItemBytes) + Chunks.MaxBytes;
 
-    public static int FetchBytes(int ids) => HeaderBytes + (ids * PageId.EncodedBytes);
+    private const int HeaderBytes = sizeof(long) + sizeof(uint);
+    private const int MinItemBytes = ChunkId.EncodedBytes + (2 * sizeof(uint));
+
+    public static int FetchBytes(int ids) => HeaderBytes + (ids * ChunkId.EncodedBytes) + sizeof(long) + sizeof(uint);
 
     public static int ChunksBytes(Chunks chunks)
     {
@@ -18,19 +21,14 @@ internal static class ChunkEncoding
         return bytes;
     }
 
-    /// <summary>
-    /// The most bytes of a CHUNKS body: one byte less than <see cref="Chunks.TargetBytes"/>, and then one more chunk of
-    /// the largest size.
-    /// </summary>
-    public static int MaxChunksBytes(int maxChunkBytes) =>
-        HeaderBytes + (FetchChunks.MaxIds * MinItemBytes) + Chunks.TargetBytes + maxChunkBytes;
-
     public static void Write(ref WireWriter writer, FetchChunks fetch)
     {
         writer.WriteInt64(fetch.Sequence.Value);
         writer.WriteLength(fetch.Ids.Length);
         foreach (var id in fetch.Ids)
             id.Write(ref writer);
+        writer.WriteInt64(fetch.Since.Value);
+        writer.WriteLength(fetch.Offset);
     }
 
     public static void Write(ref WireWriter writer, Chunks chunks)
@@ -40,6 +38,7 @@ internal static class ChunkEncoding
         foreach (var chunk in chunks.Items)
         {
             chunk.Id.Write(ref writer);
+            writer.WriteLength(chunk.Offset);
             writer.WriteLength(chunk.Bytes.Length);
             writer.WriteBytes(chunk.Bytes.Span);
         }
@@ -53,20 +52,18 @@ internal static class ChunkEncoding
         var reason = TryReadHeader(ref reader, limits, out var sequence, out var count);
         if (reason != RejectReason.None)
             return reason;
-        if (count == 0)
-            return RejectReason.Malformed;
-        var seen = new HashSet<PageId>();
-        var ids = ImmutableArray.CreateBuilder<PageId>((int)count);
+        var seen = new HashSet<ChunkId>();
+        var ids = ImmutableArray.CreateBuilder<ChunkId>((int)count);
         for (var i = 0; i < count; i++)
         {
-            if (!PageId.TryRead(ref reader, out var id) || !seen.Add(id))
+            if (!ChunkId.TryRead(ref reader, out var id) || !seen.Add(id))
                 return RejectReason.Malformed;
             ids.Add(id);
         }
 
-        if (reader.Remaining > 0)
+        if (!reader.TryReadNumber(0, out var since) || since > sequence.Value || !TryReadOffset(ref reader, out var offset) || reader.Remaining > 0)
             return RejectReason.Malformed;
-        fetch = new(sequence, ids.MoveToImmutable(), frame.Replica);
+        fetch = new(sequence, ids.MoveToImmutable(), frame.Replica) { Since = new(since), Offset = offset };
         return RejectReason.None;
     }
 
@@ -78,23 +75,30 @@ internal static class ChunkEncoding
         var reason = TryReadHeader(ref reader, limits, out var sequence, out var count);
         if (reason != RejectReason.None)
             return reason;
-        var seen = new HashSet<PageId>();
+        var seen = new HashSet<ChunkId>();
         var items = ImmutableArray.CreateBuilder<Chunk>((int)count);
         for (var i = 0; i < count; i++)
         {
-            if (!PageId.TryRead(ref reader, out var id) || !seen.Add(id) || !reader.TryReadLength(out var length))
+            if (!ChunkId.TryRead(ref reader, out var id) || !seen.Add(id) || !TryReadOffset(ref reader, out var offset) || !reader.TryReadLength(out var length))
                 return RejectReason.Malformed;
-            if (length > (uint)limits.MaxChunkBytes)
+            if (length > Chunks.MaxBytes)
                 return RejectReason.TooLarge;
             if (!reader.TryReadBytes(length, out var bytes))
                 return RejectReason.Malformed;
-            items.Add(new(id, bytes));
+            items.Add(new(id, bytes, offset));
         }
 
         if (reader.Remaining > 0)
             return RejectReason.Malformed;
         chunks = new(sequence, items.MoveToImmutable(), frame.Replica);
         return RejectReason.None;
+    }
+
+    private static bool TryReadOffset(ref WireReader reader, out int offset)
+    {
+        var isRead = reader.TryReadLength(out var value);
+        offset = (int)value;
+        return isRead && offset >= 0;
     }
 
     private static RejectReason TryReadHeader(
@@ -116,6 +120,6 @@ internal static class ChunkEncoding
         if (count > FetchChunks.MaxIds)
             return RejectReason.TooLarge;
         // Checked before allocating.
-        return count <= reader.Remaining / PageId.EncodedBytes ? RejectReason.None : RejectReason.Malformed;
+        return count <= reader.Remaining / ChunkId.EncodedBytes ? RejectReason.None : RejectReason.Malformed;
     }
 }

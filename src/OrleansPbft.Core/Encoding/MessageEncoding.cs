@@ -71,7 +71,7 @@ internal static class MessageEncoding
             MessageKind.NewView => limits.MaxNewViewBodyBytes,
             MessageKind.FetchBatch or MessageKind.Batch => BatchBodyBytes,
             MessageKind.FetchChunks => ChunkEncoding.FetchBytes(Core.FetchChunks.MaxIds),
-            MessageKind.Chunks => limits.MaxChunksBodyBytes,
+            MessageKind.Chunks => ChunkEncoding.MaxChunksBytes,
             MessageKind.ReadReply => MinReadReplyBodyBytes + limits.MaxResultsBytes,
             MessageKind.SessionKey => EnvelopeEncoding.SessionKeyBodyBytes,
             MessageKind.Pack => EnvelopeEncoding.MaxPackBodyBytes,

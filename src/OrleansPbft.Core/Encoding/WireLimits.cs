@@ -51,9 +51,7 @@ internal sealed class WireLimits
         MaxViewChangeBodyBytes = CertificateEncoding.MaxViewChangeBytes(options.Cluster, LogWindow);
         MaxNewViewBodyBytes = CertificateEncoding.MaxNewViewBytes(options.Cluster, LogWindow);
         var newView = EnvelopeEncoding.SignedBytes(MessageKind.NewView) + MaxNewViewBodyBytes;
-        MaxChunkBytes = StateSnapshot.MaxChunkBytes(options);
-        MaxChunksBodyBytes = ChunkEncoding.MaxChunksBytes(MaxChunkBytes);
-        var chunks = EnvelopeEncoding.SignedBytes(MessageKind.Chunks) + MaxChunksBodyBytes;
+        var chunks = EnvelopeEncoding.SignedBytes(MessageKind.Chunks) + ChunkEncoding.MaxChunksBytes;
         MaxEnvelopeBytes = Math.Max(
             Math.Max(Math.Max(proposal, MaxReplyBytes), chunks),
             Math.Max(newView, MaxRequestBytes)
@@ -83,10 +81,6 @@ internal sealed class WireLimits
     public int MaxViewChangeBodyBytes { get; }
 
     public int MaxNewViewBodyBytes { get; }
-
-    public int MaxChunkBytes { get; }
-
-    public int MaxChunksBodyBytes { get; }
 
     /// <summary>The most bytes that the envelope of a REQUEST takes.</summary>
     public int MaxRequestBytes { get; }

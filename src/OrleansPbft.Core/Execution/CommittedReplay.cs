@@ -5,7 +5,7 @@ namespace OrleansPbft.Core;
 /// </summary>
 /// <remarks>
 /// The journal has the certified digests on the way, so a replay that goes wrong is noticed. If a batch is missing, the
-/// replica was fetching a state when it stopped, and fetches it again. It does the same if a page is damaged.
+/// replica was fetching a state when it stopped, and fetches it again. It does the same if a row is damaged.
 /// </remarks>
 internal sealed class CommittedReplay
 {
@@ -22,7 +22,8 @@ internal sealed class CommittedReplay
     public CommittedReplay(ReplicatedState state, RecoveredCheckpoints checkpoints)
     {
         (_state, _checkpoints) = (state, checkpoints);
-        if (checkpoints.Saved is not { } saved)
+        // The storage is written without the journal, so it may be further than the journal's snapshot.
+        if ((state.Store.State is { } stored && checkpoints.Proves(stored) && !(checkpoints.Saved?.Sequence > stored.Sequence) ? stored : checkpoints.Saved) is not { } saved)
             return;
         if (!TryRestore(saved))
         {
@@ -32,7 +33,8 @@ internal sealed class CommittedReplay
             );
         }
 
-        Snapshots.Add(saved with { Storage = state.Pages.Storage });
+        if (state.Checkpoint.Id == saved.Id)
+            Snapshots.Add(state.Checkpoint);
     }
 
     /// <summary>The states that peers may ask for: the saved one, and the one at the stable checkpoint.</summary>
@@ -64,7 +66,7 @@ internal sealed class CommittedReplay
         {
             return _state.Restore(saved);
         }
-        catch (DamagedPageException)
+        catch (DamagedStateException)
         {
             return true; // the state is lost or behind, so the replica starts and fetches what it lacks
         }
@@ -84,7 +86,9 @@ internal sealed class CommittedReplay
         if (!isExecuted)
             return;
         sequence = _state.LastExecuted; // the last batch of an epoch leads to the next checkpoint
-        if (_checkpoints.Digests.TryGetValue(sequence, out var certified) && _state.ComputeDigest() != certified)
+        if (!_checkpoints.Digests.TryGetValue(sequence, out var certified))
+            return;
+        if (_state.ComputeDigest() != certified)
         {
             throw new ArgumentException(
                 $"Executing the journal again gives d:{_state.ComputeDigest()} at {sequence}, but the cluster certified d:{certified}. "
@@ -93,7 +97,9 @@ internal sealed class CommittedReplay
             );
         }
 
+        Invariant.Require(_state.Store.Save(_state.Checkpoint), "a replay goes on from the stored checkpoint");
+        _state.Store.Storage.WriteOut();
         if (sequence == _checkpoints.Stable.Sequence)
-            Snapshots.Add(_state.TakeSnapshot());
+            Snapshots.Add(_state.Checkpoint);
     }
 }

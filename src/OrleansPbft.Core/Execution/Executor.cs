@@ -22,12 +22,6 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
     /// <inheritdoc cref="ReplicatedState.Size"/>
     public long StateSize => state.Size;
 
-    /// <summary>True if a step has left a committed batch unexecuted, because the storage is backlogged.</summary>
-    public bool HasBatchLeft => NextBatch is not null;
-
-    /// <summary>The host writes the pages before the next step.</summary>
-    public override Instant NextDue => HasBatchLeft ? Now : Instant.Never;
-
     private Batch? NextBatch =>
         Replica.IsDiverged || HasEnded || IsStateLost ? null : Replica.FindSlot(LastExecuted.Next)?.Committed;
 
@@ -49,7 +43,7 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
     public override void Poll()
     {
         var sequence = LastExecuted.Next;
-        if (NextBatch is not { } batch || state.Pages.Storage.IsBacklogged)
+        if (NextBatch is not { } batch)
             return;
         var isExecuted = state.Execute(sequence, batch, LastActiveView, Self, CanReply ? Context.Outbox : _discarded);
         _discarded.Clear();
@@ -64,6 +58,6 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
         Report(ProtocolEventKind.Executed, sequence, batch.Digest, amount: batch.Requests.Length, batch: batch);
         Raise(new ReplicaEvent.BatchExecuted(sequence, batch, state.Deferred));
         if (LastExecuted.Value % Options.CheckpointInterval == 0)
-            Raise(new ReplicaEvent.CheckpointReached(state.TakeSnapshot()));
+            Raise(new ReplicaEvent.CheckpointReached(state.Checkpoint));
     }
 }

@@ -2,18 +2,65 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>A page of a state, or its header.</summary>
-/// <param name="Bytes">Its bytes. They are checked against their digest, so the sender need not be trusted.</param>
-internal readonly record struct Chunk(PageId Id, ReadOnlyMemory<byte> Bytes);
+/// <summary>The parts of a state that are fetched and verified one by one. The numbers are on the wire.</summary>
+internal enum ChunkKind : byte
+{
+    /// <summary>The <see cref="StateHeader"/> of the checkpoint with this sequence number.</summary>
+    Header = 0,
+
+    /// <summary>The <see cref="ChangeSet"/> of the checkpoint with this sequence number.</summary>
+    Changes = 1,
+
+    /// <summary>The state's index. Its number is 0.</summary>
+    Index = 2,
+
+    /// <summary>The rows of the <see cref="StateRange"/> at this position of the index.</summary>
+    Range = 3,
+}
+
+/// <summary>Names a part of a state. Encoded: kind (u8) ‖ number (i64).</summary>
+internal readonly record struct ChunkId(ChunkKind Kind, long Number)
+{
+    public const int EncodedBytes = sizeof(byte) + sizeof(long);
+
+    public static ChunkId Index => new(ChunkKind.Index, 0);
+
+    public static ChunkId Header(SequenceNumber sequence) => new(ChunkKind.Header, sequence.Value);
+
+    public static ChunkId Changes(SequenceNumber sequence) => new(ChunkKind.Changes, sequence.Value);
+
+    public static ChunkId Range(int position) => new(ChunkKind.Range, position);
+
+    public static bool TryRead(ref WireReader reader, out ChunkId id)
+    {
+        id = default;
+        if (!reader.TryReadByte(out var kind) || kind > (byte)ChunkKind.Range || !reader.TryReadNumber(0, out var number))
+            return false;
+        id = new((ChunkKind)kind, number);
+        return id.Kind != ChunkKind.Index || number == 0;
+    }
+
+    public void Write(ref WireWriter writer)
+    {
+        writer.WriteByte((byte)Kind);
+        writer.WriteInt64(Number);
+    }
+
+    public override string ToString() => $"{Kind} {Number}";
+}
+
+/// <summary>A part of a state, or some of its bytes. The whole is verified, so the sender need not be trusted.</summary>
+/// <param name="Offset">Where in that part the bytes begin.</param>
+internal readonly record struct Chunk(ChunkId Id, ReadOnlyMemory<byte> Bytes, int Offset = 0);
 
 /// <summary>
 /// ⟨CHUNKS, n, chunk*, i⟩: replica i's answer to a FETCH-CHUNKS. It holds as many of the chunks that it has as
-/// fit.
+/// fit. The last one may be cut off.
 /// </summary>
 internal sealed record Chunks(SequenceNumber Sequence, ImmutableArray<Chunk> Items, ReplicaId Sender) : IPeerMessage
 {
-    /// <summary>Once an answer has this many bytes, no further chunk is added. A single chunk may be larger.</summary>
-    public const int TargetBytes = 256 << 10;
+    /// <summary>The most bytes of all its chunks together. The largest header takes less.</summary>
+    public const int MaxBytes = 256 << 10;
 
     public MessageKind Kind => MessageKind.Chunks;
 

@@ -3,13 +3,19 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// ⟨FETCH-CHUNKS, n, id*, i⟩: replica i is fetching the state at checkpoint n and asks for these chunks.
+/// ⟨FETCH-CHUNKS, n, id*, since, offset, i⟩: replica i is fetching the state at checkpoint n and asks for these chunks.
 /// </summary>
-/// <param name="Ids">1 to <see cref="MaxIds"/> ids, each once.</param>
-internal sealed record FetchChunks(SequenceNumber Sequence, ImmutableArray<PageId> Ids, ReplicaId Sender) : IPeerMessage
+/// <param name="Ids">At most <see cref="MaxIds"/>, each once. With none it only renews the lease, and has no answer.</param>
+internal sealed record FetchChunks(SequenceNumber Sequence, ImmutableArray<ChunkId> Ids, ReplicaId Sender) : IPeerMessage
 {
     /// <summary>The most chunks asked for at a time.</summary>
     public const int MaxIds = 256;
+
+    /// <summary>The checkpoint after which the sender may need headers and change sets; at most n.</summary>
+    public SequenceNumber Since { get; init; } = Sequence;
+
+    /// <summary>How many bytes of the first chunk the sender has from this donor already.</summary>
+    public int Offset { get; init; }
 
     public MessageKind Kind => MessageKind.FetchChunks;
 

@@ -3,7 +3,7 @@ using System.Security.Cryptography;
 
 namespace OrleansPbft;
 
-/// <summary>A SHA-256 digest. Its 32 bytes are compared by value, never by reference.</summary>
+/// <summary>A digest: SHA-256, or BLAKE3 for the parts of a state. Its 32 bytes are compared by value, never by reference.</summary>
 public readonly struct Digest : IEquatable<Digest>, IComparable<Digest>
 {
     /// <summary>Length in bytes.</summary>
@@ -62,16 +62,6 @@ public readonly struct Digest : IEquatable<Digest>, IComparable<Digest>
 
     /// <summary>Orders digests as their bytes do.</summary>
     public int CompareTo(Digest other) => (_a, _b, _c, _d).CompareTo((other._a, other._b, other._c, other._d));
-
-    /// <summary>One of its four parts of 64 bits.</summary>
-    internal ulong Word(int index) =>
-        index switch
-        {
-            0 => _a,
-            1 => _b,
-            2 => _c,
-            _ => _d,
-        };
 
     /// <summary>Whether all 32 bytes are equal.</summary>
     public static bool operator ==(Digest left, Digest right) => left.Equals(right);

@@ -2,7 +2,7 @@ namespace OrleansPbft.Core;
 
 /// <summary>The service whose state is the cluster's configuration. It decides when an epoch ends (ADR 0049).</summary>
 /// <remarks>
-/// The header of its tree is the digest of the configuration that applies after this state. So the certificate of an
+/// The header of its table is the digest of the configuration that applies after this state. So the certificate of an
 /// epoch's last checkpoint also proves which configuration follows.
 /// </remarks>
 internal interface IConfigurationService
@@ -10,8 +10,8 @@ internal interface IConfigurationService
     /// <summary>The name under which a cluster has it, behind all other services.</summary>
     const string ServiceName = "Configuration";
 
-    /// <summary>The name of its tree in the state.</summary>
-    const string TreeName = ServiceName + "/1";
+    /// <summary>The name of its table in the state.</summary>
+    const string TableName = ServiceName + "/1";
 
     /// <summary>True once it has decided on the next configuration. Nothing is executed after that batch.</summary>
     bool HasEnded { get; }

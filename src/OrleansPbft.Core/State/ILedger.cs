@@ -6,8 +6,8 @@ internal interface ILedger
     /// <summary>The name under which a cluster has it, behind the services of the application.</summary>
     const string ServiceName = "TransparencyLog";
 
-    /// <summary>The name of its tree in the state.</summary>
-    const string TreeName = ServiceName + "/1";
+    /// <summary>The name of its table in the state.</summary>
+    const string TableName = ServiceName + "/1";
 
     /// <summary>Adds it to the names of an application's services, if the options ask for it.</summary>
     static string AddTo(string services, ProtocolOptions options) =>
@@ -19,9 +19,6 @@ internal interface ILedger
     /// <summary>Records the operation that has just ended.</summary>
     /// <param name="operation">The operation, with its <see cref="ServiceAddress"/>.</param>
     void Append(in OperationContext context, ReadOnlySpan<byte> operation, OperationResult result);
-
-    /// <summary>Drops the oldest entries that exceed the retention. It is called after each batch.</summary>
-    void Prune();
 }
 
 /// <summary>A service that tells the ledger what its operations change, and who may read them.</summary>

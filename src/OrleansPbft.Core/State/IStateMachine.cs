@@ -21,21 +21,24 @@ public interface IStateMachine
     string Name { get; }
 
     /// <summary>
-    /// The whole state, with everything applied so far: the service's own tree, updated when this is read.
+    /// The whole state, with everything applied so far: the service's own table, updated when this is read.
     /// </summary>
     /// <remarks>
-    /// It is read after each batch. A service that keeps its data in this one tree needs no memory for it. One that
-    /// fills a new tree each time works too, but then each batch costs the whole state.
+    /// It is read after each batch. A service that keeps its data in this one table needs no memory for it. One that
+    /// fills a new table each time works too, but then each batch costs the whole state.
     /// </remarks>
-    StateTree State { get; }
+    StateTable State { get; }
 
-    /// <summary>The root of <see cref="State"/>.</summary>
+    /// <inheritdoc cref="StateTable.Root"/>
     internal Digest Root => State.Root;
 
     /// <summary>
     /// True if the replica leaves <see cref="StateQuota"/> to this service, which applies it itself or is exempt.
     /// </summary>
     internal bool ChecksQuota => false;
+
+    /// <summary>Does a bounded step of deleting what is no longer needed. It is called after each batch with requests.</summary>
+    internal void EndBatch() { }
 
     /// <summary>
     /// Applies one ordered operation and writes its result. It must be deterministic: only state, operation and context
@@ -70,12 +73,12 @@ public interface IStateMachine
     void Query(ReadOnlySpan<byte> operation, ClientId client, IBufferWriter<byte> result) => Query(operation, result);
 
     /// <summary>
-    /// Replaces the whole state by <paramref name="state"/>. From then on the tree belongs to the service.
+    /// Replaces the whole state by <paramref name="state"/>. From then on the table belongs to the service.
     /// </summary>
     /// <returns>False if this is no state of this service. Nothing has changed then.</returns>
     /// <remarks>
     /// It is called at each start, and to take back an operation that the quota refuses. So it should not read all
     /// entries.
     /// </remarks>
-    bool Restore(StateTree state);
+    bool Restore(StateTable state);
 }

@@ -16,7 +16,8 @@ internal delegate void OperationFailureHandler(ReadOnlySpan<byte> operation, Exc
 /// </remarks>
 internal sealed class ReplicatedState
 {
-    private const int MaxUnsavedLedgerBytes = 1 << 20;
+    /// <summary>About how much memory the unchanged rows of one table may take by default.</summary>
+    public const long DefaultCacheBytes = 12 << 20;
 
     private readonly ProtocolOptions _options;
     private readonly IStateMachine[] _services;
@@ -24,10 +25,10 @@ internal sealed class ReplicatedState
     private readonly IClientList? _clients; // one of the services; null if all clients are served
     private readonly IConfigurationService? _configuration; // the last service; null in a local cluster
     private readonly ILedger? _ledger; // one of the services; null if the cluster keeps none
-    private readonly TreeUpdater _updater;
+    private readonly long _cacheBytes;
     private SessionTable _sessions;
-    private StateTree[] _trees; // as the last batch has left them, in the order of the header
-    private long _failedLoads; // as of the last restore
+    private StateBuffer _buffer; // as the last batch has left it
+    private long _repairedDamage; // as of the last restore
     private readonly Dictionary<ClientId, long> _workInBatch = [];
     private readonly HashSet<RequestId> _deferred = []; // in the last batch
     private readonly OperationResultsBuilder _results = new();
@@ -36,10 +37,11 @@ internal sealed class ReplicatedState
     private readonly OperationResultsBuilder _readResults = new();
 
     /// <summary>Starts empty, before the first batch.</summary>
+    /// <param name="cacheBytes">About how much memory the unchanged rows of one table may take.</param>
     /// <param name="services">
     /// The services, in the same order at every replica. <see cref="ServiceAddress"/> says how operations find theirs.
     /// </param>
-    public ReplicatedState(ProtocolOptions options, ClusterId cluster, PageStore pages, params IStateMachine[] services)
+    public ReplicatedState(ProtocolOptions options, ClusterId cluster, IStateStorage storage, long cacheBytes, params IStateMachine[] services)
     {
         if (services.Length is 0 or > ServiceAddress.MaxServices)
             throw new ArgumentException($"A cluster has 1 to {ServiceAddress.MaxServices} services.", nameof(services));
@@ -63,25 +65,30 @@ internal sealed class ReplicatedState
         _sessions = new(options);
         // That service has the configuration in the state itself, whose digest must be the same in the next epoch.
         Configuration = _configuration is null ? DigestOf(options, cluster) : Digest.Zero;
-        (Pages, _updater) = (pages, new(pages, options.LeafBytes));
-        _trees = [new(pages), .. services.Select(_ => new StateTree(pages))];
-        Initial = TakeSnapshot();
+        (Store, _cacheBytes, _repairedDamage) = (new(storage, options.MinHistoryBytes), cacheBytes, storage.RepairedDamage);
+        _buffer = Open(StateSnapshot.Empty(["", .. services.Select(static service => service.Name)], storage));
+        Commit(); // for what a service has from its start
+        _buffer.MoveTo(Initial = ComputeSnapshot());
     }
 
-    /// <summary>Starts empty, and keeps its pages in memory.</summary>
+    /// <summary>Starts empty, and keeps its rows in memory.</summary>
     public ReplicatedState(ProtocolOptions options, ClusterId cluster, params IStateMachine[] services)
-        : this(options, cluster, new PageStore(new MemoryPageStorage()), services) { }
+        : this(options, cluster, new MemoryStateStorage(), DefaultCacheBytes, services) { }
 
-    public PageStore Pages { get; }
+    /// <summary>Has the last certified checkpoint. Execution never writes there.</summary>
+    public StateStore Store { get; }
+
+    /// <summary>The last checkpoint that was executed or restored. The later changes are in memory.</summary>
+    public StateSnapshot Checkpoint => _buffer.Checkpoint;
 
     /// <summary>The state before the first batch of the cluster.</summary>
     public StateSnapshot Initial { get; }
 
     /// <summary>
-    /// True from the moment that a service could not read a page, until a state is restored. The services may have
-    /// stopped halfway, so nothing is executed or read meanwhile.
+    /// True from the moment that the storage is found damaged, until a repaired state is restored. The services may
+    /// have stopped halfway, so nothing is executed or read meanwhile.
     /// </summary>
-    public bool IsLost => Pages.FailedLoads != _failedLoads;
+    public bool IsLost => Store.Storage.Damage != _repairedDamage;
 
     /// <summary>The bytes that count against the quota: those of all services but the ledger.</summary>
     public long Size
@@ -90,7 +97,7 @@ internal sealed class ReplicatedState
         {
             var size = 0L;
             for (var i = 0; i < _services.Length; i++)
-                size += ReferenceEquals(_services[i], _ledger) ? 0 : _trees[i + 1].Size;
+                size += ReferenceEquals(_services[i], _ledger) ? 0 : _buffer.Tables[i + 1].Size;
             return size;
         }
     }
@@ -116,41 +123,53 @@ internal sealed class ReplicatedState
     public IReadOnlyList<IStateMachine> Services => _services;
 
     /// <summary>
-    /// Computes the digest of service states, sessions, agreed time and configuration. The cost depends on what changed
-    /// since the last time.
+    /// Computes a digest of the state that is equal at all correct replicas. At a checkpoint it is the one that they
+    /// sign. It costs little.
     /// </summary>
-    public Digest ComputeDigest() => ComputeHeader().ComputeDigest(Configuration, LastExecuted);
-
-    /// <summary>Returns the state as it is now, for others to fetch. Call it at a checkpoint.</summary>
-    /// <remarks>It writes the pages that have changed since the last one.</remarks>
-    public StateSnapshot TakeSnapshot()
+    public Digest ComputeDigest()
     {
-        var header = ComputeHeader();
-        Save();
-        return new(LastExecuted, header.ComputeDigest(Configuration, LastExecuted), header, Pages.Storage);
+        if (!IsLost)
+            Commit();
+        if (IsAtCheckpoint)
+            return Checkpoint.Digest;
+        var changes = _buffer.Tables.Select(static table => $"{table.ChangesDigest.ToHex()} {Convert.ToHexString(table.Header.AsSpan())}");
+        return Digest.Of(Encoding.ASCII.GetBytes(FormattableString.Invariant($"{Checkpoint.Digest.ToHex()} {LastExecuted.Value} {LastTimestamp.Microseconds} {string.Join(' ', changes)}")));
     }
 
-    /// <summary>Replaces the whole state. It reads only the sessions and the roots.</summary>
+    /// <summary>Returns the state as it is now, also between two checkpoints. Nothing is written.</summary>
+    /// <exception cref="DamagedStateException">A range that must be split cannot be read.</exception>
+    public StateSnapshot TakeSnapshot()
+    {
+        Commit();
+        return IsAtCheckpoint ? Checkpoint : ComputeSnapshot();
+    }
+
+    /// <summary>Replaces the whole state. It reads only the sessions, and what the services read.</summary>
+    /// <param name="snapshot">If it is in another storage, it is copied first.</param>
     /// <returns>False if these services or options cannot have such a state. Nothing has changed then.</returns>
-    /// <exception cref="DamagedPageException">A page cannot be read.</exception>
+    /// <exception cref="DamagedStateException">A row cannot be read.</exception>
     public bool Restore(StateSnapshot snapshot)
     {
-        var (header, failedLoads) = (snapshot.Header, Pages.FailedLoads);
-        if (
-            header.ComputeDigest(Configuration, snapshot.Sequence) != snapshot.Digest
-            || !header.HasTreesOf(Initial.Header)
-        )
+        var header = snapshot.Header;
+        if (header.ComputeDigest(Configuration, snapshot.Sequence) != snapshot.Digest || !header.HasTablesOf(Initial.Header))
             return false;
-        var trees = Pages.Import(snapshot).OpenTrees(Pages);
-        if (SessionTable.From(trees[0].Fork(), _options) is not { } sessions)
-            return false;
-        if (!RestoreServices(trees))
+        if (snapshot.Storage != Store.Storage)
         {
-            RestoreServices(_trees);
+            snapshot.CopyTo(Store.Storage);
+            Store.Reload();
+            snapshot = Store.State!;
+        }
+
+        var buffer = Open(snapshot);
+        if (SessionTable.From(new(buffer.Tables[0]), _options) is not { } sessions)
+            return false;
+        if (!RestoreServices(buffer))
+        {
+            RestoreServices(_buffer);
             return false;
         }
 
-        (_trees, _sessions, _failedLoads) = (trees, sessions, failedLoads);
+        (_buffer, _sessions, _repairedDamage) = (buffer, sessions, Store.Storage.RepairedDamage);
         (LastExecuted, LastTimestamp) = (snapshot.Sequence, header.Timestamp);
         return true;
     }
@@ -160,15 +179,7 @@ internal sealed class ReplicatedState
 
     internal ProtocolOptions Options => _options;
 
-    internal StateHeader ComputeHeader()
-    {
-        if (!IsLost)
-            Commit(); // for what a service has from its start
-        return new(
-            LastTimestamp,
-            [.. _trees.Select((tree, i) => StateHeader.Tree.Of(i == 0 ? "" : _services[i - 1].Name, tree))]
-        );
-    }
+    private bool IsAtCheckpoint => Checkpoint.Sequence == LastExecuted && !_buffer.IsChanged;
 
     /// <summary>
     /// Returns the reply to a request that was executed or never will be. Null if it may still be executed.
@@ -199,7 +210,8 @@ internal sealed class ReplicatedState
     internal bool Allows(ClientId client) => _clients?.Allows(client) != false;
 
     /// <summary>
-    /// Requests of the last batch whose client had caused enough work there. They have to be ordered again.
+    /// Requests of the last batch whose client had caused enough work there, or that found too many changes waiting for
+    /// a checkpoint. They have to be ordered again.
     /// </summary>
     internal IReadOnlySet<RequestId> Deferred => _deferred;
 
@@ -210,32 +222,38 @@ internal sealed class ReplicatedState
     /// <returns>False if the state is lost. The batch then counts as not executed, but its replies are valid.</returns>
     internal bool Execute(SequenceNumber sequence, Batch batch, View view, ReplicaId self, Outbox outbox)
     {
-        Invariant.Require(!HasEnded && !IsLost, "nothing is executed after the end of an epoch, or without a state");
+        Invariant.Require(!HasEnded, "nothing is executed after the end of an epoch");
         Invariant.RequireEqual(sequence, LastExecuted.Next, "batches are executed in order, without gaps");
 
         var before = (LastExecuted, LastTimestamp);
         LastExecuted = sequence;
         _workInBatch.Clear();
         _deferred.Clear();
-        if (batch.Requests.IsEmpty)
-            return true;
         try
         {
-            ExecuteRequests(batch, view, self, outbox);
-            _ledger?.Prune();
-            Commit();
+            RequireState(); // another thread may have found damage just now
+            if (!batch.Requests.IsEmpty)
+            {
+                ExecuteRequests(batch, view, self, outbox);
+                foreach (var service in _services)
+                    service.EndBatch();
+                Commit();
+            }
+
+            // The sequence numbers up to the next checkpoint are skipped, so that no batches are needed to get there.
+            if (HasEnded)
+                LastExecuted = sequence.RoundUp(_options.CheckpointInterval);
+            var checkpoint = LastExecuted.Value % _options.CheckpointInterval == 0 ? ComputeSnapshot() : null;
+            RequireState();
+            if (checkpoint is not null)
+                _buffer.MoveTo(checkpoint);
+            return true;
         }
         catch (Exception) when (IsLost) // a service may have wrapped the exception, or thrown another for it
         {
             (LastExecuted, LastTimestamp) = before;
             return false;
         }
-
-        LimitUnsavedPages();
-        // The sequence numbers up to the next checkpoint are skipped, so that no batches are needed to get there.
-        if (HasEnded)
-            LastExecuted = sequence.RoundUp(_options.CheckpointInterval);
-        return true;
     }
 
     /// <summary>
@@ -286,46 +304,34 @@ internal sealed class ReplicatedState
         }
     }
 
-    /// <summary>Moves what has changed in the sessions and the services into their pages.</summary>
+    private StateBuffer Open(StateSnapshot checkpoint) => new(checkpoint, _cacheBytes, Store.Storage.ReportDamage);
+
+    /// <summary>Moves what has changed in the sessions and the services into the buffer.</summary>
     private void Commit()
     {
         using var culture = CommonCulture.Enter();
-        var trees = new StateTree[_trees.Length];
-        for (var i = 0; i < trees.Length; i++)
-            trees[i] = _trees[i].Commit(i == 0 ? _sessions.State : _services[i - 1].State, _updater, LastExecuted);
-        RequireState();
-        _trees = trees;
+        for (var i = 0; i < _buffer.Tables.Length; i++)
+            (i == 0 ? _sessions.State : _services[i - 1].State).CommitTo(_buffer.Tables[i]);
     }
 
-    private void LimitUnsavedPages()
+    private StateSnapshot ComputeSnapshot()
     {
-        // The ledger's full blocks never change again. Left for the checkpoint, they would stall it.
-        if (
-            _ledger is IStateMachine ledger
-            && _trees[1 + Array.IndexOf(_services, ledger)] is { UnsavedBytes: > MaxUnsavedLedgerBytes } blocks
-        )
-            blocks.SaveLeaves();
-        if (UnsavedBytes() <= Pages.MaxUnsavedBytes)
-            return;
-        foreach (var tree in _trees)
-            tree.SaveLeaves();
-        if (UnsavedBytes() > Pages.MaxUnsavedBytes / 8 * 7)
-            Save();
-
-        long UnsavedBytes() => _trees.Sum(static tree => tree.UnsavedBytes);
+        try
+        {
+            return _buffer.TakeSnapshot(LastExecuted, LastTimestamp, Configuration, _options.RangeBytes);
+        }
+        catch (DamagedStateException)
+        {
+            Store.Storage.ReportDamage();
+            throw;
+        }
     }
 
-    private void Save()
-    {
-        foreach (var tree in _trees)
-            tree.Save();
-    }
-
-    /// <summary>Throws if a service has caught the exception of a page.</summary>
+    /// <summary>Throws if a service has caught the exception of a read.</summary>
     private void RequireState()
     {
         if (IsLost)
-            throw new DamagedPageException();
+            throw new DamagedStateException();
     }
 
     private void Begin(OperationResultsBuilder results, int operations)
@@ -368,10 +374,10 @@ internal sealed class ReplicatedState
         if (request.Id.Number - (session?.Highest ?? 0) > _options.SessionWindow)
             return Reply.Refuse(request, view, ReplyStatus.AboveWindow, default, self);
 
-        // Only its own client's work can defer a request. Otherwise a faulty primary could censor it by what it puts
-        // before it.
+        // Another client's work in this batch cannot defer a request. Otherwise a faulty primary could censor it by what
+        // it puts before it. The weight is that of earlier batches, and begins again with each checkpoint.
         var before = _workInBatch.GetValueOrDefault(request.Id.Client);
-        if (before >= _options.MaxClientWork)
+        if (before >= _options.MaxClientWork || _buffer.ChangedWeight >= _options.MaxChangedWeight)
             return null;
         var mayRun = _configuration?.IsProgramAgreed != false || request.Operations.All(IsForConfiguration);
         session = mayRun ? session ?? _sessions.TryOpen(request.Id, _clients) : null;
@@ -402,15 +408,15 @@ internal sealed class ReplicatedState
         ServiceAddress.IsFor(operation.Span, _services.Length - 1);
 
     /// <summary>
-    /// Gives each service its tree; the first one is that of the sessions. False if a service refuses its tree, or
+    /// Gives each service its table; the first one is that of the sessions. False if a service refuses its table, or
     /// makes something else of it.
     /// </summary>
-    private bool RestoreServices(StateTree[] trees)
+    private bool RestoreServices(StateBuffer buffer)
     {
         using var culture = CommonCulture.Enter();
         return _services
-            .Zip(trees.Skip(1))
-            .All(static one => one.First.Restore(one.Second.Fork()) && one.Second.HasContentOf(one.First.State));
+            .Zip(buffer.Tables.Skip(1))
+            .All(static one => one.First.Restore(new(one.Second)) && one.First.State.HasContentOf(one.Second));
     }
 
     private static void ApplyWithoutGrowth(
@@ -475,7 +481,7 @@ internal sealed class ReplicatedState
     }
 
     /// <summary>
-    /// Returns true when this machine ran out of memory or stack, or could not read a page, even if another exception
+    /// Returns true when this machine ran out of memory or stack, or could not read a row, even if another exception
     /// wraps that. The others may not have.
     /// </summary>
     /// <remarks>
@@ -486,7 +492,7 @@ internal sealed class ReplicatedState
     {
         for (var cause = failure; cause is not null; cause = cause.InnerException)
         {
-            if (cause is OutOfMemoryException or InsufficientExecutionStackException or DamagedPageException)
+            if (cause is OutOfMemoryException or InsufficientExecutionStackException or DamagedStateException)
                 return true;
         }
 

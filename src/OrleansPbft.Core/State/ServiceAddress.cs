@@ -7,7 +7,7 @@ namespace OrleansPbft.Core;
 internal static class ServiceAddress
 {
     /// <summary>The most services of a cluster.</summary>
-    public const int MaxServices = StateHeader.MaxTrees - 1; // one tree is that of the sessions
+    public const int MaxServices = StateHeader.MaxTables - 1; // one table is that of the sessions
 
     // No operation of the services here begins with it, so a forgotten address is noticed.
     private const byte First = 0x80;

@@ -21,14 +21,11 @@ internal sealed record CachedReply(long Number, SequenceNumber Sequence, Digest 
 
 /// <summary>One session: its window of executed requests, and their results. Part of the replicated state.</summary>
 /// <remarks>
-/// Each kept reply is also an entry of <paramref name="tree"/>. Key: session (i64) ‖ client ‖ number modulo W (u16),
+/// Each kept reply is also an entry of <paramref name="table"/>. Key: session (i64) ‖ client ‖ number modulo W (u16),
 /// all big-endian. Version: the number. Value: allowed by ‖ n (i64) ‖ request's digest ‖ has results (u8) ‖ results.
 /// </remarks>
-internal sealed class Session(StateTree tree, SessionId id, ClientId client, int window, ClientId allowedBy = default)
+internal sealed class Session(StateTable table, SessionId id, ClientId client, int window, ClientId allowedBy = default)
 {
-    /// <summary>How many bytes the key and the value of a reply take besides its results.</summary>
-    public const int EntryOverheadBytes = KeyBytes + ValueHeadBytes;
-
     private const int KeyBytes = sizeof(long) + ClientId.Bytes + sizeof(ushort);
     private const int ValueHeadBytes = ClientId.Bytes + sizeof(long) + Digest.Bytes + sizeof(byte);
 
@@ -86,12 +83,13 @@ internal sealed class Session(StateTree tree, SessionId id, ClientId client, int
         DropResults(maxBytes);
     }
 
-    /// <summary>Reads all sessions of a tree. Null if an entry is invalid, or of another window size.</summary>
-    public static List<Session>? ReadAll(StateTree tree, int window)
+    /// <summary>Reads all sessions of a table. Null if an entry is invalid, or of another window size.</summary>
+    public static List<Session>? ReadAll(StateTable table, int window)
     {
         List<Session> sessions = [];
-        foreach (var (key, number, value) in tree.From([]))
+        foreach (var row in table.Scan(KeyRange.All))
         {
+            var (key, number, value) = (row.Key, row.Version, row.Value);
             var reader = new WireReader(value);
             if (
                 key.Length != KeyBytes
@@ -106,7 +104,7 @@ internal sealed class Session(StateTree tree, SessionId id, ClientId client, int
             var id = new SessionId(BinaryPrimitives.ReadInt64BigEndian(key.Span));
             var client = new ClientId(BinaryPrimitives.ReadUInt128BigEndian(key.Span[sizeof(long)..]));
             if (sessions is not [.., var last] || (last.Id, last.Client) != (id, client))
-                sessions.Add(last = new(tree, id, client, window, new(allowedBy)));
+                sessions.Add(last = new(table, id, client, window, new(allowedBy)));
             last.Highest = Math.Max(last.Highest, number);
             last.Put(
                 number,
@@ -130,7 +128,7 @@ internal sealed class Session(StateTree tree, SessionId id, ClientId client, int
         }
     }
 
-    /// <summary>Removes all its entries from the tree.</summary>
+    /// <summary>Removes all its entries from the table.</summary>
     public void Clear()
     {
         for (var slot = 0; slot < _replies.Length; slot++)
@@ -139,7 +137,7 @@ internal sealed class Session(StateTree tree, SessionId id, ClientId client, int
 
     private CachedReply? Find(long number) => number % window < _replies.Length ? _replies[number % window] : null;
 
-    /// <summary>Sets or empties the place of a number, here and in the tree.</summary>
+    /// <summary>Sets or empties the place of a number, here and in the table.</summary>
     private void Keep(long number, CachedReply? reply)
     {
         if (reply is null && Find(number) is null)
@@ -149,7 +147,7 @@ internal sealed class Session(StateTree tree, SessionId id, ClientId client, int
         BinaryPrimitives.WriteInt64BigEndian(key, id.Value);
         BinaryPrimitives.WriteUInt128BigEndian(key.AsSpan(sizeof(long)), client.Value);
         BinaryPrimitives.WriteUInt16BigEndian(key.AsSpan(^2), (ushort)(number % window));
-        tree.Make(reply is null ? Change.Removal(key) : new(new(key, number, Encode(reply))));
+        table.Make(reply is null ? Row.Removal(key) : new(key, number, Encode(reply)));
     }
 
     private void Put(long number, CachedReply? reply)

@@ -25,7 +25,7 @@ internal sealed class SessionTable(ProtocolOptions options)
     private readonly SortedSet<Session> _removable = new(ByExpiry);
     private readonly Dictionary<ClientId, int> _heldByClient = [];
     private readonly Dictionary<ClientId, int> _heldByAllowedBy = [];
-    private StateTree _tree = new();
+    private StateTable _rows = new();
     private long _resultBytes;
 
     public int Count => _sessions.Count;
@@ -36,38 +36,38 @@ internal sealed class SessionTable(ProtocolOptions options)
     public Instant RemovedUpTo { get; private set; }
 
     /// <summary>
-    /// All sessions as a tree, with <see cref="RemovedUpTo"/> as its header.
+    /// All sessions as rows, with <see cref="RemovedUpTo"/> as its header.
     /// </summary>
-    public StateTree State
+    public StateTable State
     {
         get
         {
             Span<byte> header = stackalloc byte[sizeof(long)];
             BinaryPrimitives.WriteInt64LittleEndian(header, RemovedUpTo.Microseconds);
-            _tree.SetHeader(header);
-            return _tree;
+            _rows.SetHeader(header);
+            return _rows;
         }
     }
 
     /// <summary>
-    /// Restores the table from its <see cref="State"/>, and takes over the tree. Null if that is no valid table.
+    /// Restores the table from its <see cref="State"/>, and takes over the rows. Null if they are not valid.
     /// </summary>
-    public static SessionTable? From(StateTree tree, ProtocolOptions options)
+    public static SessionTable? From(StateTable rows, ProtocolOptions options)
     {
         if (
-            tree.Header.Length != sizeof(long)
-            || Session.ReadAll(tree, options.SessionWindow) is not { } sessions
+            rows.Header.Length != sizeof(long)
+            || Session.ReadAll(rows, options.SessionWindow) is not { } sessions
             || sessions.Count > options.MaxSessions
         )
             return null;
-        var table = new SessionTable(options)
+        var result = new SessionTable(options)
         {
-            _tree = tree,
-            RemovedUpTo = new(BinaryPrimitives.ReadInt64LittleEndian(tree.Header)),
+            _rows = rows,
+            RemovedUpTo = new(BinaryPrimitives.ReadInt64LittleEndian(rows.Header)),
         };
         foreach (var session in sessions)
-            table.Add(session);
-        return table;
+            result.Add(session);
+        return result;
     }
 
     public Session? Find(RequestId id) => _sessions.GetValueOrDefault((id.Client, id.Session));
@@ -111,7 +111,7 @@ internal sealed class SessionTable(ProtocolOptions options)
             return null;
         if (Count >= options.MaxSessions)
             Remove(_removable.Min!);
-        return Add(new(_tree, id.Session, id.Client, options.SessionWindow, allowedBy));
+        return Add(new(_rows, id.Session, id.Client, options.SessionWindow, allowedBy));
     }
 
     /// <summary>Records that a request was executed, with its results.</summary>

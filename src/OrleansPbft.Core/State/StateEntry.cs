@@ -8,10 +8,10 @@ namespace OrleansPbft;
 [Experimental("PBFT901")]
 public sealed class StateEntry
 {
-    /// <summary>The most bytes of an entry's key and value together, so that it fits in one chunk.</summary>
+    /// <summary>The most bytes of an entry's key and value together.</summary>
     public const int MaxBytes = 256 << 10;
 
-    /// <summary>The most bytes of a key. The pages above an entry may repeat it.</summary>
+    /// <summary>The most bytes of a key. The state's index may repeat it.</summary>
     public const int MaxKeyBytes = 16 << 10;
 
     /// <summary>Makes an entry. The arrays must never change, because they are not copied.</summary>
@@ -35,7 +35,7 @@ public sealed class StateEntry
     /// <summary>Its value.</summary>
     public ImmutableArray<byte> Value { get; }
 
-    internal static StateEntry Of(PageEntry entry) => new([.. entry.Key.Span], entry.Version, [.. entry.Value.Span]);
+    internal static StateEntry Of(Row entry) => new([.. entry.KeySpan], entry.Version, [.. entry.Value.Span]);
 
     internal static void RequireFit(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {

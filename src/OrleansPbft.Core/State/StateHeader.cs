@@ -4,36 +4,42 @@ using System.Text.Unicode;
 
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// What the state's digest covers besides configuration and sequence number: the agreed time, and each tree with its
-/// name (ADR 0027).
-/// </summary>
+/// <summary>What the state's digest covers besides configuration and sequence number (ADR 0027, ADR 0053).</summary>
 /// <remarks>
-/// The first tree holds the sessions and has no name. The others belong to the services and have their names. Encoded:
-/// time (i64) ‖ count (u8) ‖ count × (length (u8) ‖ name ‖ id of the root page ‖ entries (i64) ‖ size (i64) ‖ length
-/// (u16) ‖ header). This is the first chunk of every transfer.
+/// The first table holds the sessions and has no name. The others belong to the services and have their names. Encoded:
+/// time (i64) ‖ previous n (i64) ‖ its digest ‖ changes ‖ index ‖ count (u8) ‖ count × (length (u8) ‖ name ‖ entries
+/// (i64) ‖ size (i64) ‖ length (u16) ‖ header). This is the first chunk of every transfer.
 /// </remarks>
-internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<StateHeader.Tree> Trees)
+/// <param name="Timestamp">The agreed time.</param>
+internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<StateHeader.Table> Tables)
 {
-    /// <summary>The most trees that a state has, and the most bytes of a service's name.</summary>
-    public const int MaxTrees = 64,
+    /// <summary>The most tables that a state has, and the most bytes of a service's name.</summary>
+    public const int MaxTables = 64,
         MaxNameBytes = 64;
 
-    private const long MaxTreeSize = long.MaxValue / MaxTrees; // so that the sizes of all trees can be added
-    private const int MinTreeBytes = sizeof(byte) + PageId.EncodedBytes + (2 * sizeof(long)) + sizeof(ushort);
+    private const long MaxTableSize = long.MaxValue / MaxTables; // so that the sizes of all tables can be added
+    private const int MinBytes = (2 * sizeof(long)) + Digest.Bytes + (2 * ContentDescriptor.EncodedBytes) + sizeof(byte);
+    private const int MinTableBytes = sizeof(byte) + (2 * sizeof(long)) + sizeof(ushort);
 
-    /// <summary>What the header says of one tree.</summary>
-    internal readonly record struct Tree(string Name, PageReference Root, ImmutableArray<byte> Header)
-    {
-        /// <summary>Describes a committed tree.</summary>
-        public static Tree Of(string name, StateTree tree) => new(name, tree.Reference, tree.HeaderBytes);
-    }
+    /// <summary>What the header says of one table.</summary>
+    internal readonly record struct Table(string Name, long Count, long Size, ImmutableArray<byte> Header);
 
-    /// <summary>The roots of the trees that have entries.</summary>
-    public IEnumerable<PageReference> Roots =>
-        Trees.Select(static tree => tree.Root).Where(static root => !root.IsEmpty);
+    /// <summary>The checkpoint before it; the default for a cluster's first state.</summary>
+    public CheckpointId Previous { get; init; }
 
-    private static ReadOnlySpan<byte> Domain => "OrleansPbft/2 state\0"u8;
+    /// <summary>Its <see cref="ChangeSet"/>.</summary>
+    public ContentDescriptor Changes { get; init; }
+
+    /// <summary>Its ranges, as <see cref="StateRange.EncodeIndex"/> writes them.</summary>
+    public ContentDescriptor Index { get; init; }
+
+    /// <summary>How many bytes all entries take, with those of the sessions.</summary>
+    public long Bytes => Tables.Sum(static table => table.Size);
+
+    public int EncodedBytes =>
+        MinBytes + Tables.Sum(static table => MinTableBytes + Encoding.UTF8.GetByteCount(table.Name) + table.Header.Length);
+
+    private static ReadOnlySpan<byte> Domain => "OrleansPbft/3 state\0"u8;
 
     /// <summary>Computes the digest of the state, which a CHECKPOINT carries.</summary>
     public Digest ComputeDigest(in Digest configuration, SequenceNumber sequence)
@@ -63,11 +69,15 @@ internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<St
         if (
             !reader.TryReadInt64(out var timestamp)
             || timestamp < 0
+            || !reader.TryReadNumber(0, out var previous)
+            || !reader.TryReadDigest(out var previousDigest)
+            || !ContentDescriptor.TryRead(ref reader, out var changes)
+            || !ContentDescriptor.TryRead(ref reader, out var index)
             || !reader.TryReadByte(out var count)
-            || count is 0 or > MaxTrees
+            || count is 0 or > MaxTables
         )
             return false;
-        var trees = ImmutableArray.CreateBuilder<Tree>(count);
+        var tables = ImmutableArray.CreateBuilder<Table>(count);
         for (var i = 0; i < count; i++)
         {
             if (
@@ -75,51 +85,49 @@ internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<St
                 || nameBytes > MaxNameBytes
                 || !reader.TryReadBytes(nameBytes, out var name)
                 || !Utf8.IsValid(name.Span)
-            )
-                return false;
-            if (
-                !PageId.TryRead(ref reader, out var root)
                 || !reader.TryReadNumber(0, out var entries)
                 || !reader.TryReadNumber(0, out var size)
-                || size > MaxTreeSize
+                || size > MaxTableSize
                 || !reader.TryReadUInt16(out var length)
-                || length > StateTree.MaxHeaderBytes
+                || length > StateTable.MaxHeaderBytes
+                || !reader.TryReadBytes(length, out var own)
             )
                 return false;
-            if (!reader.TryReadBytes(length, out var own))
-                return false;
-            trees.Add(new(Encoding.UTF8.GetString(name.Span), new(root, entries, size), [.. own.Span]));
+            tables.Add(new(Encoding.UTF8.GetString(name.Span), entries, size, [.. own.Span]));
         }
 
         if (reader.Remaining != 0)
             return false;
-        header = new(new(timestamp), trees.MoveToImmutable());
+        header = new(new(timestamp), tables.MoveToImmutable())
+        {
+            Previous = new(new(previous), previousDigest),
+            Changes = changes,
+            Index = index,
+        };
         return true;
     }
 
-    /// <summary>Returns true when <paramref name="other"/> has trees of the same names, whatever is in them.</summary>
-    public bool HasTreesOf(in StateHeader other) =>
-        Trees.Select(static tree => tree.Name).SequenceEqual(other.Trees.Select(static tree => tree.Name));
-
-    public int EncodedBytes =>
-        sizeof(long)
-        + sizeof(byte)
-        + Trees.Sum(static tree => MinTreeBytes + Encoding.UTF8.GetByteCount(tree.Name) + tree.Header.Length);
+    /// <summary>Returns true when <paramref name="other"/> has tables of the same names, whatever is in them.</summary>
+    public bool HasTablesOf(in StateHeader other) =>
+        Tables.Select(static table => table.Name).SequenceEqual(other.Tables.Select(static table => table.Name));
 
     private void Write(ref WireWriter writer)
     {
         writer.WriteInt64(Timestamp.Microseconds);
-        writer.WriteByte((byte)Trees.Length);
-        foreach (var tree in Trees)
+        writer.WriteInt64(Previous.Sequence.Value);
+        writer.WriteDigest(Previous.Digest);
+        Changes.Write(ref writer);
+        Index.Write(ref writer);
+        writer.WriteByte((byte)Tables.Length);
+        foreach (var table in Tables)
         {
-            var name = Encoding.UTF8.GetBytes(tree.Name);
+            var name = Encoding.UTF8.GetBytes(table.Name);
             writer.WriteByte((byte)name.Length);
             writer.WriteBytes(name);
-            tree.Root.Id.Write(ref writer);
-            writer.WriteInt64(tree.Root.Count);
-            writer.WriteInt64(tree.Root.Size);
-            writer.WriteUInt16((ushort)tree.Header.Length);
-            writer.WriteBytes(tree.Header.AsSpan());
+            writer.WriteInt64(table.Count);
+            writer.WriteInt64(table.Size);
+            writer.WriteUInt16((ushort)table.Header.Length);
+            writer.WriteBytes(table.Header.AsSpan());
         }
     }
 }

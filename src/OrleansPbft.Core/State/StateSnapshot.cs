@@ -1,56 +1,96 @@
+using System.Collections.Immutable;
 using System.Text;
 
 namespace OrleansPbft.Core;
 
-/// <summary>The state at one checkpoint: its header, and where its pages are. Any thread may read it.</summary>
-/// <remarks><see cref="PageCollector"/> keeps the pages while the state is needed or leased.</remarks>
-internal sealed record StateSnapshot(SequenceNumber Sequence, Digest Digest, StateHeader Header, IPageStorage Storage)
+/// <summary>The state at one checkpoint. Any thread may read it, while its replica keeps or leases it.</summary>
+/// <param name="ranges">Its index.</param>
+/// <param name="storage">Where it is, or will be saved.</param>
+internal sealed class StateSnapshot(
+    CheckpointId id,
+    StateHeader header,
+    ImmutableArray<StateRange> ranges,
+    RowOverlay rows,
+    IStateStorage storage
+)
 {
     private const int MaxNamed = 3;
     private const int MaxNameBytes = 100;
-    private const int ReaderCacheBytes = 8 << 20;
 
-    /// <summary>The roots of the trees that have entries.</summary>
-    public IEnumerable<PageReference> Roots => Header.Roots;
+    public CheckpointId Id => id;
 
-    /// <summary>How many bytes all entries take, with those of the sessions.</summary>
-    public long Bytes => Roots.Sum(static root => root.Size);
+    public SequenceNumber Sequence => id.Sequence;
 
-    /// <summary>The most bytes of a page: a leaf with the largest entry or result.</summary>
-    public static int MaxChunkBytes(ProtocolOptions options) =>
-        1 + PageEntry.HeadBytes + Math.Max(StateEntry.MaxBytes, Session.EntryOverheadBytes + options.MaxResultBytes);
+    public Digest Digest => id.Digest;
 
-    /// <summary>Opens the trees, in the order of the header. Changes to them do not show here.</summary>
-    /// <param name="pages">Reads <see cref="Storage"/>; null for a small cache of their own.</param>
-    /// <exception cref="DamagedPageException">A root cannot be read.</exception>
-    public StateTree[] OpenTrees(PageStore? pages = null)
+    public StateHeader Header => header;
+
+    public ImmutableArray<StateRange> Ranges => ranges;
+
+    public RowOverlay Rows => rows;
+
+    public IStateStorage Storage => storage;
+
+    /// <summary>The state before it, and the changes since. Null once <see cref="StateStore"/> has saved it.</summary>
+    public (StateSnapshot Previous, ChangeSet Changes)? Unsaved { get; set; }
+
+    /// <summary>Makes empty tables, from which the first state of a cluster follows. It is no checkpoint.</summary>
+    public static StateSnapshot Empty(IEnumerable<string> names, IStateStorage storage)
     {
-        pages ??= new(Storage, ReaderCacheBytes);
-        return [.. Header.Trees.Select(tree => new StateTree(pages, tree.Root, tree.Header))];
+        var header = new StateHeader(default, [.. names.Select(static name => new StateHeader.Table(name, 0, 0, []))]);
+        ImmutableArray<StateRange> ranges = [.. header.Tables.Select(static (_, i) => StateRange.Empty((byte)i))];
+        return new(default, header, ranges, new([], MemoryRows.Empty), storage);
     }
 
-    /// <summary>Reads and verifies everything: the header, and then each page before its children.</summary>
-    /// <exception cref="DamagedPageException">A page cannot be read.</exception>
+    /// <summary>Returns its content with some tables emptied, from which the first state of another cluster follows.</summary>
+    /// <param name="tables">Their numbers. A negative one is ignored.</param>
+    public StateSnapshot Without(params int[] tables) =>
+        new(
+            default,
+            new(header.Timestamp, [.. header.Tables.Select((one, i) => tables.Contains(i) ? new(one.Name, 0, 0, []) : one)]),
+            [
+                .. ranges
+                    .Where(one => !tables.Contains(one.Table) || one.Keys.To is null)
+                    .Select(one => tables.Contains(one.Table) ? StateRange.Empty(one.Table) : one),
+            ],
+            new([.. tables.Where(static table => table >= 0).Select(static table => new WriteBatch((byte)table, [], KeyRange.All))], rows),
+            storage
+        );
+
+    /// <summary>Opens the tables, in the order of the header. Changes to them do not show here.</summary>
+    public StateTable[] OpenTables() => [.. new StateBuffer(this).Tables.Select(static table => new StateTable(table))];
+
+    /// <summary>Reads and verifies everything: the header, the index, and each range that has rows.</summary>
+    /// <exception cref="DamagedStateException">A range cannot be read, or has other rows.</exception>
     public IEnumerable<Chunk> ReadAll()
     {
-        yield return new(PageId.Header, Header.Encode());
-        foreach (var page in ReadPages())
-            yield return new(page.Id, page.Bytes);
+        yield return new(ChunkId.Header(Sequence), header.Encode());
+        yield return new(ChunkId.Index, StateRange.EncodeIndex(ranges));
+        foreach (var (number, range) in ranges.Index())
+        {
+            var found = range.TryRead(rows);
+            if (range.Verify(found) is null)
+                throw new DamagedStateException($"It is in the {range}.");
+            if (range.Count > 0)
+                yield return new(ChunkId.Range(number), Row.EncodeAll(found!));
+        }
     }
 
-    /// <summary>Reads and verifies all pages.</summary>
-    /// <exception cref="DamagedPageException">A page cannot be read.</exception>
-    public void Verify() => _ = ReadPages().Count();
+    /// <summary>Compares all rows with the digest.</summary>
+    /// <inheritdoc cref="ReadAll"/>
+    public void Verify() => _ = ReadAll().Count();
 
-    /// <summary>Copies all pages to a storage, unless it is their own, and returns the state there.</summary>
-    /// <exception cref="DamagedPageException">A page cannot be read.</exception>
-    public StateSnapshot CopyTo(IPageStorage other)
+    /// <summary>Makes it the state that a storage has, and returns it there. No replica may be running on that.</summary>
+    /// <inheritdoc cref="ReadAll"/>
+    public StateSnapshot CopyTo(IStateStorage other)
     {
-        if (other == Storage)
-            return this;
-        foreach (var page in ReadPages())
-            other.Write(page.Id, page.Bytes);
-        return this with { Storage = other };
+        var store = new StateStore(other);
+        if (other == storage && store.Save(this))
+            other.WriteOut();
+        if (store.State is { } stored && stored.Id == id)
+            return stored;
+        using var reader = new StateReader(ReadAll());
+        return reader.CopyTo(other, id);
     }
 
     /// <summary>Names the first entries of the services that are different in another state, for people.</summary>
@@ -60,31 +100,27 @@ internal sealed record StateSnapshot(SequenceNumber Sequence, Digest Digest, Sta
         {
             string[] keys =
             [
-                .. OpenTrees()
-                    .Zip(other.OpenTrees(), static (mine, theirs) => mine.Except(theirs).Concat(theirs.Except(mine)))
-                    .Skip(1)
-                    .SelectMany(static entries => entries)
-                    .Select(static one =>
-                        Encoding.UTF8.GetString(one.Key.Span[..Math.Min(MaxNameBytes, one.Key.Length)])
-                    )
+                .. Except(other)
+                    .Concat(other.Except(this))
+                    .Select(static one => Encoding.UTF8.GetString(one.KeySpan[..Math.Min(MaxNameBytes, one.Key.Length)]))
                     .Distinct()
                     .Take(MaxNamed + 1),
             ];
             return string.Join(", ", keys.Take(MaxNamed)) + (keys.Length > MaxNamed ? " and others" : "");
         }
-        catch (DamagedPageException)
+        catch (DamagedStateException)
         {
-            return "pages that are damaged";
+            return "rows that are damaged";
         }
     }
 
     public override string ToString() => $"the state at {Sequence}";
 
-    private IEnumerable<Page> ReadPages()
+    private IEnumerable<Row> Except(StateSnapshot other)
     {
-        var pages = new PageStore(Storage);
-        return Roots.SelectMany(root =>
-            Page.ReadTree(root, id => pages.Find(id) ?? throw new DamagedPageException(id))
-        );
+        var shared = other.Ranges.Select(static range => range.Checksum).ToHashSet();
+        return ranges
+            .Where(range => range.Table > 0 && !shared.Contains(range.Checksum))
+            .SelectMany(range => rows.Scan(range.Table, range.Keys).Where(row => !row.IsSameAs(other.Rows.Get(range.Table, row.KeySpan))));
     }
 }

@@ -9,8 +9,11 @@ internal static class Work
     /// <summary>What an operation costs if it is rejected or fails. That takes exceptions, which are slow.</summary>
     public const int OfFailure = 16 << 10;
 
-    /// <summary>How many bytes of a leaf the key-value store may read and hash for one unit.</summary>
-    public const int LeafBytesPerUnit = 32;
+    /// <summary>How many bytes of rows the key-value store may read for one unit.</summary>
+    public const int RowBytesPerUnit = 32;
+
+    /// <summary>As how many bytes a search for a key counts, because it may read a block of the disk.</summary>
+    public const int SeekBytes = 1024;
 
     /// <summary>
     /// Once a client's requests in a batch have cost this much, its other requests in that batch are deferred to a

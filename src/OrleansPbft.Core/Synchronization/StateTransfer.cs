@@ -1,16 +1,17 @@
+using System.Buffers;
 using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Fetches the state at the stable checkpoint when this replica lacks it, or the pages of it that are damaged.
+/// Fetches the state at the stable checkpoint when this replica lacks it, or the ranges of it that are damaged.
 /// </summary>
 /// <remarks>
 /// <para>The promise: a transfer or repair is reported only when the journal has saved its state.</para>
 /// <para>Chunks come from several donors at once, and each is verified against the certified digest (TOCS 2002, section
 /// 6.2). Meanwhile the replica goes on voting. If the checkpoint moves on, the download is finished all the same. The
-/// next one then needs only what has changed since, so they get shorter while pages come faster than they
-/// change.</para>
+/// next one then needs only what has changed since, so they get shorter while change sets come faster than
+/// they are made.</para>
 /// </remarks>
 internal sealed class StateTransfer(ReplicaContext context, ReplicatedState state) : ReplicaComponent(context)
 {
@@ -26,8 +27,8 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     /// </summary>
     public const int MaxRequests = 32;
 
-    /// <summary>How many local pages are read in one step. The walk then pauses for as long as that took.</summary>
-    private const int PagesPerSlice = 256;
+    /// <summary>How many local rows are handled in one step. The walk then pauses for as long as that took.</summary>
+    private const int RowsPerSlice = 4096;
 
     private readonly Donor[] _donors =
     [
@@ -40,31 +41,25 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     private bool _hasFailed; // the fetched state did not fit these services and options
     private bool _isUnavailable; // too few donors have the download's target
     private long _damage; // as counted when this transfer began
-    private long _repairedDamage;
+    private bool _isRepair;
+    private Instant _renewAt; // the leases
     private (long Chunks, long Bytes) _taken; // by the earlier downloads of this transfer
-    private int _sliceLeft = PagesPerSlice;
+    private long _sliceLeft = RowsPerSlice;
     private Instant _sliceBegan; // the step that used up the slice
     private Instant? _nextSliceAt; // null until a later step shows how long that took
 
-    /// <inheritdoc cref="IReplicaState.IsFetchingState"/>
-    public bool IsFetching => Replica.NeedsState || LacksPages;
-
-    /// <summary>True from when a damaged page is found, until all are repaired and saved.</summary>
+    /// <summary>True from when damage is found, until all is repaired and saved.</summary>
     public bool IsDamaged =>
-        LacksPages || (_unsaved.Count > 0 && _unsaved.Any(static one => one.Kind == ProtocolEventKind.StateRepaired));
+        state.IsLost || (_unsaved.Count > 0 && _unsaved.Any(static one => one.Kind == ProtocolEventKind.StateRepaired));
 
-    /// <summary>The state that it fetches or verifies, if it has the header.</summary>
-    public StateSnapshot? Target => _download?.Target;
-
-    /// <summary>How many bytes of the state are there, and how many it has. Null if none is being fetched.</summary>
-    public (long Present, long Total)? Progress =>
-        _download is { } one ? (one.BytesPresent, one.Target?.Bytes ?? 0) : null;
+    /// <inheritdoc cref="StateDownload.Progress"/>
+    public (long Present, long Total)? Progress => _download?.Progress;
 
     public override Instant NextDue =>
-        _download is null
-            ? (IsFetching && !_hasFailed ? Now : Instant.Never)
+        _download is null || Storage.Damage != _damage
+            ? (Replica.NeedsState && !_hasFailed ? new(Now.Microseconds + 1) : Instant.Never)
             : _donors.Aggregate(
-                _download.CanWalk ? _nextSliceAt ?? new(Now.Microseconds + 1) : Instant.Never,
+                Instant.Min(_renewAt, _download.CanWalk ? _nextSliceAt ?? new(Now.Microseconds + 1) : Instant.Never),
                 (due, donor) => Instant.Min(due, DueOf(donor))
             );
 
@@ -73,10 +68,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     /// </summary>
     private bool LacksDonors => _donors.Count(static donor => donor.IsUsable) <= Cluster.MaxFaulty;
 
-    private bool LacksPages => state.Pages.Damage != _repairedDamage;
-
-    /// <summary>Empties the cache, because damaged memory may be the cause.</summary>
-    public void OnStateDiverged() => state.Pages.Clear();
+    private IStateStorage Storage => state.Store.Storage;
 
     public void OnStalled() => _hasFailed = false;
 
@@ -91,23 +83,27 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
 
     public override void Poll()
     {
-        if (!IsFetching || _hasFailed)
+        if (!Replica.NeedsState || _hasFailed)
             return;
-        if (_download is null)
+        if (_download is null || Storage.Damage != _damage)
             Start();
-        else if (_download.Sequence != LowWatermark && (_isUnavailable || _download.Target is null))
-            Begin(_download.CompleteUpTo);
-        Walk();
-        while (_download!.IsComplete)
+        else if (_download.IsOvertaken || (_download.Sequence != LowWatermark && (_isUnavailable || !_download.HasHeader)))
+            Begin();
+        if (LowWatermark == SequenceNumber.Zero)
         {
-            if (!Replica.NeedsState || _download.Sequence == LowWatermark)
+            Finish(state.Initial); // no certificate names it, and it is in memory
+            return;
+        }
+
+        for (Walk(); _download!.Result is { } result; Walk())
+        {
+            if (result.Sequence == LowWatermark)
             {
-                Finish(_download.Target!);
+                Finish(result);
                 return;
             }
 
-            Begin(_download.Sequence);
-            Walk();
+            Begin();
         }
 
         var hasTimedOut = false;
@@ -124,6 +120,8 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
             OnUnavailable();
         if (Context.Events.Count == 0)
             RequestChunks();
+        if (Now >= _renewAt)
+            RenewLeases();
     }
 
     public void OnChunks(Chunks chunks)
@@ -132,7 +130,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
         Invariant.Require(donor is not null, "CHUNKS come only from peers");
         if (donor.Unanswered > 0)
             donor.Unanswered--;
-        if (_download is not { } download || chunks.Sequence != download.Sequence || donor.IsFaulty)
+        if (_download is not { } download || chunks.Sequence != download.Sequence || download.IsOvertaken || donor.IsFaulty)
         {
             Ignore(IgnoreReason.NotWanted, chunks.Sender);
             return;
@@ -143,23 +141,26 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
         var wasUseful = false;
         foreach (var chunk in chunks.Items)
         {
-            var outcome = download.Offer(chunk.Id, chunk.Bytes);
+            var outcome = donor.Assemble(chunk, download) is { } whole ? download.Offer(chunk.Id, whole) : ChunkOutcome.NotWanted;
             // Another donor may have been quicker.
             wasUseful |= outcome == ChunkOutcome.Accepted || requested.Contains(chunk.Id);
             if (outcome != ChunkOutcome.Bad)
                 continue;
             donor.IsFaulty = true;
-            Accuse(new(EvidenceKind.WrongChunk, donor.Id, Replica.View, download.Sequence, download.Digest));
+            Accuse(new(EvidenceKind.WrongChunk, donor.Id, Replica.View, download.Sequence, download.Id.Digest));
             break;
         }
 
         // A donor that sends only chunks that were not requested counts as one that lacks the state.
         donor.LacksState = !wasUseful && (chunks.Items.IsEmpty || requested.Any(download.Wants));
-        Release(donor);
+        if (donor.IsUsable && donor.Partial is { } partial && requested.Contains(partial.Id) && download.Wants(partial.Id))
+            donor.Due = Instant.Never; // it is asked for the rest
+        else
+            Release(donor);
         if (!donor.IsUsable)
             ReportDropped(donor.Id);
         if (
-            !download.IsComplete
+            download.Result is null
             && donor.LacksState
             && (LacksDonors || Array.TrueForAll(_donors, static one => one.Part is null))
         )
@@ -168,39 +169,57 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
 
     private void OnUnavailable()
     {
+        if (LacksDonors && _download!.NeedsHistory)
+        {
+            _download.SkipHistory();
+            ResetDonors();
+            return;
+        }
+
         _isUnavailable |= LacksDonors;
-        if (Replica.NeedsState)
-            Raise(new ReplicaEvent.StateUnavailable());
+        Raise(new ReplicaEvent.StateUnavailable());
     }
 
-    /// <summary>Starts a transfer. After damage or a divergence, it verifies every local page.</summary>
+    /// <summary>Starts a transfer, or starts again after damage. Then, or after a divergence, it verifies all rows.</summary>
     private void Start()
     {
-        (_damage, _taken) = (state.Pages.Damage, default);
-        (_sliceLeft, _nextSliceAt) = (PagesPerSlice, null);
-        Report(
-            LacksPages ? ProtocolEventKind.StateDamaged : ProtocolEventKind.TransferStarted,
-            LowWatermark,
-            Replica.Stable.Digest
-        );
+        if (_download is null)
+            (_taken, _isRepair, _sliceLeft, _nextSliceAt) = (default, false, RowsPerSlice, null);
+        state.Store.Reload();
+        _damage = Storage.Damage;
+        if (_download is null || (state.IsLost && !_isRepair))
+        {
+            _isRepair = state.IsLost;
+            Report(_isRepair ? ProtocolEventKind.StateDamaged : ProtocolEventKind.TransferStarted, LowWatermark, Replica.Stable.Digest);
+        }
+
+        if (_isRepair || Replica.IsDiverged)
+            state.Store.Invalidate();
         foreach (var donor in _donors)
             (donor.IsFaulty, donor.Unanswered) = (false, 0);
-        Begin(LacksPages || Replica.IsDiverged ? null : Replica.LastCertified);
+        Begin();
     }
 
     /// <summary>Begins a download of the state at the stable checkpoint.</summary>
-    private void Begin(SequenceNumber? completeUpTo)
+    private void Begin()
     {
-        Invariant.Require(!(completeUpTo > LowWatermark), "a download builds only on an earlier checkpoint");
+        ResetDonors();
+        (_taken, _isUnavailable, _renewAt) = (Taken, false, Now.Plus(Options.StatusInterval));
+        _download = new(Replica.Stable.Id, state);
+    }
+
+    private void ResetDonors()
+    {
         foreach (var donor in _donors)
-            (donor.Part, donor.LacksState) = (null, false);
-        // No certificate names the digest of the cluster's first state.
-        var isInitial = LowWatermark == SequenceNumber.Zero;
-        var own = isInitial ? state.Initial : Replica.FindSnapshot(LowWatermark);
-        (_taken, _isUnavailable) = (Taken, false);
-        _download = new(isInitial ? new(LowWatermark, own!.Digest) : Replica.Stable.Id, state, completeUpTo);
-        if (own?.Digest == _download.Digest)
-            _download.Begin(own.Header);
+            (donor.Part, donor.Partial, donor.LacksState) = (null, null, false);
+    }
+
+    /// <summary>Has all donors keep the target. This replica may verify its own rows for long before it asks them.</summary>
+    private void RenewLeases()
+    {
+        _renewAt = Now.Plus(StateDonor.LeaseTime / 5);
+        foreach (var donor in _donors.Where(static one => one.Part is null))
+            Emit(Effect.Send(donor.Id, new FetchChunks(_download!.Sequence, [], Self) { Since = _download.Since }));
     }
 
     private (long Chunks, long Bytes) Taken =>
@@ -208,14 +227,14 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
 
     private void Walk()
     {
-        if (_sliceLeft == 0 && Now > _sliceBegan)
+        if (_sliceLeft <= 0 && Now > _sliceBegan)
         {
             _nextSliceAt ??= Now.Plus(Now.Since(_sliceBegan));
             if (Now >= _nextSliceAt)
-                (_sliceLeft, _nextSliceAt) = (PagesPerSlice, null);
+                (_sliceLeft, _nextSliceAt) = (RowsPerSlice, null);
         }
 
-        if (_sliceLeft == 0)
+        if (_sliceLeft <= 0)
             return;
         _sliceLeft -= _download!.Walk(_sliceLeft);
         _sliceBegan = Now;
@@ -240,11 +259,16 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
         {
             var index = (first + i) % _donors.Length;
             var donor = _donors[index];
-            if (!donor.IsUsable || donor.Part is not null || donor.Requests >= MaxRequests)
+            if (!donor.IsUsable || (donor.Part is not null && donor.Due != Instant.Never))
                 continue;
-            if (NextPart() is not { } part)
-                return;
-            donor.Part = part;
+            if (donor.Partial is { } partial && !_download!.Wants(partial.Id))
+            {
+                donor.Partial = null; // another donor was quicker
+                Release(donor);
+            }
+
+            if (donor.Requests >= MaxRequests || (donor.Part ??= NextPart()) is not { } part)
+                continue;
             donor.Due = Now.Plus(
                 Options.StatusInterval * (TimeoutIntervals << Math.Min(donor.Unanswered, MaxTimeoutDoublings))
             );
@@ -252,10 +276,9 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
             donor.Requests++;
             donor.Unanswered++;
             _nextDonor = index + 1;
-
-            // An answer may have room for only some chunks, so every other donor of a part begins at its end.
-            var ids = part.Donors % 2 == 1 ? part.Ids : [.. part.Ids.Reverse()];
-            Emit(Effect.Send(donor.Id, new FetchChunks(_download!.Sequence, ids, Self)));
+            ImmutableArray<ChunkId> ids = [.. part.Ids.Where(_download!.Wants).OrderBy(id => id != donor.Partial?.Id)];
+            var offset = donor.Partial?.Id == ids[0] ? donor.Partial.Length : 0;
+            Emit(Effect.Send(donor.Id, new FetchChunks(_download.Sequence, ids, Self) { Since = _download.Since, Offset = offset }));
         }
     }
 
@@ -265,8 +288,8 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     /// </summary>
     private Part? NextPart()
     {
-        var ids = ImmutableArray.CreateBuilder<PageId>();
-        while (ids.Count < FetchChunks.MaxIds && _download!.TryNextWanted(out var id))
+        var ids = ImmutableArray.CreateBuilder<ChunkId>();
+        for (var bytes = 0L; ids.Count < FetchChunks.MaxIds && bytes < Options.ChunkBytes && _download!.TryNextWanted(out var id); bytes += _download.BytesOf(id))
             ids.Add(id);
         if (ids.Count > 0)
             return new(ids.ToImmutable());
@@ -290,10 +313,9 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
 
     private void Finish(StateSnapshot target)
     {
-        Invariant.Require(_download is { IsComplete: true }, "a transfer ends only when it has every page");
-        var (taken, isRepair) = (Taken, _damage != _repairedDamage);
-        (_download, _repairedDamage) = (null, _damage);
-        if (Replica.NeedsState && !TryRestore(target))
+        var (taken, isRepair) = (Taken, _isRepair);
+        (_download, Storage.RepairedDamage) = (null, _damage);
+        if (!TryRestore(target))
             return;
         Emit(Effect.Persist(JournalRecordKind.StateFetched, Replica.View, target.Sequence, target.Digest, target));
         _unsaved.Enqueue(
@@ -312,9 +334,9 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
         {
             _hasFailed = !state.Restore(target);
         }
-        catch (DamagedPageException)
+        catch (DamagedStateException)
         {
-            return false; // a page that was not looked at is damaged, so the next transfer looks at all
+            return false; // a row that was not looked at is damaged, so the next transfer looks at all
         }
 
         if (_hasFailed)
@@ -325,7 +347,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     }
 
     private Instant DueOf(Donor donor) =>
-        donor.Part is not null ? donor.Due
+        donor.Part is not null && donor.Due != Instant.Never ? donor.Due
         : donor.Requests >= MaxRequests ? _intervalBegan.Plus(Options.StatusInterval)
         : Instant.Never;
 
@@ -339,10 +361,14 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     {
         public ReplicaId Id => id;
 
-        /// <summary>What it was asked for; null if no request is outstanding.</summary>
+        /// <summary>What it was asked for; null if it owes nothing of it.</summary>
         public Part? Part { get; set; }
 
+        /// <summary>When its answer is overdue; never while it has yet to be asked for the rest of a chunk.</summary>
         public Instant Due { get; set; }
+
+        /// <summary>The chunk of which it has sent only the beginning. All of a chunk comes from one donor.</summary>
+        public PartialChunk? Partial { get; set; }
 
         /// <summary>How often it was asked in this status interval.</summary>
         public int Requests { get; set; }
@@ -355,12 +381,40 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
         public bool IsFaulty { get; set; }
 
         public bool IsUsable => !LacksState && !IsFaulty;
+
+        /// <summary>Adds bytes to a wanted chunk. Returns all of them once there are as many as are certified.</summary>
+        public ReadOnlyMemory<byte>? Assemble(Chunk chunk, StateDownload download)
+        {
+            if (!download.Wants(chunk.Id))
+                return null;
+            var total = download.BytesOf(chunk.Id);
+            if (chunk.Offset == 0 && chunk.Bytes.Length >= total)
+                return chunk.Bytes;
+            if (chunk.Offset == 0 && Partial?.Id != chunk.Id)
+                Partial = new(chunk.Id);
+            if (Partial is not { } partial || (partial.Id, partial.Length) != (chunk.Id, chunk.Offset))
+                return null;
+            partial.Bytes.Write(chunk.Bytes.Span);
+            if (partial.Length < total)
+                return null;
+            Partial = null;
+            return partial.Bytes.WrittenMemory;
+        }
+    }
+
+    private sealed class PartialChunk(ChunkId id)
+    {
+        public ChunkId Id => id;
+
+        public ArrayBufferWriter<byte> Bytes { get; } = new();
+
+        public int Length => Bytes.WrittenCount;
     }
 
     /// <summary>Chunks that are requested together, from one donor or several.</summary>
-    private sealed class Part(ImmutableArray<PageId> ids)
+    private sealed class Part(ImmutableArray<ChunkId> ids)
     {
-        public ImmutableArray<PageId> Ids => ids;
+        public ImmutableArray<ChunkId> Ids => ids;
 
         public int Donors { get; set; } = 1;
     }

@@ -201,7 +201,7 @@ internal sealed class EpochManager(IMemberHost host, NodeScheduler scheduler) : 
                 cluster.Membership.Id,
                 id,
                 host.JournalOptions,
-                _directory.Pages
+                _directory.State
             );
             return _ofReplica.Directory.Open();
         });
@@ -259,7 +259,7 @@ internal sealed class EpochManager(IMemberHost host, NodeScheduler scheduler) : 
         var (current, replica) = (_directory!.Cluster, _replica);
 
         // After a restart it first executes its journal, which may lead to the state that the next epoch needs.
-        if (replica is { HasStarted: false, Halted: null })
+        if (replica is { HasStepped: false, Halted: null })
             return;
         if (replica?.Loop.End is var (final, stable))
             Learn(current.With(ConfigurationService.Certify(current.Current, stable, final, _ofReplica.VotingKey!)));

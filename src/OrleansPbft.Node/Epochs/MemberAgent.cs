@@ -51,7 +51,7 @@ internal sealed class MemberAgent(IMemberHost host, EpochManager epochs, NodeSch
                     is PbftException
                         or IOException
                         or InvalidDataException
-                        or DamagedPageException
+                        or DamagedStateException
                         or CryptographicException
                         or UnauthorizedAccessException
             )

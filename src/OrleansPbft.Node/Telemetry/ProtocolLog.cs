@@ -24,7 +24,7 @@ internal static partial class ProtocolLog
                 log.StateDamaged(replica, what.Sequence);
                 break;
             case ProtocolEventKind.StateRepaired:
-                log.StateRepaired(replica, what.Sequence, what.FetchedPages);
+                log.StateRepaired(replica, what.Sequence, what.FetchedChunks);
                 break;
             case ProtocolEventKind.DonorDropped:
                 log.DonorDropped(replica, what.About, what.Sequence);
@@ -120,16 +120,16 @@ internal static partial class ProtocolLog
     [LoggerMessage(
         2023,
         LogLevel.Error,
-        "{Replica} cannot read a page of its state. It verifies all pages at {Sequence}, and fetches what it lacks. Check this machine's disk"
+        "{Replica} has found damage to its state. It verifies all ranges at {Sequence}, and fetches what it lacks. Check this machine's disk"
     )]
     private static partial void StateDamaged(this ILogger log, ReplicaId replica, SequenceNumber sequence);
 
     [LoggerMessage(
         2024,
         LogLevel.Warning,
-        "{Replica} has repaired its state at {Sequence}, with {Pages} pages from the others"
+        "{Replica} has repaired its state at {Sequence}, with {Chunks} chunks from the others"
     )]
-    private static partial void StateRepaired(this ILogger log, ReplicaId replica, SequenceNumber sequence, long pages);
+    private static partial void StateRepaired(this ILogger log, ReplicaId replica, SequenceNumber sequence, long chunks);
 
     [LoggerMessage(2007, LogLevel.Debug, "{Replica} no longer asks {Donor} for the state at {Sequence}")]
     private static partial void DonorDropped(

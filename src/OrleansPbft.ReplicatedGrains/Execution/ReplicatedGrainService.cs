@@ -35,7 +35,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
 
     public string Name => "ReplicatedGrains/2";
 
-    public StateTree State => _store.State;
+    public StateTable State => _store.State;
 
     public ServiceState Values => field ??= new(_store);
 
@@ -62,7 +62,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
             .Distinct(StringComparer.Ordinal)
             .Select(static path => new ReadOnlyMemory<byte>(Encoding.UTF8.GetBytes(path)));
 
-    public bool Restore(StateTree state)
+    public bool Restore(StateTable state)
     {
         if (!_store.Restore(state))
             return false;
@@ -71,6 +71,8 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     }
 
     public void BeginRequest() => Steps = 0;
+
+    void IStateMachine.EndBatch() => _store.Purge();
 
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
@@ -180,7 +182,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         if (
             failure is not null
             && ReplicatedState.IsOfThisMachine(failure)
-            && failure.GetBaseException() is not DamagedPageException
+            && failure.GetBaseException() is not DamagedStateException
         )
             Observer?.OnHalting(operation.Calls.FindLast(static one => one.Depth == 0)!.ToString(), context, failure);
         if (failure is not null)

@@ -13,7 +13,7 @@ internal sealed class StoredStateCheck(GrainTransaction transaction)
 
     /// <summary>Reads everything that is stored with these classes, without changing it.</summary>
     /// <returns>For each grain type that would lose something, a sentence about its first such grain.</returns>
-    public static IReadOnlyList<string> FindLosses(GrainClasses classes, StateTree saved)
+    public static IReadOnlyList<string> FindLosses(GrainClasses classes, StateTable saved)
     {
         var service = new ReplicatedGrainService(classes);
         if (!service.Restore(saved.Fork()))

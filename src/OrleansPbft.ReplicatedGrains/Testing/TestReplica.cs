@@ -58,6 +58,6 @@ internal sealed class TestReplica : IGrainServiceObserver
             (ulong)operation.Sequence
         );
         var results = _state.RunAlone(operation.Operation, context, isRead: operation.Sequence == 0, out var work);
-        return new(results, work, _service.State.Root.ToString());
+        return new(results, work, _state.ComputeDigest().ToString());
     }
 }

@@ -6,13 +6,13 @@ using OrleansPbft.Storage;
 
 namespace OrleansPbft.Server;
 
-/// <summary>A certified state, whose pages stay until its lease is disposed of.</summary>
-/// <param name="Pieces">The bytes of the file. Each enumeration reads the state again.</param>
+/// <summary>A certified state, which stays until its lease is disposed of.</summary>
+/// <param name="Pieces">The bytes of the file.</param>
 /// <param name="Missing">
 /// How many batches it lacks that the cluster had executed when the backup was asked for; null if the cluster did not
 /// answer.
 /// </param>
-internal sealed record Backup(IEnumerable<ReadOnlyMemory<byte>> Pieces, StateLease Lease, long? Missing);
+internal sealed record Backup(IEnumerable<ReadOnlyMemory<byte>> Pieces, ReplicaHost Replica, StateLease Lease, long? Missing);
 
 /// <summary>
 /// Makes backups of the state of a member's replica, and measures them against the cluster (ADR 0050).
@@ -56,44 +56,28 @@ internal sealed class BackupSource(
         );
         return new(
             BackupFile.Encode(cluster.File!, certified, state.ReadAll()),
+            replica,
             lease,
             wanted is null ? null : Math.Max(0, wanted.Value.Value - state.Sequence.Value)
         );
     }
 
-    /// <summary>
-    /// Writes the bytes of a backup. At a damaged page it waits for the replica's repair, and goes on.
-    /// </summary>
-    /// <returns>False if a page stays damaged. What was written is then incomplete.</returns>
-    public async Task<bool> TryWriteAsync(
-        IEnumerable<ReadOnlyMemory<byte>> pieces,
-        Stream destination,
-        CancellationToken cancellationToken
-    )
+    /// <summary>Writes the bytes of a backup. If it finds damage, it has the replica repair that.</summary>
+    /// <returns>False if the state is damaged. What was written is then incomplete.</returns>
+    public async Task<bool> TryWriteAsync(Backup backup, Stream destination, CancellationToken cancellationToken)
     {
-        var (written, writtenAt) = (0, time.GetTimestamp());
-        while (true)
+        try
         {
-            try
-            {
-                foreach (var piece in pieces.Skip(written))
-                {
-                    await destination.WriteAsync(piece, cancellationToken);
-                    (written, writtenAt) = (written + 1, time.GetTimestamp());
-                }
-
-                return true;
-            }
-            catch (DamagedPageException damaged)
-            {
-                if (time.GetElapsedTime(writtenAt) > StallTimeout)
-                {
-                    log.BackupAborted(damaged.Message);
-                    return false;
-                }
-
-                await Task.Delay(10 * PollInterval, time, cancellationToken);
-            }
+            foreach (var piece in backup.Pieces)
+                await destination.WriteAsync(piece, cancellationToken);
+            return true;
+        }
+        catch (DamagedStateException damaged)
+        {
+            if (nodes.Own == backup.Replica) // otherwise its epoch has ended, and so has the lease
+                backup.Lease.State.Storage.ReportDamage();
+            log.BackupAborted(damaged.Message);
+            return false;
         }
     }
 

@@ -55,7 +55,7 @@ internal sealed class MemberHost : LifecycleService, IMemberHost
 
     public ProtocolOptions Options => _options.Protocol;
 
-    public JournalOptions JournalOptions { get; } = new();
+    public JournalOptions JournalOptions => _options.JournalOptions;
 
     public string DeclareLostCommand =>
         (
@@ -182,7 +182,7 @@ internal sealed class MemberHost : LifecycleService, IMemberHost
                 foreach (var loss in Application.FindLosses(lease.State))
                     Log.UpgradeCannotRead(epoch, loss);
             }
-            catch (Exception failure) // its pages may go when the epoch ends, or the silo stops
+            catch (Exception failure) // its lease ends when the epoch ends, or the silo stops
             {
                 Log.UpgradeNotChecked(failure.Message);
             }
@@ -225,7 +225,7 @@ internal sealed class MemberHost : LifecycleService, IMemberHost
         );
 
     /// <summary>Loads the state with which a recovered cluster begins; null for any other cluster or epoch.</summary>
-    private StateSnapshot? LoadRecoveredState(IPageStorage pages)
+    private StateSnapshot? LoadRecoveredState(IStateStorage storage)
     {
         if (_folder.File.Current.Epoch > 0 || _folder.File.Start == default)
             return null;
@@ -239,7 +239,7 @@ internal sealed class MemberHost : LifecycleService, IMemberHost
             using var backup = BackupFile.Open(path, isCertified: false);
             var state =
                 backup.Id == _folder.File.Start
-                    ? backup.CopyTo(pages)
+                    ? backup.CopyTo(storage)
                     : throw new InvalidDataException("It is not the state that the founding document names.");
             return Application.FindLosses(state) is [_, ..] losses
                 ? throw new JournalMismatchException(

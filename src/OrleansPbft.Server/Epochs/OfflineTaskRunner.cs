@@ -24,8 +24,8 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
     {
         try
         {
-            using var pages = new RecoveryPages();
-            var recovery = new StateRecovery(task.Sources, pages);
+            using var storage = new RecoveryStorage();
+            var recovery = new StateRecovery(task.Sources, storage);
             var file = recovery.Cluster;
             if (file.Current.Service.Split(',').Except(services.Names).ToArray() is [_, ..] missing)
                 throw new InvalidDataException(
@@ -55,7 +55,8 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
         new ReplicatedState(
             file.Current.Options,
             file.Id,
-            new PageStore(state.Storage),
+            state.Storage,
+            ReplicatedState.DefaultCacheBytes,
             services.Create(ClusterOf(file), provider)
         ).Restore(state)
             ? []

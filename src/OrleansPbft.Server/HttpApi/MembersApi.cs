@@ -77,7 +77,7 @@ internal static class MembersApi
         bool allowStale = false
     )
     {
-        if (await backups!.TakeAsync(http.RequestAborted) is not var (pieces, lease, missing))
+        if (await backups!.TakeAsync(http.RequestAborted) is not (_, _, var lease, var missing) backup)
         {
             return ProblemMapper.Answer(
                 StatusCodes.Status409Conflict,
@@ -106,7 +106,7 @@ internal static class MembersApi
         return TypedResults.Stream(
             async stream =>
             {
-                if (!await backups.TryWriteAsync(pieces, stream, http.RequestAborted))
+                if (!await backups.TryWriteAsync(backup, stream, http.RequestAborted))
                     http.Abort(); // so that nobody takes the part for the whole
             },
             "application/octet-stream"

@@ -91,7 +91,7 @@ internal sealed class FinalCheckpoint(PbftCluster cluster, SiloNodes nodes, ILog
         var sequence = replicas[0].Gauges.LastExecuted;
         return replicas.All(replica =>
             // Before its first step, a replica shows 0 whatever its journal has.
-            replica is { HasStarted: true, Gauges: { InFlight: 0 } gauges }
+            replica is { HasStepped: true, Gauges: { InFlight: 0 } gauges }
             && gauges.LastExecuted == sequence
             && gauges.StableCheckpoint == sequence
             && (sequence == 0 || replica.StableState is not null)

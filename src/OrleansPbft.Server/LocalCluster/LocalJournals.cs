@@ -78,7 +78,9 @@ internal sealed class LocalJournals(
         var difference = identity.DescribeChangeFrom(directory.Program);
         var refusal =
             $"The journal in {PathOf(replica)} was written by other code: {difference}. Nothing was changed, and all data is still there.";
-        var isFinal = directory.TryLoadFinalState(out var state);
+        // Merely to open the engine for writing would change its files.
+        using var storage = new BufferedStateStorage(MediumOf(replica).CreateEngine(isReadOnly: true));
+        var isFinal = directory.TryLoadFinalState(storage, out var state);
         if (isFinal && state is null)
             return; // it has executed nothing
         if (state is null)
@@ -89,9 +91,7 @@ internal sealed class LocalJournals(
             );
         }
 
-        // Merely to open the engine for writing would change its files.
-        using var pages = new BufferedPageStorage(MediumOf(replica).CreateEngine(isReadOnly: true));
-        if (program.FindLosses(state with { Storage = pages }) is [_, ..] losses)
+        if (program.FindLosses(state) is [_, ..] losses)
         {
             throw new JournalMismatchException(
                 $"{refusal} This build would lose some of it:{string.Concat(losses.Select(static loss => $"\n  * {loss}"))}\n"
@@ -118,7 +118,7 @@ internal sealed class LocalJournals(
     }
 
     private void Acquire(ClusterId cluster, ReplicaId replica) =>
-        _directories.Add(replica, Access(replica, () => JournalDirectory.Acquire(MediumOf(replica), cluster, replica)));
+        _directories.Add(replica, Access(replica, () => JournalDirectory.Acquire(MediumOf(replica), cluster, replica, options.Value.JournalOptions)));
 
     private RecoveredJournal Open(ReplicaId replica)
     {

@@ -60,8 +60,8 @@ internal sealed class ApplicationProgram(IServiceProvider provider, IStateMachin
     /// <returns>A sentence for each kind of value that would be lost.</returns>
     public IReadOnlyList<string> FindLosses(StateSnapshot state)
     {
-        var tree = state.OpenTrees().Where((_, i) => state.Header.Trees[i].Name == Grains?.Name).SingleOrDefault();
-        return tree is null ? [] : StoredStateCheck.FindLosses(provider.GetRequiredService<GrainClasses>(), tree);
+        var table = state.OpenTables().Where((_, i) => state.Header.Tables[i].Name == Grains?.Name).SingleOrDefault();
+        return table is null ? [] : StoredStateCheck.FindLosses(provider.GetRequiredService<GrainClasses>(), table);
     }
 
     /// <summary>

@@ -55,7 +55,7 @@ internal sealed class ClientRegister : IStateMachine, IClientList
 
     public string Name => $"{IClientList.ServiceName}/1";
 
-    public StateTree State => _store.State;
+    public StateTable State => _store.State;
 
     /// <summary>The list is bounded, and the members must be able to change while the state is full.</summary>
     bool IStateMachine.ChecksQuota => true;
@@ -69,7 +69,7 @@ internal sealed class ClientRegister : IStateMachine, IClientList
             .. clients.Select(static one => new ListedEntry($"{one.Client}", one.Name, MayChange: true)),
         ];
         var staying = permanent.Select(static one => one.Client).ToHashSet(StringComparer.Ordinal);
-        var leaving = _store.From([]).Select(Read).Where(one => !staying.Contains(one.MayChange ? one.Client : one.By));
+        var leaving = _store.Scan(KeyRange.All).Select(Read).Where(one => !staying.Contains(one.MayChange ? one.Client : one.By));
         foreach (var one in leaving.ToArray())
             _store.Delete(Encoding.UTF8.GetBytes(one.Client));
         foreach (var one in permanent.Where(one => Find(one.Client) != one))
@@ -104,14 +104,14 @@ internal sealed class ClientRegister : IStateMachine, IClientList
         if (ServiceJson.DecodeOperation<ClientCommand>(operation) is not ListClients { After: var after })
             throw new OperationRejectedException("Only listing is a query.");
         var entries = _store
-            .From(Encoding.UTF8.GetBytes(after))
+            .Scan(new(Encoding.UTF8.GetBytes(after), null))
             .Select(Read)
             .Where(entry => entry.Client != after)
             .Take(PageSize);
         WriteResult([.. entries], result);
     }
 
-    public bool Restore(StateTree state)
+    public bool Restore(StateTable state)
     {
         if (!_store.Restore(state))
             return false;
@@ -170,7 +170,7 @@ internal sealed class ClientRegister : IStateMachine, IClientList
 
     private void Put(ListedEntry entry) => _store.Put(Encoding.UTF8.GetBytes(entry.Client), ServiceJson.Encode(entry));
 
-    private static ListedEntry Read(PageEntry entry) => ServiceJson.Decode<ListedEntry>(entry.Value.Span);
+    private static ListedEntry Read(Row entry) => ServiceJson.Decode<ListedEntry>(entry.Value.Span);
 
     private static void WriteResult(ListedEntry[] entries, IBufferWriter<byte> result) =>
         ServiceJson.Encode(entries, result);
@@ -183,7 +183,7 @@ internal sealed class ClientRegister : IStateMachine, IClientList
 
     private void RebuildIndexes()
     {
-        var all = _store.From([]).Select(Read).ToArray();
+        var all = _store.Scan(KeyRange.All).Select(Read).ToArray();
         _allowedCounts.Clear();
         foreach (var permanent in all.Where(static one => one.MayChange))
             _allowedCounts[permanent.Client] = all.Count(one => one.By == permanent.Client);

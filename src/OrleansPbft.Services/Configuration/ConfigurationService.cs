@@ -7,7 +7,7 @@ namespace OrleansPbft.Services;
 
 /// <summary>The cluster's configuration and the proposals to change it, as a replicated service (ADR 0049).</summary>
 /// <remarks>
-/// Its tree is empty when a cluster begins. Later it has a record for each member, each retired key, and the changes
+/// Its table is empty when a cluster begins. Later it has a record for each member, each retired key, and the changes
 /// with which the last epoch ended. Its header is then the digest of the configuration that those changes made.
 /// </remarks>
 /// <param name="clients">The list of clients, which follows the configuration; null if all are served.</param>
@@ -24,9 +24,9 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     private const int StepsOfSettingByte = 16;
     private const int StepsOfKey = 16 << 10;
 
-    public string Name => IConfigurationService.TreeName;
+    public string Name => IConfigurationService.TableName;
 
-    public StateTree State { get; private set; } = new();
+    public StateTable State { get; private set; } = new();
 
     public bool HasEnded => !State.Header.IsEmpty && new Digest(State.Header) != current.Digest;
 
@@ -54,7 +54,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     ) =>
         new(
             JsonSerializer.Deserialize(
-                final.OpenTrees()[^1].Find(LastChanges)!.Value.AsSpan(),
+                final.OpenTables()[^1].Find(LastChanges)!.Value.AsSpan(),
                 EpochJson.Default.ConfigurationChanges
             )!,
             CertifiedState.Of(configuration, certificate, final.Header, votingKey)
@@ -97,7 +97,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         }
     }
 
-    public bool Restore(StateTree state)
+    public bool Restore(StateTable state)
     {
         State = state;
         return true;

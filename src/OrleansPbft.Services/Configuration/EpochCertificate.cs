@@ -116,8 +116,8 @@ internal sealed record EpochCertificate(ConfigurationChanges Changes, CertifiedS
     /// <summary>Reads the claimed digest of the next configuration, unverified; zero if there is none.</summary>
     /// <exception cref="InvalidDataException">The header is malformed.</exception>
     public Digest ReadNextDigest() =>
-        State.Read().Header.Trees[^1]
-            is { Name: IConfigurationService.TreeName, Header: { Length: Digest.Bytes } named }
+        State.Read().Header.Tables[^1]
+            is { Name: IConfigurationService.TableName, Header: { Length: Digest.Bytes } named }
             ? new(named.AsSpan())
             : Digest.Zero;
 }

@@ -161,7 +161,7 @@ public sealed class KeyValueResult
         writer.Advance(bytes);
     }
 
-    internal static void WriteRange(IBufferWriter<byte> writer, List<PageEntry> entries, bool more)
+    internal static void WriteRange(IBufferWriter<byte> writer, List<Row> entries, bool more)
     {
         var head = writer.GetSpan(sizeof(byte) + sizeof(uint));
         head[0] = (byte)KeyValueOutcome.Range;

@@ -34,17 +34,17 @@ public sealed class KeyValueStore : IStateMachine, ICountedService, IHistorySour
     ]);
 
     private readonly OrderedStore _store = new();
-    private readonly List<PageEntry> _range = [];
+    private readonly List<Row> _range = [];
 
     /// <inheritdoc/>
     public string Name => "KeyValueStore/1";
 
     /// <inheritdoc/>
-    public StateTree State => _store.State;
+    public StateTable State => _store.State;
 
     internal long Count => _store.Count;
 
-    int ICountedService.Steps => (int)Math.Min(int.MaxValue, _store.BytesVisited / Work.LeafBytesPerUnit);
+    int ICountedService.Steps => (int)Math.Min(int.MaxValue, _store.BytesVisited / Work.RowBytesPerUnit);
 
     IEnumerable<ReadOnlyMemory<byte>> IHistorySource.LastChanged => _store.ChangedKeys;
 
@@ -74,7 +74,7 @@ public sealed class KeyValueStore : IStateMachine, ICountedService, IHistorySour
     }
 
     /// <inheritdoc/>
-    public bool Restore(StateTree state) => _store.Restore(state);
+    public bool Restore(StateTable state) => _store.Restore(state);
 
     void ICountedService.BeginRequest() => _store.BytesVisited = 0;
 
@@ -201,13 +201,9 @@ public sealed class KeyValueStore : IStateMachine, ICountedService, IHistorySour
         _range.Clear();
         var bytes = 0;
         var hasMore = false;
-        var start = hasAfter == 1 && after.SequenceCompareTo(prefix) > 0 ? after : prefix;
-        foreach (var entry in _store.From(start))
+        var keys = KeyRange.OfPrefix(prefix);
+        foreach (var entry in _store.Scan(hasAfter == 1 ? keys.AtLeast(KeyRange.After(after)) : keys))
         {
-            if (!entry.Key.Span.StartsWith(prefix))
-                break;
-            if (hasAfter == 1 && entry.Key.Span.SequenceCompareTo(after) <= 0)
-                continue;
             bytes += KeyValueResult.ItemHeaderBytes + entry.Key.Length + entry.Value.Length;
             hasMore = _range.Count == limit || (bytes > MaxRangeBytes && _range.Count > 0);
             if (hasMore)

@@ -3,14 +3,14 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-/// <summary>An append-only byte stream in blocks of a tree. Old blocks can be dropped. Not thread-safe.</summary>
+/// <summary>An append-only byte stream in blocks of a table. Old blocks can be dropped. Not thread-safe.</summary>
 /// <remarks>
-/// The key of a block is the stream's id (u8) ‖ the block's number (i64, big-endian). One entry of the tree for
+/// The key of a block is the stream's id (u8) ‖ the block's number (i64, big-endian). One entry of the table for
 /// hundreds of operations is what makes the ledger cheap.
 /// </remarks>
 internal sealed class BlockStream
 {
-    private readonly StateTree _tree;
+    private readonly StateTable _table;
     private readonly byte _id;
     private readonly byte[] _tail; // the block that is not full yet
     private bool _isTailChanged;
@@ -18,10 +18,10 @@ internal sealed class BlockStream
     private long _bytesLoaded;
     private long _bytesRead;
 
-    /// <exception cref="DamagedPageException">Its last block cannot be read.</exception>
-    public BlockStream(StateTree tree, byte id, int blockBytes, long start, long length)
+    /// <exception cref="DamagedStateException">Its last block cannot be read.</exception>
+    public BlockStream(StateTable table, byte id, int blockBytes, long start, long length)
     {
-        (_tree, _id, _tail, Start, Length) = (tree, id, new byte[blockBytes], start, length);
+        (_table, _id, _tail, Start, Length) = (table, id, new byte[blockBytes], start, length);
         if (length % blockBytes > 0)
             Load(length / blockBytes).CopyTo(_tail);
     }
@@ -103,12 +103,12 @@ internal sealed class BlockStream
     {
         if (FirstBlockEnd > upTo)
             return false;
-        _tree.Make(Change.Removal(KeyOf(Start / _tail.Length)));
+        _table.Make(Row.Removal(KeyOf(Start / _tail.Length)));
         Start = FirstBlockEnd;
         return true;
     }
 
-    /// <summary>Writes the last block to the tree.</summary>
+    /// <summary>Writes the last block to the table.</summary>
     public void Flush()
     {
         if (_isTailChanged)
@@ -129,11 +129,11 @@ internal sealed class BlockStream
         return _lastRead!.Value.Bytes;
     }
 
-    private ReadOnlyMemory<byte> Load(long number) => _tree.Get(KeyOf(number))!.Value.Value;
+    private ReadOnlyMemory<byte> Load(long number) => _table.Get(KeyOf(number))!.Value.Value;
 
     private void Store(long number, byte[] block)
     {
-        _tree.Make(new(new(KeyOf(number), Version: 0, block)));
+        _table.Make(new(KeyOf(number), version: 0, block));
         _lastRead = (number, block);
     }
 

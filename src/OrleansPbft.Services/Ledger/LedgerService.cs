@@ -42,9 +42,9 @@ internal sealed class LedgerService(
     private ReadOnlyMemory<byte> _salts; // of the request's remaining operations
     private long _ownSteps; // of the answers that only this replica gives
 
-    public string Name => ILedger.TreeName;
+    public string Name => ILedger.TableName;
 
-    public StateTree State => _store.State;
+    public StateTable State => _store.State;
 
     /// <summary>The cluster and the key for signing checkpoints. Null for a replica that only executes.</summary>
     public (ClusterId Cluster, KeyPair Key)? Signer { get; set; }
@@ -67,7 +67,7 @@ internal sealed class LedgerService(
         _ownSteps = 0;
     }
 
-    public bool Restore(StateTree state)
+    public bool Restore(StateTable state)
     {
         var store = LedgerStore.Open(state);
         _store = store ?? _store;
@@ -118,7 +118,8 @@ internal sealed class LedgerService(
             _store.AppendChange(place!.Value, name.Span);
     }
 
-    public void Prune() => _store.Prune(Retention);
+    /// <summary>Drops the oldest entries that exceed the retention.</summary>
+    void IStateMachine.EndBatch() => _store.Prune(Retention);
 
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {

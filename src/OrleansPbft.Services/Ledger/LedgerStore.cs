@@ -28,23 +28,23 @@ internal sealed class LedgerStore : MerkleLog
 
     private static readonly int HeaderBytes = BlockBytes.Length * 2 * sizeof(long);
 
-    private readonly StateTree _tree;
+    private readonly StateTable _table;
     private readonly BlockStream[] _streams;
     private long _sizeBeforeBatch;
 
-    private LedgerStore(StateTree tree)
+    private LedgerStore(StateTable table)
     {
-        _tree = tree;
+        _table = table;
         _streams = new BlockStream[BlockBytes.Length];
-        var header = new WireReader(tree.Header.IsEmpty ? new byte[HeaderBytes] : tree.Header.ToArray());
+        var header = new WireReader(table.Header.IsEmpty ? new byte[HeaderBytes] : table.Header.ToArray());
         for (var i = 0; i < _streams.Length; i++)
         {
             header.TryReadInt64(out var start);
             header.TryReadInt64(out var length);
-            _streams[i] = new(tree, (byte)i, BlockBytes[i], start, length);
+            _streams[i] = new(table, (byte)i, BlockBytes[i], start, length);
         }
 
-        _sizeBeforeBatch = tree.Size;
+        _sizeBeforeBatch = table.Size;
     }
 
     /// <summary>How many entries it has ever had.</summary>
@@ -54,13 +54,13 @@ internal sealed class LedgerStore : MerkleLog
     public long First => Leaves.Start / LedgerLeaf.BundledBytes;
 
     /// <summary>How many bytes it takes.</summary>
-    public long Size => _tree.Size;
+    public long Size => _table.Size;
 
     /// <inheritdoc cref="BlockStream.BytesVisited"/>
     public long BytesVisited => _streams.Sum(static stream => stream.BytesVisited);
 
-    /// <summary>Its tree, with everything appended so far.</summary>
-    public StateTree State
+    /// <summary>Its table, with everything appended so far.</summary>
+    public StateTable State
     {
         get
         {
@@ -73,8 +73,8 @@ internal sealed class LedgerStore : MerkleLog
                 writer.WriteInt64(stream.Length);
             }
 
-            _tree.SetHeader(header);
-            return _tree;
+            _table.SetHeader(header);
+            return _table;
         }
     }
 
@@ -90,10 +90,10 @@ internal sealed class LedgerStore : MerkleLog
     /// <summary>For each name: the entry's index (i64) ‖ CRC-32C of the service's index and the name (u32).</summary>
     private BlockStream Changes => _streams[Levels + 3];
 
-    /// <summary>Opens a tree, which then belongs to the store. Null if it is not that of a ledger.</summary>
-    /// <exception cref="DamagedPageException">A page cannot be read.</exception>
-    public static LedgerStore? Open(StateTree tree) =>
-        tree.Header.Length == (tree.LongCount == 0 ? 0 : HeaderBytes) ? new(tree) : null;
+    /// <summary>Opens a table, which then belongs to the store. Null if it is not that of a ledger.</summary>
+    /// <exception cref="DamagedStateException">A row cannot be read.</exception>
+    public static LedgerStore? Open(StateTable table) =>
+        table.Header.Length == (table.LongCount == 0 ? 0 : HeaderBytes) ? new(table) : null;
 
     /// <summary>The tiles of one level.</summary>
     public BlockStream Hashes(int level) => _streams[level];

@@ -66,7 +66,7 @@ internal sealed class BackupFile : IDisposable
     /// <summary>Reads and verifies the entries.</summary>
     public StateReader State { get; }
 
-    private static ReadOnlySpan<byte> Magic => "OrleansPbft backup 2\n"u8;
+    private static ReadOnlySpan<byte> Magic => "OrleansPbft backup 3\n"u8;
 
     /// <summary>Opens a file, and verifies everything but its entries.</summary>
     /// <param name="isCertified">False for a state that a recovery makes, which nobody has signed yet.</param>
@@ -118,7 +118,7 @@ internal sealed class BackupFile : IDisposable
 
     /// <summary>Copies the whole state into a storage.</summary>
     /// <exception cref="InvalidDataException">It is damaged.</exception>
-    public StateSnapshot CopyTo(IPageStorage storage) => State.CopyTo(storage, Id);
+    public StateSnapshot CopyTo(IStateStorage storage) => State.CopyTo(storage, Id);
 
     public void Dispose()
     {
@@ -135,9 +135,9 @@ internal sealed class BackupFile : IDisposable
 
     private static byte[] StartOf(Chunk chunk)
     {
-        var start = new byte[sizeof(uint) + PageId.EncodedBytes];
+        var start = new byte[sizeof(uint) + ChunkId.EncodedBytes];
         var writer = new WireWriter(start);
-        writer.WriteLength(PageId.EncodedBytes + chunk.Bytes.Length);
+        writer.WriteLength(ChunkId.EncodedBytes + chunk.Bytes.Length);
         chunk.Id.Write(ref writer);
         return start;
     }
@@ -145,7 +145,7 @@ internal sealed class BackupFile : IDisposable
     private static Chunk ChunkOf(byte[] frame)
     {
         var reader = new WireReader(frame);
-        return PageId.TryRead(ref reader, out var id)
+        return ChunkId.TryRead(ref reader, out var id)
             ? new(id, frame.AsMemory(reader.Position))
             : throw new InvalidDataException("A chunk of the state is malformed.");
     }

@@ -42,8 +42,9 @@ internal interface IJournalStorage
     /// <summary>Gets a directory inside this one. It is made with its first file.</summary>
     IJournalStorage Subdirectory(string name);
 
-    /// <summary>Gets the engine for the pages in this directory. It opens its files at the first use.</summary>
-    IStorageEngine CreateEngine(bool isReadOnly = false);
+    /// <summary>Gets the engine for the rows in this directory. It opens its files at the first use.</summary>
+    /// <param name="cacheBytes">How much memory it may use to cache them.</param>
+    IStorageEngine CreateEngine(bool isReadOnly = false, long cacheBytes = RocksEngine.DefaultCacheBytes);
 
     /// <summary>Deletes all files, and the directory if nothing else is in it. A crash may leave a part.</summary>
     void DeleteAll()

@@ -14,8 +14,8 @@ internal interface IReplicaJournal
     /// </value>
     Action<SequenceNumber> OnStateSaved { get; set; }
 
-    /// <summary>True if pages wait to be written. A flush writes them, but does not make them durable.</summary>
-    bool HasUnwrittenPages => false;
+    /// <summary>True if rows wait to be written. A flush writes them after the records, but need not make them durable.</summary>
+    bool HasUnwrittenRows => false;
 
     /// <summary>
     /// Adds a record after those appended before. It is durable once a flush has ended that began later.

@@ -20,8 +20,8 @@ internal sealed class JournalDirectory : IDisposable
     private readonly ReplicaId _replica;
     private readonly JournalOptions _options;
     private readonly IDisposable _lock;
-    private readonly BufferedPageStorage _pages;
-    private readonly bool _ownsPages;
+    private readonly BufferedStateStorage _state;
+    private readonly bool _ownsState;
     private readonly Lock _opening = new();
     private ReplicaJournal? _newest; // guarded by _opening
 
@@ -31,7 +31,7 @@ internal sealed class JournalDirectory : IDisposable
         ReplicaId replica,
         JournalOptions options,
         IDisposable held,
-        BufferedPageStorage? sharedPages
+        BufferedStateStorage? sharedState
     )
     {
         _storage = storage;
@@ -39,7 +39,7 @@ internal sealed class JournalDirectory : IDisposable
         _replica = replica;
         _options = options;
         _lock = held;
-        (_pages, _ownsPages) = (sharedPages ?? new(storage.CreateEngine()), sharedPages is null);
+        (_state, _ownsState) = (sharedState ?? new(storage.CreateEngine(cacheBytes: options.CacheBytes)), sharedState is null);
     }
 
     /// <summary>
@@ -58,8 +58,8 @@ internal sealed class JournalDirectory : IDisposable
     }
 
     /// <summary>Takes ownership of a journal in any storage.</summary>
-    /// <param name="sharedPages">
-    /// The pages that a member has for all its epochs. By default they are in this directory.
+    /// <param name="sharedState">
+    /// The storage that a member has for all its epochs. By default it is in this directory.
     /// </param>
     /// <exception cref="ArgumentException">The options contradict themselves.</exception>
     /// <exception cref="JournalInUseException">Another process has it.</exception>
@@ -68,7 +68,7 @@ internal sealed class JournalDirectory : IDisposable
         ClusterId cluster,
         ReplicaId replica,
         JournalOptions? options = null,
-        BufferedPageStorage? sharedPages = null
+        BufferedStateStorage? sharedState = null
     )
     {
         options ??= new();
@@ -90,7 +90,7 @@ internal sealed class JournalDirectory : IDisposable
             );
         if (storage.TryLock(FileNames.Lock) is not { } held)
             throw new JournalInUseException(storage.Name, ReadOwner(storage));
-        var directory = new JournalDirectory(storage, cluster, replica, options, held, sharedPages);
+        var directory = new JournalDirectory(storage, cluster, replica, options, held, sharedState);
         try
         {
             directory.WriteOwner();
@@ -122,17 +122,17 @@ internal sealed class JournalDirectory : IDisposable
             _newest?.Fence(before!.Value + 1); // also ends what that opening was writing, before anything is read
             _newest = null;
             var (layout, summary) = Read();
-            var snapshot = Load(layout);
+            var store = OpenStore();
             var log = OpenWriter(layout, summary);
-            var snapshots = new SnapshotManager(_pages, _options, summary);
-            _newest = new(_storage, log, _pages, snapshots, _cluster, _replica, _options);
+            var snapshots = new SnapshotManager(_state, _options, summary);
+            _newest = new(_storage, log, _state, snapshots, _cluster, _replica, _options);
             snapshots.Attach(_newest);
             log.Start(_newest.Fail);
             return new(
                 _newest,
-                _pages,
-                new RecoveredRecords(_storage, layout, snapshot, _cluster),
-                isNew: summary.Records == 0 && snapshot is null,
+                _state,
+                new RecoveredRecords(_storage, layout, store, _cluster),
+                isNew: summary.Records == 0 && layout.Snapshot is null,
                 layout.Torn
             );
         }
@@ -151,22 +151,24 @@ internal sealed class JournalDirectory : IDisposable
     /// Loads the newest state, unless a start would execute requests again. Changes nothing. Call it before
     /// <see cref="Open"/>.
     /// </summary>
+    /// <param name="storage">Has the rows of this directory.</param>
     /// <param name="state">The state after everything that was committed; null if nothing was.</param>
     /// <returns>False if something was prepared after the newest snapshot, because it may have been answered.</returns>
     /// <exception cref="JournalException">The journal is damaged, or not that of this replica.</exception>
-    public bool TryLoadFinalState(out StateSnapshot? state)
+    public bool TryLoadFinalState(IStateStorage storage, out StateSnapshot? state)
     {
         var (layout, summary) = Read();
-        var saved = layout.Snapshot?.Sequence ?? SequenceNumber.Zero;
-        var isFinal = summary.HighestPrepared <= saved;
-        state = isFinal ? Load(layout) : null;
+        var stored = new StateStore(storage).State;
+        var saved = stored?.Sequence ?? SequenceNumber.Zero;
+        var isFinal = summary.HighestPrepared <= saved && !(layout.Snapshot?.Sequence > saved);
+        state = isFinal ? stored : null;
         return isFinal;
     }
 
     /// <summary>Writes a new journal that has nothing but a state, and makes it durable.</summary>
     /// <param name="storage">An empty directory.</param>
     /// <param name="state">The state at which the epoch starts; null if the replica does not have it.</param>
-    /// <param name="pages">The member's pages. The state is copied there, unless it is there already.</param>
+    /// <param name="rows">The member's storage. The state is saved there, unless it is already.</param>
     /// <exception cref="JournalException">There is no room, or the disk has failed.</exception>
     public static void Create(
         IJournalStorage storage,
@@ -174,16 +176,16 @@ internal sealed class JournalDirectory : IDisposable
         ReplicaId replica,
         StateSnapshot? state,
         JournalOptions options,
-        BufferedPageStorage pages
+        BufferedStateStorage rows
     )
     {
         options = options with { Inline = true, SegmentBytes = Math.Min(options.SegmentBytes, FirstSegmentBytes) };
-        using var directory = Acquire(storage, cluster, replica, options, pages);
+        using var directory = Acquire(storage, cluster, replica, options, rows);
         var journal = directory.Open().Journal;
         if (state is null)
             return;
         var isSaved = false;
-        state = state.CopyTo(pages); // before the journal leaves all writing to its flushes
+        state = state.CopyTo(rows);
         journal.OnStateSaved = _ => isSaved = true;
         journal.Append(new(JournalRecordKind.StateFetched, View.Initial, state.Sequence, state.Digest, state));
         // The first flush writes the state, and the second reports a failure.
@@ -198,7 +200,7 @@ internal sealed class JournalDirectory : IDisposable
     /// <exception cref="JournalDamagedException">Something that was durable is missing or damaged.</exception>
     public static (ClusterId Epoch, ReplicaId Replica, IEnumerable<JournalRecord> Records)? ReadOnly(
         IJournalStorage storage,
-        IPageStorage pages
+        StateStore store
     )
     {
         var layout = JournalLayout.Read(storage);
@@ -207,7 +209,7 @@ internal sealed class JournalDirectory : IDisposable
         return (
             first.Cluster,
             first.Replica,
-            new RecoveredRecords(storage, layout, layout.Snapshot?.In(pages), first.Cluster)
+            new RecoveredRecords(storage, layout, store, first.Cluster)
         );
     }
 
@@ -220,8 +222,8 @@ internal sealed class JournalDirectory : IDisposable
         {
             _newest?.Fence(_newest.FencingToken + 1);
             _newest = null;
-            if (_ownsPages)
-                _pages.Dispose();
+            if (_ownsState)
+                _state.Dispose();
             _lock.Dispose();
         }
     }
@@ -234,7 +236,19 @@ internal sealed class JournalDirectory : IDisposable
         return (layout, JournalSummary.Read(_storage, layout));
     }
 
-    private StateSnapshot? Load(JournalLayout layout) => layout.Snapshot?.In(_pages);
+    /// <summary>Reads the stored checkpoint, and makes it durable: an earlier opening may have left it in memory.</summary>
+    private StateStore OpenStore()
+    {
+        try
+        {
+            _state.Flush();
+            return new(_state);
+        }
+        catch (StorageFullException full)
+        {
+            throw JournalOutOfSpaceException.AtStart(_storage.Name, _options.SegmentBytes, full);
+        }
+    }
 
     internal static string ReadOwner(IJournalStorage storage)
     {

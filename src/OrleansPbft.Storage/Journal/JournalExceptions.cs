@@ -26,7 +26,7 @@ internal sealed class JournalAccessException(string directory, Exception cause)
         {
             return use();
         }
-        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or DamagedPageException)
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or DamagedStateException)
         {
             throw new JournalAccessException(directory, failure);
         }

@@ -16,11 +16,14 @@ internal sealed record JournalOptions
     public int SegmentBytes { get; init; } = 16 << 20;
 
     /// <summary>
-    /// A stable checkpoint is saved once so many bytes were appended since the last one, or eight times as many bytes
-    /// of pages were written. That bounds what a start executes again, whatever the size of the state.
+    /// A stable checkpoint is saved once so many bytes were appended since the last one. That bounds
+    /// what a start executes again, whatever the size of the state.
     /// </summary>
     /// <value>4 MiB by default; 0 or more.</value>
     public long MinSnapshotLogBytes { get; init; } = 4 << 20;
+
+    /// <summary>How much memory the engine may use to cache the state.</summary>
+    public long CacheBytes { get; init; } = RocksEngine.DefaultCacheBytes;
 
     /// <summary>
     /// For simulations. If true, snapshots are saved right after a flush, on its thread. Otherwise they are saved

@@ -24,7 +24,7 @@ internal sealed class JournaledOutbox(IReplicaJournal journal)
     public Outbox Outbox { get; } = new();
 
     /// <summary>Appends every record in the outbox.</summary>
-    /// <returns>True if a flush is needed: effects rely on the records, or pages wait to be written.</returns>
+    /// <returns>True if a flush is needed: effects rely on the records, or rows wait to be written.</returns>
     /// <exception cref="JournalException">Nothing can be made durable any more.</exception>
     public bool Append()
     {
@@ -40,7 +40,7 @@ internal sealed class JournaledOutbox(IReplicaJournal journal)
             _needsFlush |= _hasUnflushed && effect.Kind is EffectKind.Broadcast or EffectKind.Send or EffectKind.Relay;
         }
 
-        return _needsFlush || journal.HasUnwrittenPages;
+        return _needsFlush || journal.HasUnwrittenRows;
     }
 
     /// <summary>

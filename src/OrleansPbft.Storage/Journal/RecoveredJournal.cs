@@ -5,7 +5,7 @@ namespace OrleansPbft.Storage;
 /// <summary>A journal that was opened, and what it contained.</summary>
 internal sealed class RecoveredJournal(
     ReplicaJournal journal,
-    IPageStorage pages,
+    IStateStorage state,
     IEnumerable<JournalRecord> records,
     bool isNew,
     TornTail? torn
@@ -13,8 +13,8 @@ internal sealed class RecoveredJournal(
 {
     public ReplicaJournal Journal { get; } = journal;
 
-    /// <summary>Where the replica keeps its pages.</summary>
-    public IPageStorage Pages { get; } = pages;
+    /// <summary>Where the replica keeps its state.</summary>
+    public IStateStorage State { get; } = state;
 
     /// <summary>
     /// Everything that was durable, for <see cref="Replica.Recover"/>. Each enumeration reads the files again, and must

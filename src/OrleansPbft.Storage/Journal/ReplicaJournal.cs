@@ -15,12 +15,13 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
     private readonly JournalMetrics _metrics;
     private readonly RecordCodec _codec;
     private readonly LogWriter _log; // writing
-    private readonly BufferedPageStorage _pages;
+    private readonly BufferedStateStorage _rows;
     private readonly SnapshotManager _snapshots;
     private readonly Lock _writing = new(); // guards what is marked "writing"; taken before the gate if both are
     private readonly Lock _gate = new(); // guards what is marked "gate"
     private RecordBuffer _appending = new(); // gate
     private RecordBuffer _flushing = new(); // writing; swapped under the gate too
+    private bool _hasFetchedState; // gate: the next flush must make the rows durable too
     private JournalState _state; // gate
     private Exception? _cause; // gate: why it is in this state
     private long _recordsAppended; // gate
@@ -30,7 +31,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
     internal ReplicaJournal(
         IJournalStorage storage,
         LogWriter log,
-        BufferedPageStorage pages,
+        BufferedStateStorage rows,
         SnapshotManager snapshots,
         ClusterId cluster,
         ReplicaId replica,
@@ -42,7 +43,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
         _metrics = new(replica);
         _codec = new(cluster);
         _log = log;
-        _pages = pages;
+        _rows = rows;
         _snapshots = snapshots;
     }
 
@@ -72,12 +73,14 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
 
     public Action<SequenceNumber> OnStateSaved { get; set; } = static _ => { };
 
-    public bool HasUnwrittenPages => !_pages.IsEmpty;
+    public bool HasUnwrittenRows => !_rows.IsEmpty;
 
     public void Append(in JournalRecord record)
     {
         if (record.Kind == JournalRecordKind.None)
             throw new ArgumentException("The record records nothing.", nameof(record));
+        if (record.Subject is StateSnapshot state && state.Storage != _rows)
+            state.CopyTo(_rows);
         var message = _codec.MessageOf(record, out var bodyBytes);
         // Each view proposes all batches since the stable checkpoint again, without signatures of their own.
         var isReference = message is PrePrepare { Envelope.IsEmpty: true } && _snapshots.HasBatch(record);
@@ -94,7 +97,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
                 _codec.Write(body, record, message);
             _appending.ComputeChecksum();
             _appending.NeedsDivergedCopy |= record.Kind == JournalRecordKind.StateDiverged;
-            _appending.HasFetchedPages |= record.Kind == JournalRecordKind.StateFetched;
+            _hasFetchedState |= record.Kind == JournalRecordKind.StateFetched;
             _recordsAppended++;
             _bytesAppended += RecordHead.FrameBytesOf(bodyBytes);
         }
@@ -104,7 +107,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
 
     public void Flush()
     {
-        if (TryFlush() is { } refusal)
+        if (TryFlush(writesRows: true) is { } refusal)
             throw refusal;
     }
 
@@ -129,7 +132,10 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
     internal void Fence(long newest) => End(JournalState.Fenced, new JournalFencedException(FencingToken, newest));
 
     /// <summary>Flushes. Returns why not everything is durable; null if it is.</summary>
-    internal Exception? TryFlush()
+    /// <param name="writesRows">
+    /// Only for the replica's own thread. Another one may come between a checkpoint's rows and its certificate.
+    /// </param>
+    internal Exception? TryFlush(bool writesRows = false)
     {
         lock (_writing)
         {
@@ -137,14 +143,18 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
             {
                 if (HasEnded)
                     return Refusal();
-                _pages.HasWriter = true;
-                if (_appending.Count == 0 && _state == JournalState.Healthy && _pages.IsEmpty)
+                if (_appending.Count == 0 && _state == JournalState.Healthy && (!writesRows || (_rows.IsEmpty && !_hasFetchedState)))
                     return null;
                 _flushesAsked++;
             }
 
             // What fails after the records are durable is reported by the next flush.
-            var refusal = Attempt(WriteAll);
+            var refusal = Attempt(() =>
+            {
+                WriteAll();
+                if (writesRows)
+                    WriteRows();
+            });
             if (refusal is null)
                 Attempt(AfterFlush);
             return refusal;
@@ -158,7 +168,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
         {
             if (HasEnded)
                 return;
-            snapshot.Write(_appending.Add(RecordKinds.Snapshot, snapshot.Bytes, snapshot.Sequence.Value));
+            snapshot.Write(_appending.Add(RecordKinds.Snapshot, SnapshotReference.Bytes, snapshot.Sequence.Value));
             _appending.ComputeChecksum();
         }
     }
@@ -212,7 +222,21 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
         lock (_gate)
             Swap();
         Write();
-        _pages.WriteOut();
+    }
+
+    private void WriteRows()
+    {
+        _rows.WriteOut();
+        lock (_gate)
+        {
+            if (!_hasFetchedState)
+                return;
+        }
+
+        // No snapshot can do this: the one of a repaired state may be saved already, or be under way without these rows.
+        _rows.Flush();
+        lock (_gate)
+            _hasFetchedState = false;
     }
 
     private void Swap()
@@ -225,16 +249,8 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
     {
         if (_flushing.NeedsDivergedCopy)
         {
-            _log.WriteDivergedCopy(_pages);
+            _log.WriteDivergedCopy(_rows);
             _flushing.NeedsDivergedCopy = false;
-        }
-
-        // No snapshot can do this: the one of a repaired state may be saved already, or be under way without these
-        // pages.
-        if (_flushing.HasFetchedPages)
-        {
-            _pages.Flush();
-            _flushing.HasFetchedPages = false;
         }
 
         var (began, before) = (JournalMetrics.Begin(), _log.WrittenBytes);
@@ -263,6 +279,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
             _log.Mark();
         if (_snapshots.TakeDurable() is { } named)
             _log.DeleteCovered(named);
+        _snapshots.OnFlushed();
         if (_options.Inline && _snapshots.WriteInline())
         {
             WriteAll();
@@ -281,7 +298,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
             var isDurable = state == JournalState.Closed && TryFlush() is null;
             lock (_gate)
                 (_state, _cause) = (state, cause);
-            _pages.HasWriter = false;
+            _rows.Discard();
             if (isDurable)
                 MarkAndClose();
             else

@@ -46,6 +46,15 @@ internal sealed class EpochLog(ClusterConfiguration configuration)
     /// <summary>Adds a checkpoint whose certificate the caller has verified.</summary>
     public void AddCertified(CheckpointId checkpoint) => _certified.Add(checkpoint);
 
+    /// <summary>Adds the state that the storage of <paramref name="replica"/> claims to have.</summary>
+    public void AddState(string source, ReplicaId replica, StateSnapshot state)
+    {
+        States.Add((source, state));
+        // A correct replica saves only certified states, but may have deleted the certificate since.
+        if (Count(_savers, IdOf(state), replica) >= _size.WeakQuorum)
+            _certified.Add(IdOf(state));
+    }
+
     /// <summary>Adds a journal that claims to be that of <paramref name="replica"/>.</summary>
     public void Add(string source, ReplicaId replica, IEnumerable<JournalRecord> records)
     {
@@ -60,12 +69,6 @@ internal sealed class EpochLog(ClusterConfiguration configuration)
                     break;
                 case StableCheckpoint stable:
                     AddSignatures(stable.Certificate);
-                    break;
-                case StateSnapshot state:
-                    States.Add((source, state));
-                    // A correct replica saves only certified states, but may have deleted the certificate since.
-                    if (Count(_savers, IdOf(state), replica) >= _size.WeakQuorum)
-                        _certified.Add(IdOf(state));
                     break;
             }
 
@@ -85,7 +88,7 @@ internal sealed class EpochLog(ClusterConfiguration configuration)
         }
     }
 
-    /// <summary>True if a saved state is the certified one. Its header then proves each page.</summary>
+    /// <summary>True if a saved state is the certified one. Its header then proves each range.</summary>
     public bool Proves(StateSnapshot state) =>
         _certified.Contains(IdOf(state)) && state.Header.ComputeDigest(Digest.Zero, state.Sequence) == state.Digest;
 

@@ -21,7 +21,7 @@ internal sealed record RecoverySources(string? Backup, string[] Journals, long[]
 internal sealed class StateRecovery
 {
     private readonly RecoverySources _sources;
-    private readonly RecoveryPages _pages;
+    private readonly RecoveryStorage _storage;
     private readonly Dictionary<long, EpochLog> _logs = [];
     private readonly List<string> _report = [];
     private readonly Dictionary<(long Epoch, ReplicaId Replica), string> _journals = [];
@@ -29,9 +29,9 @@ internal sealed class StateRecovery
 
     /// <summary>Reads all sources.</summary>
     /// <exception cref="InvalidDataException">A source is damaged, empty, or of another cluster.</exception>
-    public StateRecovery(RecoverySources sources, RecoveryPages pages)
+    public StateRecovery(RecoverySources sources, RecoveryStorage storage)
     {
-        (_sources, _pages) = (sources, pages);
+        (_sources, _storage) = (sources, storage);
         var clusters = sources.Journals.Select(path => Read(path, () => ReadJournal(path))).ToList();
         if (sources.Backup is { } backup)
             clusters.Add(Read(backup, () => ReadBackup(backup)));
@@ -54,7 +54,7 @@ internal sealed class StateRecovery
 
     /// <summary>Finds the configuration that applies after a state; null if the cluster file lacks it.</summary>
     public static ClusterConfiguration? ConfigurationAfter(StateHeader state, ClusterFile cluster) =>
-        state.Trees[^1].Header is { Length: Digest.Bytes } named
+        state.Tables[^1].Header is { Length: Digest.Bytes } named
             ? cluster.Configurations.LastOrDefault(one => one.Digest == new Digest(named.AsSpan()))
             : cluster.Founding;
 
@@ -70,14 +70,12 @@ internal sealed class StateRecovery
         _report.Add($"It starts from {start}, in epoch {epoch}.");
         try
         {
-            var result = ExecuteEpochs(epoch, state, createServices);
-            result.Verify();
-            return result;
+            return ExecuteEpochs(epoch, state is null ? null : _storage.Assemble(state), createServices);
         }
-        catch (DamagedPageException damaged)
+        catch (DamagedStateException damaged)
         {
             throw new InvalidDataException(
-                $"A page of {start} is missing or damaged in all of these sources. Give more journals, or start from another state.",
+                $"A part of {start} is missing or damaged in all of these sources. Give more journals, or start from another state.",
                 damaged
             );
         }
@@ -116,7 +114,7 @@ internal sealed class StateRecovery
     {
         using var backup = BackupFile.Open(path);
         var log = LogOf(backup.Cluster.Current);
-        log.States.Add((path, backup.CopyTo(_pages)));
+        log.States.Add((path, backup.CopyTo(_storage.Create())));
         log.AddCertified(backup.Id);
         return backup.Cluster;
     }
@@ -135,16 +133,20 @@ internal sealed class StateRecovery
 
         using var held = MemberDirectory.LockForReading(storage);
         var cluster = MemberDirectory.ReadCluster(storage)!;
-        _pages.Add(storage);
+        var store = new StateStore(_storage.Add(storage));
+        var stored = store.UnverifiedState; // each range is verified when it is copied
         foreach (var configuration in cluster.Configurations)
         {
             var epoch = configuration.Epoch;
-            if (JournalDirectory.ReadOnly(MemberDirectory.JournalOf(storage, epoch), _pages) is not { } journal)
+            if (JournalDirectory.ReadOnly(MemberDirectory.JournalOf(storage, epoch), store) is not { } journal)
                 continue;
             var (id, replica, records) = journal;
             if (id != configuration.Membership.Id || !configuration.Membership.Cluster.Contains(replica))
                 throw new InvalidDataException($"Its journal of epoch {epoch} is of another cluster. Leave it out.");
             LogOf(configuration).Add(path, replica, records);
+            var end = epoch < cluster.Current.Epoch ? cluster.UpTo(epoch + 1).Start.Sequence : (SequenceNumber?)null;
+            if (stored is not null && stored.Sequence >= cluster.UpTo(epoch).Start.Sequence && !(stored.Sequence >= end))
+                LogOf(configuration).AddState(path, replica, stored);
             if (!_journals.TryAdd((epoch, replica), path))
                 _report.Add(
                     $"{_journals[(epoch, replica)]} and {path} both claim to be the journal of {configuration.Members[replica.Index].Name} in epoch {epoch}. They count as one."
@@ -252,8 +254,11 @@ internal sealed class StateRecovery
         )
         {
             state ??= Restore(log.Configuration, start, createServices);
-            if (Execute(log, state, chosen.Batch))
-                certified = state.TakeSnapshot();
+            if (!Execute(log, state, chosen.Batch))
+                continue;
+            Invariant.Require(state.Store.Save(certified = state.Checkpoint), "it goes on from the stored checkpoint");
+            state.Store.Storage.WriteOut();
+            state.Store.Storage.Retain([certified.Rows]);
         }
 
         return certified;
@@ -336,7 +341,8 @@ internal sealed class StateRecovery
         var state = new ReplicatedState(
             configuration.Options,
             configuration.Membership.Id,
-            new PageStore(_pages),
+            snapshot?.Storage ?? _storage.Create(),
+            ReplicatedState.DefaultCacheBytes,
             createServices(configuration)
         );
         return snapshot is null || state.Restore(snapshot)
@@ -351,7 +357,7 @@ internal sealed class StateRecovery
     private bool Execute(EpochLog log, ReplicatedState state, Batch batch)
     {
         if (!state.Execute(state.LastExecuted.Next, batch, View.Initial, default, new()))
-            throw new DamagedPageException();
+            throw new DamagedStateException();
         var reached = state.LastExecuted;
         if (HasSkipped(reached) || !log.Certified.Any(one => one.Sequence == reached))
             return false;

@@ -64,7 +64,7 @@ public sealed class RecoverCommandTests : IDisposable
         Assert.Equal("", run.Errors);
         using var start = BackupFile.Open(PathOf($"new/{ConfigFolder.RecoveredState}"), isCertified: false);
         Assert.Equal(7, start.Cluster.Current.Options.LedgerMiB);
-        Assert.Contains(start.State.Header.Trees, static tree => tree.Name == ILedger.TreeName);
+        Assert.Contains(start.State.Header.Tables, static tree => tree.Name == ILedger.TableName);
     }
 
     [Fact]
@@ -95,19 +95,13 @@ public sealed class RecoverCommandTests : IDisposable
             file.Id,
             [.. services, new ConfigurationService(current, clients: null)]
         );
-        var header = empty.ComputeHeader() with { Timestamp = new(time.ToUnixTimeMilliseconds() * 1000) };
         var sequence = new SequenceNumber(current.Options.CheckpointInterval);
-        var state = new StateSnapshot(
-            sequence,
-            header.ComputeDigest(Digest.Zero, sequence),
-            header,
-            empty.TakeSnapshot().Storage
-        );
+        var state = new StateBuffer(empty.Initial).TakeSnapshot(sequence, new(time.ToUnixTimeMilliseconds() * 1000), Digest.Zero, current.Options.RangeBytes);
         File.WriteAllBytes(
             PathOf("backup.pbft"),
             [
                 .. BackupFile
-                    .Encode(file, current.Certify(sequence, header), state.ReadAll())
+                    .Encode(file, current.Certify(sequence, state.Header), state.ReadAll())
                     .SelectMany(static piece => piece.ToArray()),
             ]
         );

@@ -65,7 +65,7 @@ public sealed class BackupTests : IAsyncDisposable
         IEnumerable<ReadOnlyMemory<byte>> Read()
         {
             yield return new byte[] { 1 };
-            yield return failures-- > 0 ? throw new DamagedPageException() : new byte[] { 2 };
+            yield return failures-- > 0 ? throw new DamagedStateException() : new byte[] { 2 };
             yield return new byte[] { 3 };
         }
     }

@@ -5,7 +5,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Storage.Tests;
 
-/// <summary>A recovery from members' real directories, none of which has all pages of the state.</summary>
+/// <summary>A recovery from members' real directories, none of which has all ranges of the state.</summary>
 public sealed class DamagedRecoveryTests : IDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("orleanspbft-recovery-");
@@ -15,7 +15,7 @@ public sealed class DamagedRecoveryTests : IDisposable
 
     public DamagedRecoveryTests()
     {
-        var (options, store) = (_cluster.Current.Options, new KeyValueStore());
+        var (options, store) = (_cluster.Current.Options with { RangeBytes = 20_000 }, new KeyValueStore());
         var state = new ReplicatedState(options, _cluster.Id, store, new ConfigurationService(_cluster.Current, null));
         foreach (var (i, value) in _values.Index())
             store.Apply(
@@ -31,7 +31,7 @@ public sealed class DamagedRecoveryTests : IDisposable
     public void Dispose() => _directory.Delete(recursive: true);
 
     [Fact]
-    public void Journals_that_are_damaged_in_different_pages_give_the_whole_state()
+    public void Journals_that_are_damaged_in_different_ranges_give_the_whole_state()
     {
         var recovered = Recover(MakeMember(0, damagedValue: 3), MakeMember(1, damagedValue: 12));
 
@@ -39,7 +39,7 @@ public sealed class DamagedRecoveryTests : IDisposable
     }
 
     [Fact]
-    public void A_page_that_is_damaged_in_all_journals_stops_the_recovery()
+    public void A_range_that_is_damaged_in_all_journals_stops_the_recovery()
     {
         string[] journals = [MakeMember(0, damagedValue: 3), MakeMember(1, damagedValue: 3)];
 
@@ -56,11 +56,11 @@ public sealed class DamagedRecoveryTests : IDisposable
         return value;
     }
 
-    /// <summary>Returns the pages of the recovered state, which it has verified.</summary>
-    private static PageId[] Recover(params string[] journals)
+    /// <summary>Returns the chunks of the recovered state, which it has verified.</summary>
+    private static ChunkId[] Recover(params string[] journals)
     {
-        using var pages = new RecoveryPages();
-        var state = new StateRecovery(new(null, journals, [], null), pages).Run(static _ => []);
+        using var rows = new RecoveryStorage();
+        var state = new StateRecovery(new(null, journals, [], null), rows).Run(static _ => []);
         return [.. state.ReadAll().Select(static one => one.Id)];
     }
 
@@ -68,10 +68,10 @@ public sealed class DamagedRecoveryTests : IDisposable
     {
         var storage = new DirectoryStorage(Path.Combine(_directory.FullName, $"{replica}"));
         storage.WriteText(ConfigFolder.Cluster, _cluster.ToJson());
-        using (var pages = new BufferedPageStorage(storage.CreateEngine()))
+        using (var rows = new BufferedStateStorage(storage.CreateEngine()))
         {
             var journal = MemberDirectory.JournalOf(storage, epoch: 0);
-            JournalDirectory.Create(journal, _cluster.Current.Membership.Id, new(replica), _state, new(), pages);
+            JournalDirectory.Create(journal, _cluster.Current.Membership.Id, new(replica), _state, new(), rows);
         }
 
         var file = Assert.Single(Directory.GetFiles(Path.Combine(storage.Name, RocksEngine.DirectoryName), "*.sst"));

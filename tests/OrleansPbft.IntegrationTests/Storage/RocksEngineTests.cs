@@ -6,11 +6,9 @@ namespace OrleansPbft.Storage.Tests;
 /// <summary>The real RocksDB on a real disk, also after its files were damaged.</summary>
 public sealed class RocksEngineTests : IDisposable
 {
-    private const int PageBytes = 1500;
-    private const int PagesPerBlock = 3; // of RocksDB, which has 4 KiB
+    private const int RowsPerRange = 100;
 
-    private static readonly Dictionary<PageId, byte[]?> Pages = Make(first: 0, count: 2500);
-    private static readonly PageId[] Ids = [.. Pages.Keys.Order()];
+    private static readonly Row[] Rows = [.. Enumerable.Range(0, 2500).Select(MakeRow)];
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("orleanspbft-engine-");
 
@@ -18,47 +16,81 @@ public sealed class RocksEngineTests : IDisposable
 
     public void Dispose() => _directory.Delete(recursive: true);
 
+    /// <summary>Long runs of deletions make RocksDB turn them into ranges, which is a recent feature.</summary>
     [Fact]
-    public void Pages_are_read_listed_and_deleted_and_a_flush_keeps_that()
+    public void Snapshots_show_what_the_model_had_through_writes_flushes_and_compactions()
+    {
+        var (random, model) = (new Random(1), MemoryRows.Empty);
+        List<(IEngineSnapshot Engine, MemoryRows Model)> snapshots = [];
+        using var engine = Open();
+        for (var step = 0; step < 60; step++)
+        {
+            var (first, kind) = (random.Next(2000), random.Next(4));
+            WriteBatch[] batches =
+            [
+                new(
+                    (byte)random.Next(2),
+                    [.. Enumerable.Range(first, random.Next(800)).Select(i => kind == 0 ? Row.Removal(KeyOf(i)) : new(KeyOf(i), step, [1]))],
+                    kind == 1 ? AnyKeys() : null
+                ) { Compacts = step % 25 == 24 },
+            ];
+            engine.Write(batches);
+            snapshots.Add((engine.TakeSnapshot(), model = model.With(batches)));
+            if (step % 16 == 15)
+                engine.Flush();
+            foreach (var (real, expected) in (IEnumerable<(IRowReader, IRowReader)>)[snapshots[^1], snapshots[random.Next(snapshots.Count)]])
+            {
+                var (space, keys, isDescending) = ((byte)random.Next(2), AnyKeys(), random.Next(2) == 0);
+                Assert.Equal(Row.EncodeAll([.. expected.Scan(space, keys, isDescending)]), Row.EncodeAll([.. real.Scan(space, keys, isDescending)]));
+                Assert.Equal(expected.Get(space, keys.From)?.Version, real.Get(space, keys.From)?.Version);
+            }
+        }
+
+        KeyRange AnyKeys()
+        {
+            var first = random.Next(2500);
+            return new(random.Next(4) == 0 ? [] : KeyOf(first), random.Next(4) == 0 ? null : KeyOf(first + 1 + random.Next(1500)));
+        }
+    }
+
+    [Fact]
+    public void A_kill_keeps_what_was_flushed()
     {
         using (var engine = Open())
         {
-            engine.Write(Pages);
-            Assert.Empty(Missing(engine));
-            engine.Write(new Dictionary<PageId, byte[]?> { [Ids[1]] = null });
+            engine.Write([new(0, Rows), new(0, [Row.Removal(KeyOf(1))])]);
             engine.Flush();
+            engine.Write([new(0, [Row.Removal(KeyOf(2))])]);
             // What a kill would leave. Closing it would flush too.
             CopyFiles(State, Path.Combine(_directory.FullName, "killed", RocksEngine.DirectoryName));
         }
 
         using var again = new RocksEngine(Path.Combine(_directory.FullName, "killed"), isReadOnly: false);
-        Assert.Equal([Ids[1]], Missing(again));
-        Assert.Equal([Ids[0], Ids[2]], again.List(default, 2));
-        Assert.Equal([Ids[2], Ids[3]], again.List(Ids[0], 2));
-        Assert.Equal([Ids[2], Ids[3]], again.List(Ids[1], 2));
-        Assert.Empty(again.List(Ids[^1], 2));
+        Assert.Equal([1], Missing(again));
     }
 
     [Fact]
-    public void A_closed_engine_does_not_open_again()
+    public void A_closed_engine_does_not_open_again_and_its_snapshots_fail()
     {
         var engine = Open();
-        engine.Write(Pages);
+        engine.Write([new(0, Rows)]);
+        var snapshot = engine.TakeSnapshot();
         engine.Dispose();
 
-        Assert.Null(engine.Read(Ids[0]));
+        Assert.Throws<DamagedStateException>(() => snapshot.Get(0, KeyOf(0)));
         Assert.Throws<IOException>(engine.Flush);
+        Assert.Equal(0, engine.Damage);
     }
 
     [Fact]
     public void A_reader_needs_no_lock_and_changes_nothing()
     {
         using (var early = Open(isReadOnly: true))
-            Assert.Null(early.Read(Ids[0]));
+            Assert.Throws<DamagedStateException>(() => early.TakeSnapshot().Get(0, KeyOf(0)));
         Assert.Empty(_directory.GetFileSystemInfos());
         using (var writer = Open())
         {
-            writer.Write(Pages);
+            writer.Write([new(0, Rows)]);
             writer.Flush();
             using var beside = Open(isReadOnly: true);
             Assert.Empty(Missing(beside));
@@ -74,83 +106,102 @@ public sealed class RocksEngineTests : IDisposable
     }
 
     [Fact]
-    [Trait("Category", "Long")]
-    public void A_copy_replaces_the_pages_of_another_directory_and_does_not_follow_later_changes()
+    public void A_copy_replaces_the_rows_of_another_directory_and_does_not_follow_later_changes()
     {
         var other = new DirectoryStorage(Path.Combine(_directory.FullName, "other"));
         using (var earlier = other.CreateEngine())
-            earlier.Write(Make(first: 5000, count: 1));
+            earlier.Write([new(0, [MakeRow(5000)])]);
         using var engine = Open();
-        engine.Write(Pages);
+        engine.Write([new(0, Rows)]);
 
         engine.CopyTo(other);
-        engine.Write(new Dictionary<PageId, byte[]?> { [Ids[0]] = null });
+        engine.Write([new(0, [Row.Removal(KeyOf(0))])]);
         engine.Flush();
 
         using var copy = other.CreateEngine(isReadOnly: true);
+        Assert.Equal(Rows.Length, copy.TakeSnapshot().Scan(0, KeyRange.All).Count());
         Assert.Empty(Missing(copy));
-        Assert.Equal(Ids, copy.List(default, int.MaxValue));
-    }
-
-    [Theory]
-    [Trait("Category", "Long")]
-    [InlineData(1, 0)]
-    [InlineData(1, 1200)]
-    [InlineData(1, 2499)]
-    [InlineData(1, 2492)]
-    [InlineData(1, 1200, 1210, 1221, 2400)]
-    [InlineData(4096, 1200)]
-    public void The_write_after_a_failed_read_salvages_all_but_the_bad_blocks(int bytes, params int[] pages)
-    {
-        Save(Pages);
-        foreach (var page in pages)
-            Damage(Ids[page], bytes);
-        using var engine = Open();
-        var unreadable = Missing(engine);
-        Assert.All(pages, page => Assert.Contains(Ids[page], unreadable));
-        Assert.InRange(unreadable.Length, pages.Length, pages.Length * PagesPerBlock * (bytes == 1 ? 1 : 2));
-
-        engine.Write(Make(first: 5000, count: 1));
-
-        Assert.Equal(unreadable, Missing(engine));
-        // A list ends at a bad block, so there is none any more.
-        Assert.Equal(Ids.Except(unreadable).Concat(Make(5000, 1).Keys), engine.List(default, int.MaxValue));
-        Assert.Equal([State], Directory.GetFileSystemEntries(_directory.FullName));
-        engine.Write(unreadable.ToDictionary(static id => id, static id => Pages[id]));
-        Assert.Empty(Missing(engine));
     }
 
     [Fact]
     [Trait("Category", "Long")]
-    public void A_salvage_keeps_what_was_not_flushed_yet()
+    public async Task Deleted_rows_give_their_room_back_without_further_writes_once_no_snapshot_has_them()
     {
-        Save(Pages.Take(2000).ToDictionary());
-        Damage(Ids[7], bytes: 1);
+        Save(Rows);
         using var engine = Open();
-        engine.Write(Pages.Skip(2000).ToDictionary());
-        var unreadable = Missing(engine);
+        var snapshot = engine.TakeSnapshot();
+        var full = Size();
 
-        engine.Flush();
+        engine.Write([new(0, [.. Rows[10..].Select(static row => Row.Removal(row.KeySpan))]) { Compacts = true }]);
+        await Task.Delay(200, TestContext.Current.CancellationToken); // either order must work
+        Assert.Equal(Rows.Length, snapshot.Scan(0, KeyRange.All).Count());
+        snapshot.Dispose();
 
-        Assert.Equal(Ids.Except(unreadable), engine.List(default, int.MaxValue));
-        Assert.InRange(unreadable.Length, 1, PagesPerBlock);
+        await Task.Run(async () =>
+        {
+            while (Size() > full / 10)
+                await Task.Delay(10);
+        }, TestContext.Current.CancellationToken).InTime();
+
+        long Size() => new DirectoryInfo(State).GetFiles("*.sst").Sum(static file => file.Exists ? file.Length : 0);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_scan_that_meets_a_bad_block_fails(bool isDescending)
+    {
+        Save(Rows);
+        Damage(1200, bytes: 1);
+        using var engine = Open();
+
+        Assert.Throws<DamagedStateException>(() => engine.TakeSnapshot().Scan(0, KeyRange.All, isDescending).Count());
+
+        Assert.Equal(1, engine.Damage);
+    }
+
+    [Theory]
+    [Trait("Category", "Long")]
+    [InlineData(1, 10)]
+    [InlineData(1, 1250)]
+    [InlineData(1, 2490)]
+    [InlineData(1, 1210, 1220, 1350, 2410)]
+    [InlineData(4096, 1250)]
+    public void The_write_after_a_failed_read_salvages_all_but_the_rest_of_each_bad_range(int bytes, params int[] damaged)
+    {
+        Save(Rows);
+        Array.ForEach(damaged, row => Damage(row, bytes));
+        using var engine = Open();
+        engine.Write([new(1, [MakeRow(0)])]);
+        var before = engine.TakeSnapshot();
+        Assert.Superset(damaged.ToHashSet(), Missing(engine).ToHashSet());
+
+        engine.Write([new(1, [MakeRow(1)])]);
+
+        var after = engine.TakeSnapshot();
+        Assert.Equal(damaged.Select(static row => row / RowsPerRange).Distinct(), Missing(engine).Select(static row => row / RowsPerRange).Distinct());
+        Assert.Equal(Rows.Length - Missing(engine).Length, after.Scan(0, KeyRange.All).Count());
+        Assert.Equal((2, 2), (after.Scan(1, KeyRange.All).Count(), engine.Damage)); // also what was not flushed
+        Assert.NotNull(after.Get(StateStore.MarkSpace, StateStore.SalvageKey));
+        Assert.Throws<DamagedStateException>(() => before.Get(0, KeyOf(0)));
+        Assert.Equal([State], Directory.GetFileSystemEntries(_directory.FullName));
     }
 
     [Fact]
     [Trait("Category", "Long")]
     public async Task Writes_go_on_after_a_compaction_has_met_a_bad_block()
     {
-        Save(Pages);
-        var damaged = Damage(Ids[1200], bytes: 1);
+        Save(Rows);
+        Damage(1250, bytes: 1);
         using var engine = Open();
 
         // Files that overlap get compacted. Nothing is read, so only that can find the damage.
         await Task.Run(
                 () =>
                 {
-                    while (File.Exists(damaged))
+                    while (engine.Damage == 0)
                     {
-                        engine.Write(new[] { Ids[0], Ids[^1] }.ToDictionary(static id => id, static id => Pages[id]));
+                        engine.Write([new(0, [Rows[0], Rows[^1]])]);
                         engine.Flush();
                     }
                 },
@@ -158,70 +209,53 @@ public sealed class RocksEngineTests : IDisposable
             )
             .InTime();
 
-        Assert.InRange(Missing(engine).Length, 1, PagesPerBlock);
+        Assert.InRange(Missing(engine).Length, 1, RowsPerRange);
     }
 
+    /// <summary>Rows that are simply missing would pass for deleted ones, so it must say that it has dropped some.</summary>
     [Theory]
     [Trait("Category", "Long")]
-    [InlineData(false, true)]
-    [InlineData(false, false)]
-    [InlineData(true, true)]
-    public void A_file_that_is_deleted_or_cut_short_loses_only_its_own_pages(bool isReadOnly, bool isDeleted)
-    {
-        var first = Pages.Take(1000).ToDictionary();
-        Save(first);
-        var file = Assert.Single(Directory.GetFiles(State, "*.sst"));
-        Save(Pages.Skip(1000).ToDictionary());
-        if (isDeleted)
-            File.Delete(file);
-        else
-            File.WriteAllBytes(file, File.ReadAllBytes(file)[..^100]);
-
-        using var engine = Open(isReadOnly);
-
-        Assert.Equal(first.Keys.Order(), Missing(engine));
-        if (isReadOnly)
-            return;
-        engine.Write(first);
-        engine.Flush();
-        Assert.Empty(Missing(engine));
-    }
-
-    [Theory]
-    [Trait("Category", "Long")]
+    [InlineData("*.sst", "deleted")]
+    [InlineData("*.sst", "cut")]
     [InlineData("MANIFEST-*", "flipped")]
     [InlineData("MANIFEST-*", "zeroed")]
     [InlineData("MANIFEST-*", "deleted")]
     [InlineData("CURRENT", "flipped")]
     [InlineData("CURRENT", "zeroed")]
     [InlineData("CURRENT", "deleted")]
-    public void A_damaged_list_of_files_loses_no_page(string name, string how)
+    public void A_database_that_cannot_be_opened_is_salvaged_and_marked(string name, string how)
     {
-        Save(Pages);
-        var file = Assert.Single(Directory.GetFiles(State, name));
+        Save(Rows[..1000]);
+        var oldest = Directory.GetFiles(State, "*.sst").Single();
+        Save(Rows[1000..]);
+        var file = name == "*.sst" ? oldest : Assert.Single(Directory.GetFiles(State, name));
         var bytes = File.ReadAllBytes(file);
         bytes[^2] ^= 1;
         if (how == "deleted")
             File.Delete(file);
         else
-            File.WriteAllBytes(file, how == "zeroed" ? new byte[bytes.Length] : bytes);
+            File.WriteAllBytes(file, how == "zeroed" ? new byte[bytes.Length] : how == "cut" ? bytes[..^100] : bytes);
 
         using var engine = Open();
 
-        engine.Flush();
-        Assert.Empty(Missing(engine));
+        Assert.NotNull(engine.TakeSnapshot().Get(StateStore.MarkSpace, StateStore.SalvageKey));
+        Assert.Equal(1, engine.Damage);
+        if (name == "*.sst")
+            Assert.InRange(Missing(engine).Length, 1000, 1000 + RowsPerRange);
+        else
+            Assert.True(Missing(engine).Length < Rows.Length || Directory.GetFiles(State + ".damaged", "*.sst").Length == 2);
     }
 
-    /// <summary>Each case is what a crash leaves after one more step. The directory with all pages is named first.</summary>
+    /// <summary>Each case is what a crash leaves after one more step. The directory with all rows is named first.</summary>
     [Theory]
     [InlineData("state", "state.new")]
     [InlineData("state.new", "state.old")]
     [InlineData("state", "state.old")]
     public void A_crash_during_a_salvage_leaves_the_original_or_the_whole_copy(string whole, string other)
     {
-        Save(Pages.Take(10).ToDictionary());
+        Save(Rows[..10]);
         Directory.Move(State, State + ".part");
-        Save(Pages);
+        Save(Rows);
         Directory.Move(State, State + ".whole");
         Directory.Move(State + ".part", Path.Combine(_directory.FullName, other));
         Directory.Move(State + ".whole", Path.Combine(_directory.FullName, whole));
@@ -232,26 +266,34 @@ public sealed class RocksEngineTests : IDisposable
         Assert.Equal([State], Directory.GetFileSystemEntries(_directory.FullName));
     }
 
-    /// <summary>Makes pages, a hundred for each batch.</summary>
-    private static Dictionary<PageId, byte[]?> Make(int first, int count)
-    {
-        var (random, pages) = (new Random(first), new Dictionary<PageId, byte[]?>());
-        for (var i = first; i < first + count; i++)
-        {
-            var page = new byte[PageBytes];
-            random.NextBytes(page);
-            pages.Add(new(new(1 + (i / 100)), Digest.Of(page)), page);
-        }
+    private static byte[] KeyOf(int number) => StateStore.KeyOf(number);
 
-        return pages;
+    private static Row MakeRow(int number)
+    {
+        var value = new byte[1500];
+        new Random(number).NextBytes(value);
+        return new(KeyOf(number), number, value);
     }
 
-    /// <summary>The pages that cannot be read. It asserts that all others are right.</summary>
-    private static PageId[] Missing(IStorageEngine engine)
+    /// <summary>The rows that are missing or cannot be read. It asserts that all others are right.</summary>
+    private static int[] Missing(IStorageEngine engine)
     {
-        var read = Ids.Select(id => (Id: id, Page: engine.Read(id))).ToArray();
-        Assert.DoesNotContain(read, static one => one.Page is not null && Digest.Of(one.Page) != one.Id.Digest);
-        return [.. read.Where(static one => one.Page is null).Select(static one => one.Id)];
+        using var snapshot = engine.TakeSnapshot();
+        return [.. Enumerable.Range(0, Rows.Length).Where(IsMissing)];
+
+        bool IsMissing(int number)
+        {
+            try
+            {
+                var row = snapshot.Get(0, KeyOf(number));
+                Assert.True(row is null || Rows[number].IsSameAs(row));
+                return row is null;
+            }
+            catch (DamagedStateException)
+            {
+                return true;
+            }
+        }
     }
 
     private static void CopyFiles(string from, string to)
@@ -263,24 +305,24 @@ public sealed class RocksEngineTests : IDisposable
 
     private RocksEngine Open(bool isReadOnly = false) => new(_directory.FullName, isReadOnly);
 
-    private void Save(Dictionary<PageId, byte[]?> pages)
+    /// <summary>Saves rows, and an index with the first keys of all ranges.</summary>
+    private void Save(Row[] rows)
     {
         using var engine = Open();
-        engine.Write(pages);
+        engine.Write([new(0, rows), new(StateStore.IndexSpace, [.. Rows.Chunk(RowsPerRange).Select(static range => new Row([0, .. range[0].KeySpan], 0, []))])]);
         engine.Flush();
     }
 
-    /// <summary>Flips one byte of a page, or zeroes more from its beginning on. Returns the file.</summary>
-    private string Damage(PageId id, int bytes)
+    /// <summary>Flips one byte of a row's value, or zeroes more from its beginning on.</summary>
+    private void Damage(int row, int bytes)
     {
         var file = Assert.Single(Directory.GetFiles(State, "*.sst"));
         var content = File.ReadAllBytes(file);
-        var at = content.AsSpan().IndexOf(Pages[id]);
+        var at = content.AsSpan().IndexOf(Rows[row].Value.Span);
         if (bytes == 1)
             content[at] ^= 1;
         else
             content.AsSpan(at, bytes).Clear();
         File.WriteAllBytes(file, content);
-        return file;
     }
 }

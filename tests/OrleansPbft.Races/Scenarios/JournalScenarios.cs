@@ -11,7 +11,7 @@ internal static class JournalScenarios
     private static readonly StateSnapshot Fetched = TestMembers.StateWith("service", OneEntry(), new(16), new(1));
 
     /// <summary>
-    /// A node appends, writes pages and flushes, while another thread saves a fetched state and flushes too. A power
+    /// A node appends, writes rows and flushes, while another thread saves a fetched state and flushes too. A power
     /// failure right after a confirmation loses nothing that was confirmed.
     /// </summary>
     public static string Commit()
@@ -19,61 +19,58 @@ internal static class JournalScenarios
         var disk = new SimulatedStorage();
         using var directory = Acquire(disk);
         var opened = directory.Open();
-        var (journal, page) = (opened.Journal, new PageId(new(17), default));
+        var journal = opened.Journal;
         List<(long Sequence, SimulatedStorage Disk)> confirmed = [];
         void Confirm(long sequence) => confirmed.Add((sequence, disk.CopyDurable()));
         journal.OnStateSaved = sequence => Confirm(sequence.Value);
 
         AppendFetched(journal);
         Save(journal, Confirm, 17);
-        opened.Pages.Write(page, [1]);
-        Assert(opened.Pages.Read(page) is [1], "A page cannot be read after it was written.");
+        opened.State.Write(BatchOf(1));
+        Assert(Has(opened.State.Current, 1), "A row cannot be read after it was written.");
         Save(journal, Confirm, 18, 19);
         WaitUntil(() => confirmed.Count == 4);
         journal.Dispose();
 
-        Assert(opened.Pages.Read(page) is [1], "A page was lost.");
+        Assert(Has(opened.State.Current, 1), "A row was lost.");
         foreach (var (sequence, crashed) in confirmed)
             Assert(Read(crashed).Contains(sequence), "{0} was confirmed, but is not durable.", sequence);
         return string.Join(' ', confirmed.Select(static one => one.Sequence));
     }
 
     /// <summary>
-    /// The core writes pages, while a flush of the journal empties their buffer and a snapshot flushes it. Each page
-    /// can always be read, and a flush makes those before it durable.
+    /// The core writes rows and frees old readers, while two threads empty the queue and one flushes. Each row can always be
+    /// read, and a flush makes durable what has left the queue.
     /// </summary>
-    public static string Pages()
+    public static string Rows()
     {
         var disk = new SimulatedStorage();
-        using var pages = new BufferedPageStorage(disk.CreateEngine()) { HasWriter = true };
-        List<PageId> written = [];
-        var flushed = 0;
+        using var storage = new BufferedStateStorage(disk.CreateEngine());
+        var flushed = 0L;
 
         Start(() =>
         {
-            for (var sequence = 1; sequence <= 3; sequence++)
+            for (var number = 1; number <= 3; number++)
             {
-                var page = new PageId(new(sequence), default);
-                pages.Write(page, [1]);
-                written.Add(page);
-                Assert(
-                    written.TrueForAll(one => pages.Read(one) is [1]),
-                    "A page cannot be read after it was written."
-                );
+                storage.Write(BatchOf(number));
+                var rows = storage.Current;
+                storage.Retain([rows]);
+                Assert(Has(rows, number), "A row cannot be read after it was written.");
             }
         });
-        Start(pages.WriteOut);
+        Start(storage.WriteOut);
         Start(() =>
         {
-            PageId[] before = [.. written];
-            pages.Flush();
+            storage.WriteOut();
+            flushed = storage.Written;
+            storage.Flush();
             using var crashed = disk.CopyDurable().CreateEngine();
-            Assert(Array.TrueForAll(before, one => crashed.Read(one) is [1]), "A flushed page is not durable.");
-            flushed = before.Length;
+            Assert(Has(crashed.TakeSnapshot(), (int)flushed), "A flushed row is not durable.");
         });
         JoinAll();
 
-        Assert(written.TrueForAll(one => pages.Read(one) is [1]), "A page was lost.");
+        storage.WriteOut();
+        Assert(storage.Written == 3 && Has(storage.Current, 3), "A row was lost.");
         return $"{flushed}";
     }
 
@@ -82,6 +79,11 @@ internal static class JournalScenarios
 
     /// <summary>The journal is closed while it is in use and saves a state, and then opened again.</summary>
     public static string Close() => Reopen<ObjectDisposedException>(static journal => journal.Dispose());
+
+    private static WriteBatch BatchOf(int number) => new(StateHeader.MaxTables - 1, [new([(byte)number], number, [])]);
+
+    private static bool Has(IRowReader rows, int upTo) =>
+        Enumerable.Range(1, upTo).All(number => rows.Get(StateHeader.MaxTables - 1, [(byte)number]) is not null);
 
     /// <summary>Each flush of the old opening is confirmed or refused. The new one reads what was confirmed.</summary>
     private static string Reopen<TRefusal>(Action<ReplicaJournal> before)
@@ -135,15 +137,15 @@ internal static class JournalScenarios
 
     private static long[] Read(SimulatedStorage disk)
     {
-        using var pages = new BufferedPageStorage(disk.CreateEngine());
+        using var pages = new BufferedStateStorage(disk.CreateEngine());
         JournalRecord[] records = [.. JournalDirectory.ReadOnly(disk, pages)!.Value.Records];
         (records.FirstOrDefault().Subject as StateSnapshot)?.Verify();
         return [.. records.Select(static one => one.Sequence.Value)];
     }
 
-    private static StateTree OneEntry()
+    private static StateTable OneEntry()
     {
-        var tree = new StateTree();
+        var tree = new StateTable();
         tree.Set("key"u8.ToArray(), "value"u8.ToArray());
         return tree;
     }

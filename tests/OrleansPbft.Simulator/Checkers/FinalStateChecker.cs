@@ -32,9 +32,9 @@ internal sealed class FinalStateChecker
             {
                 replica.Service.Query(KeyValueOperation.Get(key), result);
             }
-            catch (DamagedPageException) when (replica.SpoiledPages.Count > 0)
+            catch (DamagedStateException) when (replica.WasSpoiled)
             {
-                return; // nobody had read that page yet. Its digest was compared, and the last reads follow
+                return; // nobody had read that row yet. Its digest was compared, and the last reads follow
             }
 
             Check(replica.Id, key, result.WrittenMemory);

@@ -10,13 +10,13 @@ namespace OrleansPbft.Simulator.Checkers;
 /// <param name="options">The cluster's options.</param>
 /// <param name="cluster">The cluster's id.</param>
 /// <param name="accounts">Knows what each replica has sent.</param>
-/// <param name="pages">Checks the saved state. If the plan has spoiled that, the disk alone leads nowhere.</param>
+/// <param name="storage">Checks the saved state. While that is damaged or being fetched, the disk alone leads nowhere.</param>
 /// <param name="report">Counts the shadows.</param>
 internal sealed class ShadowChecker(
     ProtocolOptions options,
     ClusterId cluster,
     ViewChangeVotesChecker accounts,
-    PageChecker pages,
+    StorageChecker storage,
     SimulationReport report
 )
 {
@@ -58,12 +58,13 @@ internal sealed class ShadowChecker(
     /// </summary>
     public void Check(SimulatedReplica replica, Instant now)
     {
-        var records = replica.Disk.ReadRecords();
-        var shadow = new Replica(replica.Id, options, new(options, cluster, new KeyValueStore()));
-        shadow.Recover(records);
+        var disk = replica.Disk.ReadAfterCrash();
+        var isWhole = storage.CheckSaved(replica, disk);
+        var shadow = new Replica(replica.Id, options, new(options, cluster, disk.Storage, cacheBytes: 0, new KeyValueStore()));
+        shadow.Recover(disk.Records);
         var outbox = new Outbox();
         shadow.Start(now, outbox);
-        if (pages.CheckSaved(replica, records))
+        if (isWhole)
             RequireRebuilt(replica.Id, shadow.LastExecuted);
 
         var view = shadow.View;

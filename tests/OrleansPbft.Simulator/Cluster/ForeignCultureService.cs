@@ -13,7 +13,7 @@ internal sealed class ForeignCultureService(IStateMachine service, int variant) 
 
     public string Name => service.Name;
 
-    public StateTree State => service.State;
+    public StateTable State => service.State;
 
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
@@ -32,7 +32,7 @@ internal sealed class ForeignCultureService(IStateMachine service, int variant) 
     public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
         service.Query(operation, new Generous(result));
 
-    public bool Restore(StateTree state) => service.Restore(state);
+    public bool Restore(StateTable state) => service.Restore(state);
 
     private static CultureInfo Make(string negative, string separator)
     {

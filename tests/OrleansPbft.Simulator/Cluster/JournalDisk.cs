@@ -16,7 +16,7 @@ internal sealed class JournalDisk(ClusterId cluster, ReplicaId replica, DiskCond
     private static readonly CrashOutcome[] Outcomes = Enum.GetValues<CrashOutcome>();
 
     private CrashOutcome? _outcome;
-    private IPageStorage? _pages;
+    private IStateStorage? _state;
 
     /// <summary>The disk itself.</summary>
     public SimulatedStorage Storage { get; private set; } = new($"disk of {replica}");
@@ -58,13 +58,13 @@ internal sealed class JournalDisk(ClusterId cluster, ReplicaId replica, DiskCond
         var recovered = JournalDirectory
             .Acquire(conditions.Medium(Storage), cluster, replica, Options(random.Next))
             .Open();
-        (Torn, _pages) = (recovered.Torn, recovered.Pages);
-        HasSnapshot = recovered.Records.FirstOrDefault().Subject is StateSnapshot;
+        (Torn, _state) = (recovered.Torn, recovered.State);
+        HasSnapshot = recovered.Records.FirstOrDefault().Kind == JournalRecordKind.StableState;
         records = conditions.Recovery(recovered.Records);
         return conditions.Journal(recovered.Journal);
     }
 
-    public override IPageStorage OpenPages() => _pages!;
+    public override IStateStorage OpenState() => _state!;
 
     public override void Crash()
     {
@@ -117,6 +117,6 @@ internal sealed class JournalDisk(ClusterId cluster, ReplicaId replica, DiskCond
             NewView newView => newView.Envelope,
             _ => default,
         };
-        return $"{record.Kind} {record.View} {record.Sequence} {record.Digest.ToHex()} {record.Subject} {Convert.ToHexString(envelope.Span)}";
+        return $"{record.Kind} {record.View} {record.Sequence} {record.Digest.ToHex()} {(record.Subject is StateSnapshot ? null : record.Subject)} {Convert.ToHexString(envelope.Span)}";
     }
 }

@@ -15,7 +15,7 @@ internal sealed class ObservedService(IStateMachine service, ObservedService.App
 
     public string Name => service.Name;
 
-    public StateTree State
+    public StateTable State
     {
         get
         {
@@ -35,7 +35,7 @@ internal sealed class ObservedService(IStateMachine service, ObservedService.App
 
     public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) => service.Query(operation, result);
 
-    public bool Restore(StateTree state)
+    public bool Restore(StateTable state)
     {
         if (!service.Restore(state))
             return false;

@@ -11,8 +11,8 @@ internal abstract class ReplicaDisk
     /// <returns>The journal for the records of this start.</returns>
     public abstract IReplicaJournal Open(out IEnumerable<JournalRecord> records);
 
-    /// <summary>Gives the storage for the pages of this start. By default, a saved state is copied into a new one.</summary>
-    public virtual IPageStorage OpenPages() => new MemoryPageStorage();
+    /// <summary>Gives the storage for the rows of this start. By default, a saved state is copied into a new one.</summary>
+    public virtual IStateStorage OpenState() => new MemoryStateStorage();
 
     /// <summary>Ends the use of the disk by a crash. What was not durable may be lost.</summary>
     public abstract void Crash();
@@ -24,12 +24,12 @@ internal abstract class ReplicaDisk
     public abstract ReplicaDisk Copy();
 
     /// <summary>Reads what a start after a crash would recover. Changes nothing.</summary>
-    public IEnumerable<JournalRecord> ReadRecords()
+    public DiskContents ReadAfterCrash()
     {
         var copy = Copy();
         copy.Crash();
         copy.Open(out var records);
-        return records;
+        return new(records, copy.OpenState());
     }
 
     /// <summary>True while a fetched state is being written.</summary>
@@ -38,3 +38,6 @@ internal abstract class ReplicaDisk
     /// <summary>A hash of everything on the disk. Equal runs have equal hashes.</summary>
     public virtual ulong Hash => 0;
 }
+
+/// <summary>What a replica starts from.</summary>
+internal sealed record DiskContents(IEnumerable<JournalRecord> Records, IStateStorage Storage);

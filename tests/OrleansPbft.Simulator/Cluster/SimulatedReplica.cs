@@ -72,8 +72,8 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILoopObserver
     /// <summary>The part that survives a crash.</summary>
     public ReplicaDisk Disk { get; }
 
-    /// <summary>The pages that the plan has damaged or deleted, and when it last did. They may have been repaired since.</summary>
-    public Dictionary<PageId, Instant> SpoiledPages { get; } = [];
+    /// <summary>True if the plan has ever damaged its rows. They may have been repaired since.</summary>
+    public bool WasSpoiled { get; private set; }
 
     /// <summary>The other running replica with the same key; null if there is none.</summary>
     public SimulatedReplica? Twin { get; set; }
@@ -138,28 +138,15 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILoopObserver
         Disk.Crash();
     }
 
-    /// <summary>Damages or deletes some of the pages on its disk, while it runs.</summary>
-    public void SpoilPages(int perMille, Prng random)
+    /// <summary>Damages some of the rows on its disk, while it runs. Only a real journal has rows that can be.</summary>
+    public void SpoilRows(int perMille, Prng random)
     {
-        var storage = State.Pages.Storage;
-        foreach (var id in storage.List(default, int.MaxValue))
-        {
-            if (!random.Chance(perMille) || storage.Read(id) is not { } page)
-                continue;
-
-            SpoiledPages[id] = _time.Now;
-            _cluster.Report.Count(Occurrence.PagesSpoiled);
-            byte[] rotten = [.. page];
-            rotten[random.Between(0, page.Length - 1)] ^= 1;
-            if (random.Chance(500))
-                storage.Write(id, rotten);
-            else
-                storage.Delete(id);
-        }
-
+        if (Disk is not JournalDisk { Storage.Engine: { } engine })
+            return;
         try
         {
-            (storage as BufferedPageStorage)?.Flush(); // or a crash would undo the damage
+            WasSpoiled = true;
+            _cluster.Report.Count(Occurrence.RowsSpoiled, engine.Spoil((_, _) => random.Chance(perMille)));
         }
         catch (SimulatedCrashException)
         {
@@ -295,7 +282,8 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILoopObserver
         State = new(
             _cluster.Options,
             _cluster.Wire.Cluster,
-            new PageStore(Disk.OpenPages(), 4096L * Id.Index * Id.Index),
+            Disk.OpenState(),
+            cacheBytes: 4096L * Id.Index * Id.Index,
             Service
         );
         Machine = new(Id, _cluster.Options, State);

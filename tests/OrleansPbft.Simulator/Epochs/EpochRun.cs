@@ -265,7 +265,7 @@ internal sealed class EpochRun : Observer, IDisposable
             CheckpointInterval = interval,
             LogWindow = Math.Max(4, 2 * interval),
             MaxSessions = 256,
-            LeafBytes = 256,
+            RangeBytes = 4096,
             MaxBatchDelay = TimeSpan.FromMilliseconds(2),
             RequestTimeout = TimeSpan.FromMilliseconds(300),
             StatusInterval = TimeSpan.FromMilliseconds(80),

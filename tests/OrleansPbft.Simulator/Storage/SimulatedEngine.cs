@@ -1,52 +1,58 @@
 using System.Buffers;
 using System.Buffers.Binary;
+using System.Collections.Immutable;
 using OrleansPbft.Core;
 using OrleansPbft.Storage;
 
 namespace OrleansPbft.Simulator.Storage;
 
-/// <summary>A model of RocksDB on a simulated disk: pages in memory, and one file that each flush replaces.</summary>
+/// <summary>A model of RocksDB on a simulated disk: rows in memory, and one file that each flush replaces.</summary>
 /// <remarks>
-/// So a flush can crash, fail or find no room. As with RocksDB, a full buffer is flushed without being asked. The file has
-/// no checksums: damage shows as pages that are wrong or missing.
+/// So a flush can crash, fail or find no room. As with RocksDB, a full buffer is flushed without being asked, each row has a
+/// checksum, and a read fails if it touches a bad one.
 /// </remarks>
-internal sealed class SimulatedEngine(IJournalStorage directory) : IStorageEngine
+internal sealed class SimulatedEngine(IJournalStorage directory, bool isReadOnly = false) : IStorageEngine
 {
-    public const string FileName = "state.pages";
+    public const string FileName = "state.rows";
 
-    private const int BufferBytes = 32 << 10;
-    private const int HeadBytes = PageId.EncodedBytes + sizeof(int);
+    private const int BufferBytes = 8 << 10;
+    private const int HeadBytes = sizeof(byte) + sizeof(uint);
 
     private readonly Lock _gate = new();
+    private MemoryRows? _rows;
+    private MemoryRows _bad = MemoryRows.Empty; // where reads fail
+    private ImmutableSortedSet<byte> _spaces = [];
+    private bool _isDamaged;
+    private int _salvages;
     private long _unflushedBytes;
 
-    private SortedDictionary<PageId, byte[]> Pages => field ??= Load();
+    public long Damage { get; private set; }
 
-    public byte[]? Read(PageId id)
-    {
-        lock (_gate)
-            return Pages.GetValueOrDefault(id);
-    }
+    /// <summary>How many of its snapshots are not disposed of.</summary>
+    public int Snapshots { get; private set; }
 
-    public IReadOnlyList<PageId> List(PageId after, int limit)
-    {
-        lock (_gate)
-            return [.. Pages.Keys.SkipWhile(id => id.CompareTo(after) <= 0).Take(limit)];
-    }
+    /// <summary>How many bytes of rows were written.</summary>
+    public long WrittenBytes { get; private set; }
 
-    public void Write(IReadOnlyDictionary<PageId, byte[]?> pages)
+    private MemoryRows Rows => _rows ??= Load();
+
+    public IEngineSnapshot TakeSnapshot()
     {
         lock (_gate)
         {
-            foreach (var (id, page) in pages)
-            {
-                if (page is null)
-                    Pages.Remove(id);
-                else
-                    Pages[id] = page;
-                _unflushedBytes += HeadBytes + (page?.Length ?? 0);
-            }
+            Snapshots++;
+            return new Snapshot(this, Rows, _salvages);
+        }
+    }
 
+    public void Write(IReadOnlyList<WriteBatch> batches)
+    {
+        SalvageIfDamaged();
+        lock (_gate)
+        {
+            var bytes = batches.Sum(static batch => batch.Rows.Sum(static row => (long)row.Encoded.Length));
+            (_rows, _spaces) = (Rows.With(batches), _spaces.Union(batches.Select(static batch => batch.Space)));
+            (_unflushedBytes, WrittenBytes) = (_unflushedBytes + bytes + 1, WrittenBytes + bytes);
             if (_unflushedBytes < BufferBytes)
                 return;
         }
@@ -56,6 +62,7 @@ internal sealed class SimulatedEngine(IJournalStorage directory) : IStorageEngin
 
     public void Flush()
     {
+        SalvageIfDamaged();
         lock (directory)
         {
             var flushed = Interlocked.Read(ref _unflushedBytes);
@@ -64,6 +71,21 @@ internal sealed class SimulatedEngine(IJournalStorage directory) : IStorageEngin
             lock (_gate)
                 _unflushedBytes -= flushed;
         }
+    }
+
+    /// <summary>Damages some rows, durably. Returns how many.</summary>
+    public int Spoil(Func<byte, Row, bool> isChosen)
+    {
+        WriteBatch[] chosen;
+        lock (_gate)
+        {
+            var rows = Rows;
+            chosen = [.. _spaces.Select(space => new WriteBatch(space, [.. rows.Scan(space, KeyRange.All).Where(row => isChosen(space, row))]))];
+            _bad = _bad.With(chosen);
+        }
+
+        CopyTo(directory);
+        return chosen.Sum(static batch => batch.Rows.Length);
     }
 
     public void CopyTo(IJournalStorage other)
@@ -87,38 +109,102 @@ internal sealed class SimulatedEngine(IJournalStorage directory) : IStorageEngin
 
     public void Dispose() { }
 
+    private static uint ChecksumOf(byte space, Row row) => Crc32C.Of(row.Encoded) + space;
+
+    private void SalvageIfDamaged()
+    {
+        lock (_gate)
+        {
+            var rows = Rows;
+            if (!_isDamaged)
+                return;
+            _rows = WithSalvageMark(rows.With(_spaces.Select(space => new WriteBatch(space, [.. _bad.Scan(space, KeyRange.All).Select(static row => Row.Removal(row.KeySpan))]))), rows);
+        }
+    }
+
+    /// <summary>The mark must differ from all earlier ones, also if the last one is lost.</summary>
+    private MemoryRows WithSalvageMark(MemoryRows sound, MemoryRows before)
+    {
+        var version = before.Scan(StateStore.MarkSpace, KeyRange.All).Sum(static row => (long)Crc32C.Of(row.Encoded));
+        (_bad, _isDamaged, _spaces) = (MemoryRows.Empty, false, _spaces.Add(StateStore.MarkSpace));
+        (_salvages, Damage, _unflushedBytes) = (_salvages + 1, Damage + 1, _unflushedBytes + BufferBytes);
+        return sound.With([StateStore.Mark(StateStore.SalvageKey, 1 + version)]);
+    }
+
     private ArrayBufferWriter<byte> Encode()
     {
         var bytes = new ArrayBufferWriter<byte>();
         lock (_gate)
         {
-            foreach (var (id, page) in Pages)
+            var rows = Rows;
+            foreach (var space in _spaces)
             {
-                var head = bytes.GetSpan(HeadBytes);
-                id.CopyTo(head);
-                BinaryPrimitives.WriteInt32LittleEndian(head[PageId.EncodedBytes..], page.Length);
-                bytes.Advance(HeadBytes);
-                bytes.Write(page);
+                foreach (var row in rows.Scan(space, KeyRange.All))
+                {
+                    var (head, checksum) = (new byte[HeadBytes], ChecksumOf(space, row));
+                    head[0] = space;
+                    BinaryPrimitives.WriteUInt32LittleEndian(head.AsSpan(1), _bad.Get(space, row.KeySpan) is null ? checksum : ~checksum);
+                    bytes.Write(head);
+                    bytes.Write(row.Encoded);
+                }
             }
         }
 
         return bytes;
     }
 
-    private SortedDictionary<PageId, byte[]> Load()
+    private MemoryRows Load()
     {
-        SortedDictionary<PageId, byte[]> pages = [];
         if (!directory.List().Contains(FileName))
-            return pages;
+            return MemoryRows.Empty;
         using var file = directory.Open(FileName);
-        var bytes = new byte[file.Length];
-        var reader = new WireReader(bytes.AsMemory(0, file.Read(0, bytes)));
-        while (
-            PageId.TryRead(ref reader, out var id)
-            && reader.TryReadLength(out var length)
-            && reader.TryReadBytes(length, out var page)
-        )
-            pages[id] = page.ToArray();
-        return pages;
+        var content = new byte[file.Length];
+        ReadOnlySpan<byte> bytes = content.AsSpan(0, file.Read(0, content));
+        List<(byte Space, Row Row)> rows = [];
+        var isWhole = true;
+        while (isWhole && !bytes.IsEmpty)
+        {
+            var head = bytes[..Math.Min(HeadBytes, bytes.Length)];
+            bytes = bytes[head.Length..];
+            isWhole = Row.TryRead(ref bytes, out var row);
+            var difference = isWhole ? ChecksumOf(head[0], row) ^ BinaryPrimitives.ReadUInt32LittleEndian(head[1..]) : 1;
+            if (isWhole = difference is 0 or uint.MaxValue)
+                rows.Add((head[0], row));
+            if (difference == uint.MaxValue)
+                _bad = _bad.With([new(head[0], [row])]);
+        }
+
+        _spaces = [.. rows.Select(static one => one.Space)];
+        var loaded = MemoryRows.Empty.With(rows.GroupBy(static one => one.Space, static (space, all) => new WriteBatch(space, [.. all.Select(static one => one.Row)])));
+        return isWhole || isReadOnly ? loaded : WithSalvageMark(loaded, loaded);
+    }
+
+    private DamagedStateException Fail()
+    {
+        lock (_gate)
+        {
+            (Damage, _isDamaged) = (_isDamaged ? Damage : Damage + 1, true);
+            return new("A row has a wrong checksum.");
+        }
+    }
+
+    private sealed class Snapshot(SimulatedEngine engine, MemoryRows rows, int salvages) : IEngineSnapshot
+    {
+        private bool _isDisposed;
+
+        private MemoryRows Kept => _isDisposed || salvages != engine._salvages ? throw new DamagedStateException("The snapshot has ended.") : rows;
+
+        public Row? Get(byte space, ReadOnlySpan<byte> key) => Kept.Get(space, key) is { } row ? Checked(space, row) : null;
+
+        public IEnumerable<Row> Scan(byte space, KeyRange keys, bool isDescending = false) =>
+            Kept.Scan(space, keys, isDescending).Select(row => Checked(space, row));
+
+        public void Dispose()
+        {
+            engine.Snapshots -= _isDisposed ? 0 : 1;
+            _isDisposed = true;
+        }
+
+        private Row Checked(byte space, Row row) => engine._bad.Get(space, row.KeySpan) is null ? row : throw engine.Fail();
     }
 }

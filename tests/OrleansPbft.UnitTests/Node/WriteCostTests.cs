@@ -14,7 +14,7 @@ namespace OrleansPbft.Node.Tests;
 /// <summary>What one durable write costs a cluster of four, in counts that do not depend on the machine.</summary>
 /// <remarks>
 /// The nodes are those of a silo, each with its own signature cache, journal and telemetry. Their clock stands still,
-/// so nothing periodic is counted, and they reach no checkpoint. If a count falls, lower it here. If it rises, the
+/// so nothing periodic is counted, and only one test reaches a checkpoint. If a count falls, lower it here. If it rises, the
 /// commit must say what the cost buys.
 /// </remarks>
 [Collection(nameof(ObservedReplica))]
@@ -64,6 +64,23 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
             allocated: 12_000
         );
 
+    /// <summary>64 keys are overwritten eight times, and so are the replies in the sessions' windows.</summary>
+    [Fact]
+    public void A_checkpoint_hashes_and_stores_what_it_did()
+    {
+        Start(clients: FullBatch / WritesOfClient, Options with { CheckpointInterval = Batches });
+        WriteBatches(FullBatch);
+        var (hashed, stored) = (LtHash.HashedByThisThread, Total(static disk => disk.Engine!.WrittenBytes));
+
+        WriteBatches(FullBatch);
+
+        Assert.All(_replicas, static one => Assert.Equal(2 * Batches, one.Node.Replica!.Gauges.StableCheckpoint));
+        Assert.Equal(
+            (Rows: 0, Bytes: 0, Stored: 0),
+            ((LtHash.HashedByThisThread.Elements - hashed.Elements) / 4, (LtHash.HashedByThisThread.Bytes - hashed.Bytes) / 4, (Total(static disk => disk.Engine!.WrittenBytes) - stored) / 4)
+        );
+    }
+
     public void Dispose()
     {
         _owned.ForEach(static one => one.Dispose());
@@ -75,7 +92,7 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
     /// <param name="allocated">The bytes that the nodes and their simulated disks allocate for each write.</param>
     private void Require(int writes, Cost expected, int allocated)
     {
-        Start(clients: (writes + WritesOfClient - 1) / WritesOfClient);
+        Start(clients: (writes + WritesOfClient - 1) / WritesOfClient, Options);
         WriteBatches(writes);
         var (flushes, written) = (Total(static disk => disk.Flushed.Count), Total(static disk => disk.BytesWritten));
         (_replies, _allocated) = (0, 0);
@@ -102,11 +119,11 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
 
     private long Total(Func<SimulatedStorage, long> count) => _replicas.Sum(one => count(one.Disk));
 
-    private void Start(int clients)
+    private void Start(int clients, ProtocolOptions options)
     {
         KeyPair[] keys = [_keys.Create(), _keys.Create(), _keys.Create(), _keys.Create()];
         foreach (var id in Options.Cluster.All)
-            StartReplica(id, PbftCluster.CreateLocal(Options, new KeyValueStore().Name, [.. keys], roleAuthority: []));
+            StartReplica(id, PbftCluster.CreateLocal(options, new KeyValueStore().Name, [.. keys], roleAuthority: []));
 
         var membership = _replicas[0].Node.Replica!.Cluster!.Membership;
         for (var i = 0; i < clients; i++)

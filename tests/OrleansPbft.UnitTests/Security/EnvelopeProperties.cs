@@ -228,13 +228,13 @@ public sealed class EnvelopeProperties : IDisposable
 
     private static SequenceNumber Checkpoint(long number) => new(((number >> 7) + 1) << 7);
 
-    /// <summary>The header, and one id for each different byte.</summary>
-    private static IEnumerable<PageId> Ids(byte[] bytes) =>
+    /// <summary>The index, and one id for each different byte.</summary>
+    private static IEnumerable<ChunkId> Ids(byte[] bytes) =>
         bytes
             .Distinct()
             .Take(FetchChunks.MaxIds - 1)
             .Select(b => PeerMessages.Id(1L << (b >> 3), b))
-            .Prepend(PageId.Header);
+            .Prepend(ChunkId.Index);
 
     /// <summary>
     /// A valid one. The bytes choose the positions in P and Q. Each has at most four digests, from earlier views.
@@ -280,12 +280,12 @@ public sealed class EnvelopeProperties : IDisposable
             signer.Sign(new FetchBatch(new(5), Digest.Of("d"u8), R0)),
             signer.Sign(new FetchedBatch(new(5), Proposal(_cluster.Request(1), _cluster.Request(2)).Batch, R0)),
             signer.Sign(
-                new FetchChunks(new(128), [PageId.Header, PeerMessages.Id(1, 0xAB), PeerMessages.Id(2, 0xAB)], R0)
+                new FetchChunks(new(128), [ChunkId.Index, PeerMessages.Id(1, 0xAB), PeerMessages.Id(2, 0xAB)], R0)
             ),
             signer.Sign(
                 new Chunks(
                     new(128),
-                    [new(PageId.Header, Bytes("header")), new(PeerMessages.Id(2, 0x50), Bytes("c"))],
+                    [new(ChunkId.Index, Bytes("header")), new(PeerMessages.Id(2, 0x50), Bytes("c"))],
                     R0
                 )
             ),

@@ -48,19 +48,14 @@ public sealed class LargestEnvelopeTests : IDisposable
     [Fact]
     public void The_largest_chunks_are_accepted()
     {
-        var (most, last) = (Chunks.TargetBytes - 1, Limits.MaxChunkBytes);
-        var count = FetchChunks.MaxIds - 1;
-        var chunks = Enumerable
-            .Range(0, count)
-            .Select(i => new Chunk(PeerMessages.Id(1, (byte)i), new byte[(most / count) + (i < most % count ? 1 : 0)]));
-        var message = new Chunks(new(128), [.. chunks, new(PeerMessages.Id(2, 1), new byte[last])], R1);
+        var chunks = Enumerable.Range(0, FetchChunks.MaxIds).Select(static i => new Chunk(ChunkId.Range(i), new byte[Chunks.MaxBytes / FetchChunks.MaxIds]));
+        var message = new Chunks(new(128), [.. chunks], R1);
 
         var opened = Open(Options, _cluster.Signer(R1).Sign(message)).Chunks;
 
         Assert.Equal(FetchChunks.MaxIds, opened.Items.Length);
-        Assert.Equal(most + last, opened.Items.Sum(static item => item.Bytes.Length));
-        // A replica adds no further chunk once it has reached the aim.
-        Assert.Equal(Limits.MaxChunksBodyBytes, opened.BodyBytes + 1);
+        Assert.Equal(Chunks.MaxBytes, opened.Items.Sum(static item => item.Bytes.Length));
+        Assert.Equal(ChunkEncoding.MaxChunksBytes, opened.BodyBytes);
     }
 
     [Fact]
@@ -99,12 +94,11 @@ public sealed class LargestEnvelopeTests : IDisposable
 
         Assert.Equal(403, limits.MaxCertificateBytes);
         Assert.Equal(
-            (61_859, 256_056, 262_159, 535_579, 1_050_777),
+            (61_859, 256_056, 266_508, 1_050_777),
             (
                 limits.MaxViewChangeBodyBytes,
                 limits.MaxNewViewBodyBytes,
-                limits.MaxChunkBytes,
-                limits.MaxChunksBodyBytes,
+                ChunkEncoding.MaxChunksBytes,
                 limits.MaxEnvelopeBytes
             )
         );

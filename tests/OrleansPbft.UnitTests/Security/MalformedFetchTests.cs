@@ -69,7 +69,7 @@ public sealed class MalformedFetchTests : IDisposable
     [Theory]
     [InlineData(128, RejectReason.None)]
     [InlineData(WireLimits.MaxNumber - 127, RejectReason.None)]
-    [InlineData(0, RejectReason.None)] // the first state can be damaged too
+    [InlineData(0, RejectReason.None)]
     [InlineData(1, RejectReason.Malformed)]
     [InlineData(64, RejectReason.Malformed)]
     [InlineData(129, RejectReason.Malformed)]
@@ -83,12 +83,12 @@ public sealed class MalformedFetchTests : IDisposable
     }
 
     [Fact]
-    public void A_fetch_names_1_to_256_chunks_and_an_answer_has_0_to_256()
+    public void A_fetch_names_and_an_answer_has_at_most_256_chunks()
     {
         var ids = Enumerable.Range(0, FetchChunks.MaxIds + 1).Select(i => PeerMessages.IdBytes(i)).ToArray();
 
         Expect(RejectReason.None, MessageKind.FetchChunks, Fetch(128, ids[..^1]));
-        Expect(RejectReason.Malformed, MessageKind.FetchChunks, Fetch(128));
+        Expect(RejectReason.None, MessageKind.FetchChunks, Fetch(128));
         Expect(RejectReason.TooLarge, MessageKind.FetchChunks, Fetch(128, ids));
         Expect(RejectReason.TooLarge, MessageKind.FetchChunks, [.. Fetch(128)[..8], 1, 1, 0, 0, .. ids[0]]);
         Expect(RejectReason.TooLarge, MessageKind.FetchChunks, [.. Fetch(128)[..8], 0xFF, 0xFF, 0xFF, 0xFF, .. ids[0]]);
@@ -115,7 +115,7 @@ public sealed class MalformedFetchTests : IDisposable
     [InlineData(-1, RejectReason.Malformed)]
     [InlineData(TooHigh, RejectReason.Malformed)]
     [InlineData(long.MinValue, RejectReason.Malformed)]
-    internal void The_id_of_a_page_from_an_impossible_batch_is_refused(long sequence, RejectReason expected)
+    internal void An_id_with_an_impossible_number_is_refused(long sequence, RejectReason expected)
     {
         var id = PeerMessages.IdBytes(sequence);
 
@@ -124,14 +124,26 @@ public sealed class MalformedFetchTests : IDisposable
     }
 
     [Fact]
+    public void An_unknown_kind_a_negative_offset_and_a_history_from_the_future_are_refused()
+    {
+        var id = PeerMessages.IdBytes(1);
+
+        Expect(RejectReason.Malformed, MessageKind.FetchChunks, Fetch(128, [4, .. id[1..]]));
+        Expect(RejectReason.Malformed, MessageKind.FetchChunks, Fetch(128, [(byte)ChunkKind.Index, .. id[1..]]));
+        Expect(RejectReason.Malformed, MessageKind.FetchChunks, [.. Fetch(128, id)[..^1], 0x80]);
+        Expect(RejectReason.Malformed, MessageKind.FetchChunks, Forge.Body(new FetchChunks(new(128), [], R0) { Since = new(129) }.WriteBody));
+        Expect(RejectReason.Malformed, MessageKind.Chunks, Forge.Body(new Chunks(new(128), [new(ChunkId.Index, default, -1)], R0).WriteBody));
+    }
+
+    [Fact]
     public void A_chunk_that_is_too_long_is_refused()
     {
         var id = PeerMessages.IdBytes(2);
 
-        Expect(RejectReason.None, MessageKind.Chunks, Answer(128, (id, Limits.MaxChunkBytes)));
-        Expect(RejectReason.TooLarge, MessageKind.Chunks, Answer(128, (id, Limits.MaxChunkBytes + 1)));
+        Expect(RejectReason.None, MessageKind.Chunks, Answer(128, (id, Chunks.MaxBytes)));
+        Expect(RejectReason.TooLarge, MessageKind.Chunks, Answer(128, (id, Chunks.MaxBytes + 1)));
         Expect(RejectReason.TooLarge, MessageKind.Chunks, [.. Answer(128, (id, 0))[..^4], 0xFF, 0xFF, 0xFF, 0xFF]);
-        Expect(RejectReason.TooLarge, MessageKind.Chunks, new byte[Limits.MaxChunksBodyBytes + 1]);
+        Expect(RejectReason.TooLarge, MessageKind.Chunks, new byte[ChunkEncoding.MaxChunksBytes + 1]);
     }
 
     [Fact]
@@ -169,6 +181,8 @@ public sealed class MalformedFetchTests : IDisposable
                 writer.WriteLength(ids.Length);
                 foreach (var id in ids)
                     writer.WriteBytes(id);
+                writer.WriteInt64(0);
+                writer.WriteLength(0);
             }
         );
 
@@ -181,6 +195,7 @@ public sealed class MalformedFetchTests : IDisposable
                 foreach (var (id, bytes) in chunks)
                 {
                     writer.WriteBytes(id);
+                    writer.WriteLength(0);
                     writer.WriteLength(bytes);
                     writer.WriteBytes(new byte[bytes]);
                 }

@@ -87,7 +87,7 @@ public sealed class OutgoingEnvelopesTests : IDisposable
             outgoing.Send(to, Vote(VotePhase.Commit, n));
         var chunk = new byte[40_000];
         for (var i = 0; i < 3; i++)
-            outgoing.Send(to, new Chunks(new(128), [new(PageId.Header, chunk)], new(0)));
+            outgoing.Send(to, new Chunks(new(128), [new(ChunkId.Index, chunk)], new(0)));
         outgoing.Flush();
 
         var sent = _cluster.Log.Skip(before).ToArray();

@@ -83,13 +83,14 @@ internal static class PeerMessages
             _ => throw new InvalidOperationException($"{input.Kind} is no message of a replica to its peers."),
         };
 
-    /// <summary>The encoded id of a page, valid or not.</summary>
+    /// <summary>The encoded id of a range, valid or not.</summary>
     public static byte[] IdBytes(long sequence, byte content = 0)
     {
-        var bytes = new byte[PageId.EncodedBytes];
-        Id(sequence, content).CopyTo(bytes);
+        var bytes = new byte[ChunkId.EncodedBytes];
+        var writer = new WireWriter(bytes);
+        Id(sequence, content).Write(ref writer);
         return bytes;
     }
 
-    public static PageId Id(long sequence, byte content) => new(new(sequence), Digest.Of([content]));
+    public static ChunkId Id(long sequence, byte content) => new(ChunkKind.Range, sequence + ((long)content << 32));
 }

@@ -360,11 +360,11 @@ public sealed class RejectionTests : IDisposable
             Sample.Batch => signer.Sign(
                 new FetchedBatch(new(5), Proposal(cluster.Request(1), cluster.Request(2)).Batch, R0)
             ),
-            Sample.FetchChunks => signer.Sign(new FetchChunks(new(128), [PageId.Header, PeerMessages.Id(1, 0xAB)], R0)),
+            Sample.FetchChunks => signer.Sign(new FetchChunks(new(128), [ChunkId.Index, PeerMessages.Id(1, 0xAB)], R0)),
             Sample.Chunks => signer.Sign(
                 new Chunks(
                     new(128),
-                    [new(PageId.Header, Bytes("header")), new(PeerMessages.Id(2, 0x50), Bytes("c"))],
+                    [new(ChunkId.Index, Bytes("header")), new(PeerMessages.Id(2, 0x50), Bytes("c"))],
                     R0
                 )
             ),

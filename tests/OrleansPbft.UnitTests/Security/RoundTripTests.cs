@@ -128,7 +128,7 @@ public sealed class RoundTripTests : IDisposable
     [Fact]
     public void Chunks_and_the_request_to_fetch_them_open_as_they_were_authenticated()
     {
-        PageId[] ids = [PageId.Header, PeerMessages.Id(1, 0xAB), PeerMessages.Id(2, 0x12)];
+        ChunkId[] ids = [ChunkId.Index, PeerMessages.Id(1, 0xAB), PeerMessages.Id(2, 0x12)];
         var fetch = new FetchChunks(new(256), [.. ids], R1);
         var chunks = new Chunks(new(256), [new(ids[2], Bytes("an entry")), new(ids[0], default)], R1);
 

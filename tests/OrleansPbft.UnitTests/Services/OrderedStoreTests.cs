@@ -4,7 +4,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Services.Tests;
 
 /// <summary>
-/// Entries are digested only when a root is asked for. When that happened before must not change any later root.
+/// The content of a store, of which its root is a digest, through writes, transactions and restores.
 /// </summary>
 public sealed class OrderedStoreTests
 {
@@ -51,7 +51,7 @@ public sealed class OrderedStoreTests
         Assert.Equal(1, Delete(_store, "a"));
         Assert.Null(_store.Find("a"u8));
         Assert.Null(Delete(_store, "a"));
-        Assert.Empty(_store.From(default));
+        Assert.Empty(_store.Scan(KeyRange.All));
         if (rootBetween)
             _ = _store.State.Root;
         Put(_store, "a", "2");
@@ -63,7 +63,7 @@ public sealed class OrderedStoreTests
         Assert.Equal(("2", 3), (Text(_store.Find("a"u8)), _store.Find("a"u8)!.Value.Version));
         Assert.Equal(1, _store.Count);
         Assert.Equal(twin.State.Root, _store.State.Root);
-        Assert.Single(_store.From(default));
+        Assert.Single(_store.Scan(KeyRange.All));
     }
 
     /// <summary>
@@ -230,8 +230,54 @@ public sealed class OrderedStoreTests
         Assert.Null(_store.Find([1, 1]));
         Assert.Equal(
             ["00", "0000", "000000", "0001", "01", "0100", "FF", "FFFFFF"],
-            _store.From(default).Select(e => Convert.ToHexString(e.Key.Span))
+            _store.Scan(KeyRange.All).Select(e => Convert.ToHexString(e.Key.Span))
         );
+    }
+
+    [Fact]
+    public void A_prefix_is_hidden_at_once_and_deleted_in_bounded_steps()
+    {
+        for (var i = 0; i < 2000; i++)
+            Put(_store, $"queue/{i}", "v");
+        Put(_store, "queue", "before");
+        Put(_store, "queue0", "after");
+        _store.DeletePrefix("queue/1"u8);
+        _store.BytesVisited = 0;
+
+        _store.DeletePrefix("queue/"u8);
+
+        Assert.Equal(["queue before 2001", "queue0 after 2002"], Content(_store));
+        Assert.Equal(["after", "before"], _store.Scan(KeyRange.All, isDescending: true).Select(static row => Text(row)));
+        Assert.Equal((null, null), (_store.Find("queue/2"u8), Delete(_store, "queue/15")));
+        Assert.InRange(_store.BytesVisited, 1, 20 * Work.SeekBytes);
+        Assert.Throws<InvalidOperationException>(() => Put(_store, "queue/new", "v"));
+        var restored = new OrderedStore();
+        Assert.True(restored.Restore(_store.State.Fork()));
+        for (var steps = 0; restored.Count > 2; steps++)
+        {
+            var before = restored.Count;
+            Assert.Equal(Content(_store), Content(restored));
+            restored.Purge();
+            Assert.InRange(before - restored.Count, 1, 1000);
+        }
+
+        Put(restored, "queue/new", "v");
+        Assert.Equal(3, Content(restored).Length);
+    }
+
+    [Fact]
+    public void Hiding_a_prefix_is_taken_back_with_its_transaction()
+    {
+        Put(_store, "a/1", "v");
+        var before = _store.State.Root;
+
+        _store.Begin();
+        _store.DeletePrefix("a/"u8);
+        _store.Rollback();
+        _store.Purge();
+
+        Assert.Equal(before, _store.State.Root);
+        Assert.NotNull(_store.Find("a/1"u8));
     }
 
     private static void Put(OrderedStore store, string key, string value) =>
@@ -239,8 +285,8 @@ public sealed class OrderedStoreTests
 
     private static long? Delete(OrderedStore store, string key) => store.Delete(Encoding.UTF8.GetBytes(key));
 
-    private static string Text(PageEntry? entry) => Encoding.UTF8.GetString(entry!.Value.Value.Span);
+    private static string Text(Row? entry) => Encoding.UTF8.GetString(entry!.Value.Value.Span);
 
     private static string[] Content(OrderedStore store) =>
-        [.. store.From(default).Select(e => $"{Encoding.UTF8.GetString(e.Key.Span)} {Text(e)} {e.Version}")];
+        [.. store.Scan(KeyRange.All).Select(e => $"{Encoding.UTF8.GetString(e.Key.Span)} {Text(e)} {e.Version}")];
 }

@@ -83,9 +83,9 @@ public sealed class RestoreTests
         Assert.NotEqual(counter.Service.Root, copy.Service.Root);
     }
 
-    private static StateTree Tree(long revision, long version)
+    private static StateTable Tree(long revision, long version)
     {
-        var tree = new StateTree();
+        var tree = new StateTable();
         tree.SetHeader(BitConverter.GetBytes(revision));
         tree.Set(new StateEntry([1], version, [2]));
         return tree;
@@ -111,13 +111,13 @@ public sealed class RestoreTests
     private static string[] Content(OrderedStore store) =>
         [
             .. store
-                .From(default)
+                .Scan(Core.KeyRange.All)
                 .Select(static e =>
                     $"{Convert.ToHexString(e.Key.Span)}={e.Version}:{Convert.ToHexString(e.Value.Span)}"
                 ),
         ];
 
-    private static string[] Text(StateTree tree) =>
+    private static string[] Text(StateTable tree) =>
         [
             .. tree.Entries.Select(static e =>
                 $"{Convert.ToHexString(e.Key.AsSpan())}={e.Version}:{Convert.ToHexString(e.Value.AsSpan())}"

@@ -6,9 +6,9 @@ namespace OrleansPbft.Spec.Tests;
 /// <summary>The smallest configuration service: each of its operations ends the epoch.</summary>
 internal sealed class EpochCounter(int epoch) : IStateMachine, IConfigurationService
 {
-    public string Name => IConfigurationService.TreeName;
+    public string Name => IConfigurationService.TableName;
 
-    public StateTree State { get; private set; } = new();
+    public StateTable State { get; private set; } = new();
 
     /// <summary>The epoch of the replica, as the replicated state tells it.</summary>
     public int Epoch => HasEnded ? Ends - 1 : Ends;
@@ -24,7 +24,7 @@ internal sealed class EpochCounter(int epoch) : IStateMachine, IConfigurationSer
 
     public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) => throw new NotSupportedException();
 
-    public bool Restore(StateTree state)
+    public bool Restore(StateTable state)
     {
         State = state;
         return true;

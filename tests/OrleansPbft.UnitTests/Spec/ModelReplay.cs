@@ -23,7 +23,7 @@ internal sealed class ModelReplay
     {
         [BatchEncoding.Null.Digest] = ("null", BatchEncoding.Null),
     };
-    private readonly Dictionary<long, (Digest Digest, Dictionary<PageId, Chunk> Chunks)> _states = [];
+    private readonly Dictionary<long, (Digest Digest, Dictionary<ChunkId, Chunk> Chunks)> _states = [];
 
     private ModelReplay(int[] faulty)
     {

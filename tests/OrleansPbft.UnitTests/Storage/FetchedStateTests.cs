@@ -171,7 +171,7 @@ public sealed class FetchedStateTests
         journal.OnStateSaved = kept.SetResult;
         storage.MaxBytes = storage.BytesUsed + 100;
 
-        journal.Append(fetched with { Subject = ((StateSnapshot)fetched.Subject!).CopyTo(opened.Pages) });
+        journal.Append(fetched with { Subject = ((StateSnapshot)fetched.Subject!).CopyTo(opened.State) });
         Assert.Throws<JournalOutOfSpaceException>(journal.Flush);
         Assert.False(kept.Task.IsCompleted);
 

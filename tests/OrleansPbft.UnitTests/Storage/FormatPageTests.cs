@@ -33,17 +33,15 @@ public sealed class FormatPageTests
     public void The_documented_example_matches_the_bytes_that_are_written()
     {
         var written = Dump(Example.Value.Contents("0000000001.segment"));
-        var engine = Example.Value.CreateEngine();
-        string[] pages =
+        var stored = Example.Value.CreateEngine().TakeSnapshot();
+        string[] rows =
         [
-            .. engine
-                .List(default, 9)
-                .Select(id => $"{id.Sequence} {id.Digest.ToHex()} {Convert.ToHexStringLower(engine.Read(id)!)}"),
+            .. Enumerable.Range(0, 256).SelectMany(space => stored.Scan((byte)space, KeyRange.All).Select(row => $"{space:x2} {Convert.ToHexStringLower(row.KeySpan)} {row.Version} {row.Value.Length}")),
         ];
 
         Assert.True(
-            written.SequenceEqual(Block("0000000001.segment")) && pages.SequenceEqual(Block("pages")),
-            string.Join('\n', [.. written, .. pages])
+            written.SequenceEqual(Block("0000000001.segment")) && rows.SequenceEqual(Block("rows")),
+            string.Join('\n', [.. written, .. rows])
         );
     }
 

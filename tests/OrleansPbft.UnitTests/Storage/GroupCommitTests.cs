@@ -19,8 +19,8 @@ public sealed class GroupCommitTests
     {
         using var journal = Disk.Open(new GatedStorage(), Threaded).Journal;
 
-        // The pages of this state were never saved.
-        journal.AppendReference(new(new(4), default, new(default, [new("", default, [])])));
+        // This state was never saved.
+        journal.AppendReference(new(new(4), default));
 
         var failure = Assert.Throws<JournalFailedException>(journal.Flush);
 

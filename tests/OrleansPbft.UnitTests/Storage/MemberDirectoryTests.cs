@@ -250,7 +250,7 @@ public sealed class MemberDirectoryTests : IDisposable
     private static JournalRecordKind[] RecordsOf(MemberDirectory directory) =>
         [
             .. JournalDirectory
-                .ReadOnly(directory.Journal, directory.Pages)!
+                .ReadOnly(directory.Journal, new(directory.State))!
                 .Value.Records.Select(static one => one.Kind),
         ];
 

@@ -30,7 +30,7 @@ public sealed class ReplicaJournalTests
 
         var directory = JournalDirectory.Acquire(storage.AfterKill(), Make.Cluster, new(0), Disk.Options());
 
-        Assert.Equal(!isPrepared, directory.TryLoadFinalState(out _));
+        Assert.Equal(!isPrepared, directory.TryLoadFinalState(new MemoryStateStorage(), out _));
     }
 
     [Fact]

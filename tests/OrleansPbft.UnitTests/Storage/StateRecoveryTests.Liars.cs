@@ -47,7 +47,8 @@ public sealed partial class StateRecoveryTests
     [Fact]
     public void A_forged_state_under_a_certified_digest_is_not_used()
     {
-        var liar = Journal("d", [Stable(4)], saved: ForgedState(4) with { Digest = _states[4].Digest });
+        var forged = ForgedState(4);
+        var liar = Journal("d", [Stable(4)], saved: new(_states[4].Id, forged.Header, forged.Ranges, forged.Rows, new MemoryStateStorage()));
 
         AssertRefused("A state counts only with its certificate", () => Run([liar]));
     }
@@ -81,7 +82,7 @@ public sealed partial class StateRecoveryTests
         );
         var liar = Journal("d", RecordsOf(mixed));
 
-        var tree = Run([.. Honest(), liar]).OpenTrees()[1];
+        var tree = Run([.. Honest(), liar]).OpenTables()[1];
 
         Assert.Equal((false, true), (tree.Find("7"u8) is not null, tree.Find("8"u8) is not null));
         AssertReported($"Not executed: requests at n7 in the name of {Key("a/client").PublicKey.ClientId}");
@@ -95,8 +96,8 @@ public sealed partial class StateRecoveryTests
         JournalRecord[] records = [.. Committed(1, 6), .. RecordsOf(Unsigned(7))];
         var first = Journal("a", records);
 
-        Assert.NotNull(Run([first, Journal("b", [records[^3]])]).OpenTrees()[1].Find("7"u8));
-        Assert.Null(Run([first, Journal("a", records, folder: "copy")]).OpenTrees()[1].Find("7"u8));
+        Assert.NotNull(Run([first, Journal("b", [records[^3]])]).OpenTables()[1].Find("7"u8));
+        Assert.Null(Run([first, Journal("a", records, folder: "copy")]).OpenTables()[1].Find("7"u8));
     }
 
     [Fact]
@@ -107,7 +108,7 @@ public sealed partial class StateRecoveryTests
         JournalRecord[] records = [.. Committed(1, 7), Stable(8)];
 
         Assert.Equal(_states[8].Digest, Run([Journal("a", [.. records, .. Committed(8, 8)])]).Digest);
-        Assert.Null(Run([Journal("d", records)]).OpenTrees()[1].Find("7"u8)); // it does not reach the certificate
+        Assert.Null(Run([Journal("d", records)]).OpenTables()[1].Find("7"u8)); // it does not reach the certificate
     }
 
     [Fact]
@@ -175,9 +176,9 @@ public sealed partial class StateRecoveryTests
     {
         var liar = Journal("a", [.. RecordsOf(Propose(6, Put(60))), .. RecordsOf(Unsigned(7))], folder: "d");
 
-        var tree = Run([liar, .. Honest()[..2]]).OpenTrees()[1];
+        var tree = Run([liar, .. Honest()[..2]]).OpenTables()[1];
 
-        Assert.Equal(_states[6].OpenTrees()[1].Root, tree.Root);
+        Assert.Equal(_states[6].OpenTables()[1].Root, tree.Root);
         AssertReported("both claim to be the journal of a");
     }
 

@@ -108,8 +108,8 @@ public sealed partial class StateRecoveryTests : IDisposable
 
         var state = Run(journals, Backup(4), skipped: [skipped]);
 
-        Assert.Equal((6, 5), (state.Sequence.Value, state.OpenTrees()[1].Count));
-        Assert.Null(state.OpenTrees()[1].Find(System.Text.Encoding.UTF8.GetBytes($"{skipped}")));
+        Assert.Equal((6, 5), (state.Sequence.Value, state.OpenTables()[1].Count));
+        Assert.Null(state.OpenTables()[1].Find(System.Text.Encoding.UTF8.GetBytes($"{skipped}")));
         AssertReported($"requests of n{skipped}, which is skipped");
         Assert.DoesNotContain("No acknowledged call is lost", _report, StringComparison.Ordinal);
     }
@@ -260,10 +260,10 @@ public sealed partial class StateRecoveryTests : IDisposable
         if (saved is not null)
         {
             directory.Journal.DeleteAll();
-            JournalDirectory.Create(directory.Journal, epoch, self, saved, Disk.Options(), directory.Pages);
+            JournalDirectory.Create(directory.Journal, epoch, self, saved, Disk.Options(), directory.State);
         }
 
-        using var journal = JournalDirectory.Acquire(directory.Journal, epoch, self, Disk.Options(), directory.Pages);
+        using var journal = JournalDirectory.Acquire(directory.Journal, epoch, self, Disk.Options(), directory.State);
         journal.Open().Journal.Save(records);
         return storage.Name;
     }
@@ -284,11 +284,11 @@ public sealed partial class StateRecoveryTests : IDisposable
         Func<ClusterConfiguration, IStateMachine[]>? services = null
     )
     {
-        using var pages = new RecoveryPages();
+        using var pages = new RecoveryStorage();
         var recovery = new StateRecovery(new(backup, journals, skipped ?? [], until), pages);
         var state = recovery.Run(services ?? ServicesOf);
         _report = string.Join('\n', recovery.Report);
-        return state.CopyTo(new MemoryPageStorage());
+        return state.CopyTo(new MemoryStateStorage());
     }
 
     private string[] Contents() =>

@@ -212,7 +212,7 @@ internal sealed class ReplicaMetrics : IDisposable
         Gauge(
             "pbft.state.repairs",
             "{repair}",
-            "How often damaged pages were found in this epoch, counting a repair under way.",
+            "How often damage to the state was found in this epoch, counting a repair under way.",
             static one => one.Storage is { } storage ? storage.Repairs + (storage.IsDamaged ? 1 : 0) : null
         );
         Gauge(

@@ -7,7 +7,7 @@ namespace OrleansPbft.Storage;
 /// </summary>
 internal static class RecordKinds
 {
-    /// <summary>The pages of a state are durable, so what it covers can be deleted.</summary>
+    /// <summary>A state or a later one is durable, so what it covers can be deleted.</summary>
     public const byte Snapshot = 16;
 
     /// <summary>A record without a body. Like every record, it says how far the journal is durable.</summary>

@@ -35,7 +35,7 @@ internal readonly record struct SegmentHead(
     public const int Bytes = 4096;
 
     /// <summary>The version of the format. Journals of other versions are refused.</summary>
-    public const int Version = 7;
+    public const int Version = 8;
 
     /// <summary>The room behind the last record: for a mark, and for the seal at the end of the file.</summary>
     public const int ReservedBytes = 2 * RecordHead.Bytes;

@@ -26,7 +26,7 @@ internal sealed class JournalInspector
         (_storage, _stateStorage) = (storage, stateStorage ?? storage);
     }
 
-    /// <summary>Reads everything, including messages and pages of the state, and says whether it is sound.</summary>
+    /// <summary>Reads everything, including messages and rows of the state, and says whether it is sound.</summary>
     /// <exception cref="IOException">It cannot be read, or its owner deleted a file meanwhile.</exception>
     public JournalReport Inspect()
     {
@@ -169,7 +169,7 @@ internal sealed class JournalInspector
                 ),
             Leftovers = layout.Leftovers,
             Snapshot = layout.Snapshot is { } snapshot
-                ? new(snapshot.Sequence, snapshot.Digest, snapshot.Header.Roots.Sum(static root => root.Size))
+                ? new(snapshot.Sequence, snapshot.Digest)
                 : null,
         };
     }
@@ -226,24 +226,26 @@ internal sealed class JournalInspector
         return (segments, problem);
     }
 
-    /// <summary>Finds problems that show only when every message and every page is read that a start needs.</summary>
+    /// <summary>Finds problems that show only when every message and every row is read that a start needs.</summary>
     private string? FindProblem(JournalLayout layout)
     {
-        using var pages = new BufferedPageStorage(_stateStorage.CreateEngine(isReadOnly: true));
-        var state = layout.Snapshot?.In(pages);
+        using var rows = new BufferedStateStorage(_stateStorage.CreateEngine(isReadOnly: true));
+        var store = new StateStore(rows);
         try
         {
-            _ = new RecoveredRecords(_storage, layout, state, layout.Segments[0].Cluster).Count();
-            state?.Verify();
+            _ = new RecoveredRecords(_storage, layout, store, layout.Segments[0].Cluster).Count();
+            if (layout.Snapshot?.Sequence > (store.State?.Sequence ?? SequenceNumber.Zero))
+                throw new DamagedStateException("It is missing, older than the journal, or was being fetched.");
+            store.State?.Verify();
             return null;
         }
         catch (JournalDamagedException damage)
         {
             return damage.Message;
         }
-        catch (DamagedPageException damage)
+        catch (DamagedStateException damage)
         {
-            return $"{damage.Message} The replica can start, and fetches such pages from the others when it finds them.";
+            return $"{damage.Message} The replica can start, and fetches what it lacks from the others.";
         }
     }
 }

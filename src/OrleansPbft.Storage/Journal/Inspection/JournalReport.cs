@@ -66,7 +66,7 @@ internal sealed record InspectedRecord(
 /// <summary>The newest durable snapshot, for people.</summary>
 /// <param name="Sequence">n of the checkpoint.</param>
 /// <param name="Digest">The state's digest there.</param>
-internal sealed record InspectedSnapshot(SequenceNumber Sequence, Digest Digest, long Bytes);
+internal sealed record InspectedSnapshot(SequenceNumber Sequence, Digest Digest);
 
 /// <summary>The condition of a journal.</summary>
 internal enum JournalHealth

@@ -8,24 +8,25 @@ namespace OrleansPbft.Storage;
 /// again.
 /// </summary>
 /// <remarks>
-/// The newest state comes first. Then the records follow in order, except those that it covers. A record that a segment
+/// The newest snapshot comes first, with its state if the storage still has that. Then the records follow in order, except those that it covers. A record that a segment
 /// repeats from an earlier one counts only in the first segment. In all others it was read before. A record that refers
 /// to the batch of an earlier one is returned with that batch.
 /// </remarks>
 internal sealed class RecoveredRecords(
     IJournalStorage storage,
     JournalLayout layout,
-    StateSnapshot? snapshot,
+    StateStore store,
     ClusterId cluster
 ) : IEnumerable<JournalRecord>
 {
     private readonly RecordCodec _codec = new(cluster);
+    private readonly StateSnapshot? _state = layout.Snapshot?.In(store);
 
     public IEnumerator<JournalRecord> GetEnumerator()
     {
         Dictionary<(SequenceNumber, Digest), Batch> batches = [];
-        if (snapshot is not null)
-            yield return new(JournalRecordKind.StableState, View.Initial, snapshot.Sequence, snapshot.Digest, snapshot);
+        if (layout.Snapshot is { } snapshot)
+            yield return new(JournalRecordKind.StableState, View.Initial, snapshot.Sequence, snapshot.Digest, _state);
         for (var i = 0; i < layout.Segments.Count; i++)
         {
             var file = SegmentFile.Read(storage, layout.Segments[i].Segment);
@@ -85,5 +86,5 @@ internal sealed class RecoveredRecords(
     }
 
     private bool IsCovered(in JournalRecord record) =>
-        record.Sequence <= snapshot?.Sequence && RecordKinds.IsOfSequence((byte)record.Kind);
+        record.Sequence <= layout.Snapshot?.Sequence && RecordKinds.IsOfSequence((byte)record.Kind);
 }

@@ -23,7 +23,7 @@ internal static class DivergedCopy
     /// Copies the journal, and makes the copy durable. Nothing may write to segments or delete files meanwhile.
     /// </summary>
     /// <exception cref="StorageFullException">There is no room. The next call begins again.</exception>
-    public static void Write(IJournalStorage journal, BufferedPageStorage pages, long oldestSegment)
+    public static void Write(IJournalStorage journal, BufferedStateStorage state, long oldestSegment)
     {
         var copy = journal.Subdirectory(journal.Subdirectory(First).ReadText(Note) is null ? First : Last);
         if (copy.List().Count > 0)
@@ -42,7 +42,7 @@ internal static class DivergedCopy
                 Copy(journal, copy, name);
         }
 
-        pages.CopyTo(copy);
+        state.CopyTo(copy);
         copy.FlushDirectory();
         copy.WriteText(
             Note,

@@ -176,8 +176,8 @@ internal sealed class LogWriter : IDisposable
 
     /// <summary>Copies the journal as it is now into a subdirectory, where nothing deletes it.</summary>
     /// <exception cref="StorageFullException">There is no room.</exception>
-    public void WriteDivergedCopy(BufferedPageStorage pages) =>
-        DivergedCopy.Write(_storage, pages, _segments[0].Segment);
+    public void WriteDivergedCopy(BufferedStateStorage state) =>
+        DivergedCopy.Write(_storage, state, _segments[0].Segment);
 
     public void Dispose()
     {

@@ -23,9 +23,6 @@ internal sealed class RecordBuffer
     /// <summary>True if the journal must be copied before any of these records is written.</summary>
     public bool NeedsDivergedCopy { get; set; }
 
-    /// <summary>True if the pages must be durable before any of these records is written.</summary>
-    public bool HasFetchedPages { get; set; }
-
     /// <summary>True when all records are written.</summary>
     public bool IsDone => Written == _records.Count;
 

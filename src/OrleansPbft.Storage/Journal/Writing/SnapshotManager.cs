@@ -7,7 +7,7 @@ namespace OrleansPbft.Storage;
 /// Decides when a state is saved, and saves one at a time beside the records. Thread-safe.
 /// </summary>
 /// <remarks>
-/// To save a state is to make the pages durable, and then to append a record that names it. A fetched state is saved at
+/// To save a state is to make the engine durable once it has that state, and then to append a record that names it. A fetched state is saved at
 /// once, because no records lead to it. The state of a stable checkpoint is saved if the records do not lead to it from
 /// the last snapshot, or after <see cref="JournalOptions.MinSnapshotLogBytes"/>.
 /// </remarks>
@@ -16,10 +16,8 @@ namespace OrleansPbft.Storage;
     "CA1001:Types that own disposable fields should be disposable",
     Justification = "Stopping ends the writer, and the source has neither a timer nor a wait handle."
 )]
-internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions options, JournalSummary summary)
+internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptions options, JournalSummary summary)
 {
-    private const int PageBytesPerLogByte = 8;
-
     // After a full disk.
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
@@ -30,9 +28,8 @@ internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions 
 
     // Gate: how many bytes of segments were used when its checkpoint became stable.
     private long _newestAt = summary.SnapshotAt;
-    private long _newestPagesAt = pages.BytesAdded; // gate: the same for pages
     private PendingSnapshot? _current; // gate: the one being written, until a durable record names it
-    private bool _isWritten; // gate: the pages of the current one are durable, but its record is not
+    private bool _isWritten; // gate: the current one is durable, but its record is not
     private PendingSnapshot? _next; // gate: to be written after the current one
     private SnapshotReference? _durable; // gate: durable, but the segments that it covers are not deleted yet
     private Task _task = Task.CompletedTask; // gate
@@ -43,7 +40,7 @@ internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions 
     /// <summary>Sets the journal, which is told of durable snapshots.</summary>
     public void Attach(ReplicaJournal journal) => _journal = journal;
 
-    /// <summary>Notes an appended record. If it has a state that is due, starts to write that.</summary>
+    /// <summary>Notes an appended record, and whether its state is due.</summary>
     public void OnAppended(in JournalRecord record, long usedBytes)
     {
         lock (_gate)
@@ -52,13 +49,12 @@ internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions 
             if (record.Subject is not StateSnapshot snapshot)
                 return;
             var isFetched = record.Kind == JournalRecordKind.StateFetched;
-            var due = new PendingSnapshot(snapshot, isFetched, usedBytes, pages.BytesAdded);
+            var due = new PendingSnapshot(snapshot.Id, isFetched, usedBytes, storage.Queued);
             if (snapshot.Sequence.Value > _coverage.Snapshot)
             {
                 if (!due.IsFetched && !IsDue(due))
                     return;
                 _next = due;
-                BeginNext();
                 return;
             }
 
@@ -67,6 +63,13 @@ internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions 
         }
 
         _journal!.OnStateSaved(record.Sequence); // that state, or a later one, is kept already
+    }
+
+    /// <summary>Begins to save the state that is due, if the engine has it now.</summary>
+    public void OnFlushed()
+    {
+        lock (_gate)
+            BeginNext();
     }
 
     /// <inheritdoc cref="ReplayCoverage.HasBatch"/>
@@ -94,7 +97,7 @@ internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions 
         {
             if (_coverage.Snapshot >= snapshot.Sequence.Value)
                 return;
-            _next = new(snapshot, IsFetched: false, usedBytes, pages.BytesAdded);
+            _next = new(snapshot.Id, IsFetched: false, usedBytes, storage.Queued);
             BeginNext();
         }
 
@@ -110,15 +113,15 @@ internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions 
     {
         lock (_gate)
         {
-            Invariant.Require(_current is not null && _isWritten, "a Snapshot record follows its durable pages");
-            Invariant.RequireEqual(snapshot.Sequence, _current.Snapshot.Sequence, "one state is saved at a time");
+            Invariant.Require(_current is not null && _isWritten, "a Snapshot record follows its durable state");
+            Invariant.RequireEqual(snapshot.Sequence, _current.State.Sequence, "one state is saved at a time");
             Invariant.RequireAbove(snapshot.Sequence.Value, _coverage.Snapshot, "saved states only advance");
             _durable = snapshot;
-            (_newestAt, _newestPagesAt) = (_current.UsedBytes, _current.PageBytes);
+            _newestAt = _current.UsedBytes;
             _coverage.OnSnapshot(snapshot.Sequence.Value);
             _current = null;
             Written++;
-            if (_next?.Snapshot.Sequence <= snapshot.Sequence)
+            if (_next?.State.Sequence <= snapshot.Sequence)
                 _next = null;
             BeginNext();
         }
@@ -175,15 +178,15 @@ internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions 
 
     private bool IsDue(PendingSnapshot due) =>
         _current is null
+        && _next is null
         && (
-            due.Snapshot.Sequence.Value > _coverage.ReplayableTo
+            due.State.Sequence.Value > _coverage.ReplayableTo
             || due.UsedBytes - _newestAt >= options.MinSnapshotLogBytes
-            || (due.PageBytes - _newestPagesAt) / PageBytesPerLogByte >= options.MinSnapshotLogBytes
         );
 
     private void BeginNext()
     {
-        if (_current is not null || _next is null || _stopping.IsCancellationRequested)
+        if (_current is not null || _next is null || _next.Writes > storage.Written || _stopping.IsCancellationRequested)
             return;
         (_current, _next, _isWritten) = (_next, null, false);
         if (!options.Inline)
@@ -211,16 +214,16 @@ internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions 
     {
         try
         {
-            var state = Unwritten!.Snapshot.CopyTo(pages);
-            pages.Flush();
-            AppendRecord(new(state.Sequence, state.Digest, state.Header));
+            var state = Unwritten!.State;
+            storage.Flush();
+            AppendRecord(new(state.Sequence, state.Digest));
             return false;
         }
         catch (StorageFullException)
         {
             return ShouldRetry();
         }
-        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or DamagedPageException)
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
         {
             _journal!.Fail(failure);
             return false;
@@ -245,7 +248,8 @@ internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions 
         {
             if (_current!.IsFetched)
             {
-                (_current, _next) = (_next ?? _current, null);
+                if (_next?.Writes <= storage.Written)
+                    (_current, _next) = (_next with { IsFetched = true }, null);
                 return true;
             }
 
@@ -258,6 +262,6 @@ internal sealed class SnapshotManager(BufferedPageStorage pages, JournalOptions 
     /// <summary>A state that is to be written.</summary>
     /// <param name="IsFetched">True if it was fetched, so that the replica waits for it.</param>
     /// <param name="UsedBytes">How many bytes of segments were used when it was appended.</param>
-    /// <param name="PageBytes">How many bytes of pages were written by then.</param>
-    private sealed record PendingSnapshot(StateSnapshot Snapshot, bool IsFetched, long UsedBytes, long PageBytes);
+    /// <param name="Writes">How many writes the engine must have got to have it.</param>
+    private sealed record PendingSnapshot(CheckpointId State, bool IsFetched, long UsedBytes, long Writes);
 }

@@ -13,7 +13,7 @@ internal sealed class Dice : IStateMachine
 
     public string Name => "Dice/1";
 
-    public StateTree State => _store.State;
+    public StateTable State => _store.State;
 
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
@@ -25,5 +25,5 @@ internal sealed class Dice : IStateMachine
 
     public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) => _store.Query(operation, result);
 
-    public bool Restore(StateTree state) => _store.Restore(state);
+    public bool Restore(StateTable state) => _store.Restore(state);
 }

@@ -12,7 +12,7 @@ internal sealed class FragileService(bool breaks) : IStateMachine
 
     public string Name => "fragile/1";
 
-    public StateTree State { get; } = new();
+    public StateTable State { get; } = new();
 
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
@@ -20,7 +20,7 @@ internal sealed class FragileService(bool breaks) : IStateMachine
             throw new InsufficientExecutionStackException();
     }
 
-    public bool Restore(StateTree state) => true;
+    public bool Restore(StateTable state) => true;
 
     public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) { }
 }

@@ -10,13 +10,13 @@ internal sealed class RegisterService : IStateMachine
 {
     public const string ServiceName = "Register";
 
-    private readonly StateTree _tree = new();
+    private readonly StateTable _tree = new();
     private readonly byte[] _link = new byte[Digest.Bytes];
     private long _count;
 
     public string Name => "register/1";
 
-    public StateTree State
+    public StateTable State
     {
         get
         {
@@ -35,7 +35,7 @@ internal sealed class RegisterService : IStateMachine
         Query(operation, result);
     }
 
-    public bool Restore(StateTree state)
+    public bool Restore(StateTable state)
     {
         if (state.Header.Length != Digest.Bytes + sizeof(long))
             return false;

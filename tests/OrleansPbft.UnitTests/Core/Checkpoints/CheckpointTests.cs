@@ -436,7 +436,7 @@ public sealed class CheckpointTests
         var donor = new ReplicaUnderTest(configure: static o => o with { LogWindow = 32 }).WithFirstBatch();
         TransferTests.Run(donor, 2, 40);
 
-        var chunks = TransferTests.Answer(donor, new(new(sequence), [PageId.Header], new(3)));
+        var chunks = TransferTests.Answer(donor, new(new(sequence), [ChunkId.Header(new(sequence))], new(3)));
 
         Assert.Equal(isKept, !chunks.Items.IsEmpty);
     }

@@ -27,10 +27,7 @@ public sealed class WireLimitsTests
         Assert.True(limits.MaxBatchEncodingBytes > options.MaxBatchBytes);
         Assert.True(limits.MaxEnvelopeBytes > limits.MaxBatchEncodingBytes);
         Assert.True(limits.MaxEnvelopeBytes > limits.MaxResultsBytes);
-        Assert.True(limits.MaxChunkBytes > options.MaxResultBytes);
-        Assert.True(
-            limits.MaxEnvelopeBytes > limits.MaxChunksBodyBytes && limits.MaxChunksBodyBytes > limits.MaxChunkBytes
-        );
+        Assert.True(limits.MaxEnvelopeBytes > ChunkEncoding.MaxChunksBytes);
         Assert.True(
             limits.MaxEnvelopeBytes > limits.MaxNewViewBodyBytes
                 && limits.MaxNewViewBodyBytes > 64L * limits.MaxViewChangeBodyBytes

@@ -88,6 +88,19 @@ public sealed class WorkTests
         Assert.All(Enumerable.Range(0, 4), i => Assert.Empty(cluster.Events(i, ProtocolEventKind.Suspected)));
     }
 
+    /// <summary>That bounds the memory of uncertified changes. The deferred requests themselves fill the batches up to K.</summary>
+    [Fact]
+    public void Requests_wait_for_the_next_checkpoint_once_the_changes_since_the_last_weigh_too_much()
+    {
+        var cluster = new ClusterUnderTest(configure: static o => o with { MaxChangedWeight = 1 });
+
+        for (var number = 1; number <= 3; number++)
+            cluster.Submit(Make.Request(number));
+
+        Assert.Equal([1, 5, 9], cluster.RepliesOf(1).Select(static reply => reply.Sequence.Value));
+        Assert.All(Enumerable.Range(0, 4), i => Assert.Empty(cluster.Events(i, ProtocolEventKind.Suspected)));
+    }
+
     /// <summary>Otherwise the same request could be the second of its client in batch after batch.</summary>
     [Theory]
     [InlineData(0)]
@@ -193,7 +206,7 @@ public sealed class WorkTests
     {
         public string Name => "Counted/1";
 
-        public StateTree State { get; } = new();
+        public StateTable State { get; } = new();
 
         public int Steps { get; private set; }
 
@@ -205,6 +218,6 @@ public sealed class WorkTests
         public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
             throw new NotSupportedException();
 
-        public bool Restore(StateTree state) => throw new NotSupportedException();
+        public bool Restore(StateTable state) => throw new NotSupportedException();
     }
 }

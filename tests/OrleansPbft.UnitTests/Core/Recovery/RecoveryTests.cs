@@ -160,7 +160,7 @@ public sealed class RecoveryTests
         Assert.Equal(new(6), again.Replica.LastExecuted);
         Assert.Equal(replica.State.ComputeDigest(), again.State.ComputeDigest());
         var donor = again;
-        donor.Step(new FetchChunks(new(4), [PageId.Header], new(1))); // it also serves the state that it started from
+        donor.Step(new FetchChunks(new(4), [ChunkId.Header(new(4))], new(1))); // it also serves the state that it started from
         Assert.NotEmpty(Assert.Single(donor.Sent<Chunks>(1)).Items);
     }
 
@@ -187,7 +187,7 @@ public sealed class RecoveryTests
         Assert.Equal(replica.Replica.Snapshot(), again.Replica.Snapshot());
         Assert.Equal(replica.Service.Applied, again.Service.Applied);
         // It also serves the state at the start of its window.
-        again.Step(new FetchChunks(new(12), [PageId.Header], new(1)));
+        again.Step(new FetchChunks(new(12), [ChunkId.Header(new(12))], new(1)));
         Assert.NotEmpty(Assert.Single(again.Sent<Chunks>(1)).Items);
         again.Step(Make.Request(1));
         Assert.Equal(ReplyStatus.Executed, Assert.Single(again.Replies).Status);

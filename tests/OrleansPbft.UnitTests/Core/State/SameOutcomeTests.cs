@@ -256,13 +256,13 @@ public sealed class SameOutcomeTests
     {
         public string Name => "Writer/1";
 
-        public StateTree State { get; } = new();
+        public StateTable State { get; } = new();
 
         public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result) =>
             write(result);
 
         public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) => write(result);
 
-        public bool Restore(StateTree state) => true;
+        public bool Restore(StateTable state) => true;
     }
 }

@@ -145,7 +145,7 @@ public sealed class SeveralServicesTests
 
         public string Name => _counter.Name;
 
-        public StateTree State => _counter.State;
+        public StateTable State => _counter.State;
 
         public void Apply(
             ReadOnlySpan<byte> operation,
@@ -156,6 +156,6 @@ public sealed class SeveralServicesTests
         public void Query(ReadOnlySpan<byte> operation, System.Buffers.IBufferWriter<byte> result) =>
             _counter.Query(operation, result);
 
-        public bool Restore(StateTree state) => state.Root == State.Root && _counter.Restore(state);
+        public bool Restore(StateTable state) => state.Root == State.Root && _counter.Restore(state);
     }
 }

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
+using Blake3;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Core.Tests;
@@ -11,14 +12,10 @@ public sealed class StateChunkTests
 
     public StateChunkTests()
     {
-        var donor = new StateUnderTest(leafBytes: 128);
-        donor.Execute(StateUnderTest.Fill(30));
+        var donor = new StateUnderTest(rangeBytes: 512);
+        donor.Execute(StateUnderTest.Fill(8));
         _donor = donor.State.TakeSnapshot();
     }
-
-    [Fact]
-    public void The_tests_cover_pages_of_several_levels() =>
-        Assert.Equal([0, 1, 2, 3], _donor.Pages().Select(static page => page.Level).Distinct().Order());
 
     [Fact]
     public void Every_flipped_bit_of_a_chunk_is_refused() =>
@@ -49,53 +46,64 @@ public sealed class StateChunkTests
             _donor.ReadAll().Select(static other => other.Bytes.ToArray()).Where(other => !other.SequenceEqual(chunk))
         );
 
+    /// <summary>The hash ignores the order of the rows, and where they are.</summary>
+    [Fact]
+    public void A_range_needs_ascending_keys_within_its_bounds()
+    {
+        var range = _donor.Ranges.First(static one => one is { Table: 1, Count: > 1 });
+        var rows = range.TryRead(_donor.Rows)!;
+        var twice = new LtHash();
+        twice.Add(1, rows[0].Encoded);
+        twice.Add(1, rows[0].Encoded);
+
+        Assert.NotNull(range.Verify(rows));
+        Assert.Null(range.Verify([.. rows.AsEnumerable().Reverse()]));
+        Assert.Null((range with { Keys = range.Keys.AtLeast(rows[1].Key.ToArray()) }).Verify(rows));
+        Assert.Null((range with { Table = 0 }).Verify(rows));
+        Assert.Null(StateRange.Of(1, range.Keys, 2, 2 * rows[0].Size, twice).Verify([rows[0], rows[0]]));
+    }
+
     /// <summary>Whoever makes an unsigned backup chooses the digests too.</summary>
     [Fact]
-    public void Arbitrary_bytes_with_their_own_digest_are_refused_or_are_a_page_that_can_be_read()
+    public void An_index_with_its_own_digest_is_refused_unless_it_covers_each_table_once()
     {
-        var (random, pages, accepted) = (new Random(3), _donor.Pages(), 0);
-        for (var i = 0; i < 5000; i++)
+        var ranges = _donor.Ranges;
+        StateRange[][] wrong = [[], [.. ranges[1..]], [.. ranges[..^1]], [.. ranges.Reverse()], [.. ranges, ranges[^1]], [.. ranges[..^2], ranges[^1], ranges[^2]], [.. ranges, StateRange.Empty(2)]];
+
+        Assert.True(IsRead([.. ranges]));
+        Assert.DoesNotContain(wrong, IsRead);
+
+        bool IsRead(StateRange[] index)
         {
-            var bytes = pages[i % pages.Length].Bytes.ToArray();
-            bytes = random.Next(4) == 0 ? bytes[..random.Next(bytes.Length)] : bytes;
-            for (var changes = random.Next(6); changes > 0 && bytes.Length > 0; changes--)
-                bytes[random.Next(Math.Min(bytes.Length, 60))] = (byte)(random.Next(2) == 0 ? 0xFF : random.Next(256));
-
-            if (Page.Read(new(new(1), Digest.Of(bytes)), bytes) is not { } page)
-                continue;
-
-            accepted++;
-            Assert.Equal(bytes.Length, 1 + Enumerable.Range(0, page.Length).Sum(at => page[at].EncodedBytes));
-            Assert.Equal(page.IsLeaf ? 0 : page.Length, page.References.ToArray().Length);
+            var bytes = StateRange.EncodeIndex(index);
+            return StateRange.ReadIndex(Row.DecodeAll(bytes), _donor.Header with { Index = ContentDescriptor.Of(bytes) }) is not null;
         }
-
-        Assert.InRange(accepted, 1000, 4000);
     }
 
     [Fact]
     public void A_chunk_that_is_given_back_is_requested_again_and_accepted_once()
     {
         var (download, header) = (_donor.To(new()), _donor.Header.Encode());
-        Assert.Equal(PageId.Header, download.NextWanted());
+        var id = ChunkId.Header(_donor.Sequence);
+        Assert.Equal(id, download.NextWanted());
         Assert.Null(download.NextWanted());
 
-        download.Release(PageId.Header);
-        download.Release(PageId.Header); // the second call changes nothing
-        Assert.Equal(PageId.Header, download.NextWanted());
+        download.Release(id);
+        download.Release(id); // the second call changes nothing
+        Assert.Equal(id, download.NextWanted());
         Assert.Null(download.NextWanted());
 
-        Assert.Equal(ChunkOutcome.Bad, download.Offer(PageId.Header, new byte[] { 1 }));
-        Assert.Equal(ChunkOutcome.Accepted, download.Offer(PageId.Header, header)); // late, but still wanted
-        Assert.Equal(ChunkOutcome.NotWanted, download.Offer(PageId.Header, header));
-        var leaf = _donor.Pages()[^1]; // whose parent has not come
-        Assert.Equal(ChunkOutcome.NotWanted, download.Offer(leaf.Id, leaf.Bytes));
+        Assert.Equal(ChunkOutcome.Bad, download.Offer(id, new byte[] { 1 }));
+        Assert.Equal(ChunkOutcome.Accepted, download.Offer(id, header)); // late, but still wanted
+        Assert.Equal(ChunkOutcome.NotWanted, download.Offer(id, header));
+        Assert.Equal(ChunkOutcome.NotWanted, download.Offer(ChunkId.Range(0), _donor.Read(ChunkId.Range(0)))); // before the index
         Assert.Equal((1, header.Length), (download.ChunksTaken, download.BytesTaken));
 
-        download.Release(PageId.Header);
-        Assert.Contains(download.NextWanted()!.Value, _donor.Roots.Select(static root => root.Id));
+        download.Release(id);
+        Assert.Equal(ChunkId.Index, download.NextWanted());
     }
 
-    /// <summary>docs/reference/wire-format.md, word by word: leaves, an inner page, the header and the state's digest.</summary>
+    /// <summary>docs/reference/wire-format.md, word by word: rows, ranges, index, change set, header and the state's digest.</summary>
     [Fact]
     public void Chunks_and_digests_follow_the_documented_wire_format()
     {
@@ -110,32 +118,49 @@ public sealed class StateChunkTests
             version: 1,
             [.. new byte[16], .. I64(1), .. request, 1, .. Convert.FromHexString(reply.Split(' ')[^1])]
         );
-        byte[] root =
-        [
-            1,
-            .. Entry([.. "a"u8], 1, [.. Sha([0, .. a]), .. I64(1), .. I64(a.Length)]),
-            .. Entry([.. "b"u8], 1, [.. Sha([0, .. b]), .. I64(1), .. I64(b.Length)]),
-        ];
+        byte[] index = [.. Range(0, session), .. Range(1, a, b)];
+        byte[] changes = [0, .. session, 1, .. a, 1, .. b];
         byte[] header =
         [
             .. I64(Make.Noon.Microseconds),
+            .. I64(0),
+            .. Convert.FromHexString(donor.State.Initial.Digest.ToHex()),
+            .. U32(changes.Length),
+            .. Blake(changes),
+            .. U32(index.Length),
+            .. Blake(index),
             2,
-            .. Tree(""u8, [0, .. session], 1, session.Length, I64(0)),
-            .. Tree("KeyValueStore/1"u8, root, 2, a.Length + b.Length, I64(2)),
+            .. Table(""u8, 1, session.Length, I64(0)),
+            .. Table("KeyValueStore/1"u8, 2, a.Length + b.Length, I64(2)),
         ];
         var configuration = Convert.FromHexString(donor.State.Configuration.ToHex());
 
         Assert.Equal(
-            [header, [0, .. session], root, [0, .. a], [0, .. b]],
+            [header, index, session, [.. a, .. b]],
             donor.State.TakeSnapshot().ReadAll().Select(static chunk => chunk.Bytes.ToArray())
         );
-        Assert.Equal(new(Sha([.. "OrleansPbft/2 state\0"u8, .. configuration, .. I64(1), .. header])), donor.Digest);
+        Assert.Equal(changes, donor.State.Checkpoint.Read(ChunkId.Changes(new(1))));
+        Assert.Equal(new(Sha([.. "OrleansPbft/3 state\0"u8, .. configuration, .. I64(1), .. header])), donor.Digest);
 
         static byte[] Entry(byte[] key, long version, byte[] value) =>
             [.. I64(key.Length)[..2], .. U32(value.Length), .. I64(version), .. key, .. value];
 
-        static byte[] Tree(ReadOnlySpan<byte> name, byte[] root, long count, long size, byte[] own) =>
-            [(byte)name.Length, .. name, .. Big(1), .. Sha(root), .. I64(count), .. I64(size), 8, 0, .. own];
+        static byte[] Table(ReadOnlySpan<byte> name, long count, long size, byte[] own) =>
+            [(byte)name.Length, .. name, .. I64(count), .. I64(size), 8, 0, .. own];
+
+        static byte[] Range(byte table, params byte[][] rows)
+        {
+            var hashes = rows.Select(row => Blake([table, .. row], 2048)).ToArray();
+            byte[] sum = [.. Enumerable.Range(0, 1024).SelectMany(i => I64(hashes.Sum(hash => hash[2 * i] + (256 * hash[(2 * i) + 1])))[..2])];
+            return Entry([table], rows.Length, [.. I64(rows.Sum(static row => row.Length)), .. Blake(sum)]);
+        }
+
+        static byte[] Blake(byte[] bytes, int length = 32)
+        {
+            var output = new byte[length];
+            Hasher.Hash(bytes, output);
+            return output;
+        }
 
         static byte[] Sha(byte[] bytes) => SHA256.HashData(bytes);
 
@@ -152,19 +177,28 @@ public sealed class StateChunkTests
     }
 
     /// <summary>For each chunk that a download wants, offers every variant of it, and then the chunk itself.</summary>
+    /// <remarks>An empty receiver wants ranges, and one that is a checkpoint behind wants a change set.</remarks>
     private void Assault(Func<byte[], IEnumerable<byte[]>> attacks)
     {
-        var receiver = new StateUnderTest();
-        var download = _donor.To(receiver);
-        while (download.NextWanted() is { } id)
+        HashSet<ChunkKind> kinds = [];
+        foreach (var executed in (int[])[0, 1])
         {
-            Assert.All(attacks(_donor.Read(id)!), attack => Assert.Equal(ChunkOutcome.Bad, download.Offer(id, attack)));
-            Assert.Null(receiver.Storage.Read(id));
-            Assert.Equal(ChunkOutcome.Accepted, download.Offer(id, _donor.Read(id)));
+            var receiver = new StateUnderTest(rangeBytes: 512);
+            receiver.Execute(StateUnderTest.Fill(8).Take(executed));
+            var download = _donor.To(receiver);
+            while (download.NextWanted() is { } id)
+            {
+                var written = receiver.Storage.Written.Count;
+                Assert.All(attacks(_donor.Read(id)!), attack => Assert.Equal(ChunkOutcome.Bad, download.Offer(id, attack)));
+                Assert.Equal(written, receiver.Storage.Written.Count);
+                Assert.Equal(ChunkOutcome.Accepted, download.Offer(id, _donor.Read(id)));
+                kinds.Add(id.Kind);
+            }
+
+            Assert.True(receiver.State.Restore(download.Result!));
+            Assert.Equal(_donor.Digest, receiver.Digest);
         }
 
-        Assert.Equal(_donor.ReadAll().Count(), download.ChunksTaken);
-        Assert.True(receiver.State.Restore(download.Target!));
-        Assert.Equal(_donor.Digest, receiver.Digest);
+        Assert.Equal(Enum.GetValues<ChunkKind>(), kinds.Order());
     }
 }

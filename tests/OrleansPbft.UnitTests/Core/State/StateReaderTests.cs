@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using OrleansPbft.Storage;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Core.Tests;
@@ -10,15 +9,15 @@ public sealed class StateReaderTests
     [Theory]
     [InlineData(0, 2048)]
     [InlineData(3000, 2048)]
-    [InlineData(40, 100)] // every entry is larger than a leaf
-    public void A_snapshot_is_rebuilt_from_its_chunks(int keys, int leafBytes)
+    [InlineData(40, 100)] // every entry is larger than a range
+    public void A_snapshot_is_rebuilt_from_its_chunks(int keys, int rangeBytes)
     {
-        var snapshot = Snapshot(keys, leafBytes);
+        var snapshot = Snapshot(keys, rangeBytes);
         Chunk[] chunks = [.. snapshot.ReadAll()];
 
         var built = Build(chunks, snapshot)!;
 
-        Assert.Equal((snapshot.Sequence, snapshot.Digest, snapshot.Bytes), (built.Sequence, built.Digest, built.Bytes));
+        Assert.Equal((snapshot.Sequence, snapshot.Digest, snapshot.Header.Bytes), (built.Sequence, built.Digest, built.Header.Bytes));
         Assert.Equal(chunks.Select(Describe), built.ReadAll().Select(Describe));
         var again = new StateUnderTest();
         Assert.True(again.State.Restore(built));
@@ -56,7 +55,7 @@ public sealed class StateReaderTests
     }
 
     [Fact]
-    public void Leaves_are_returned_before_the_later_chunks_are_read()
+    public void Rows_are_returned_before_the_later_chunks_are_read()
     {
         var read = 0;
         using var reader = new StateReader(
@@ -69,10 +68,10 @@ public sealed class StateReaderTests
                 })
         );
 
-        int[] readAtLeaf = [.. reader.ReadEntries().Where(static one => one.Tree == 1).Select(_ => read)];
+        int[] readAtRow = [.. reader.ReadEntries().Where(static one => one.Table == 1).Select(_ => read)];
 
-        Assert.Equal(200, readAtLeaf.Length);
-        Assert.All(readAtLeaf.CountBy(static chunks => chunks), static one => Assert.InRange(one.Value, 1, 9));
+        Assert.Equal(200, readAtRow.Length);
+        Assert.All(readAtRow.CountBy(static chunks => chunks), static one => Assert.InRange(one.Value, 1, 9));
     }
 
     [Fact]
@@ -96,11 +95,11 @@ public sealed class StateReaderTests
     }
 
     [Fact]
-    public void The_entries_of_each_tree_are_read_in_the_order_of_their_keys()
+    public void The_entries_of_each_table_are_read_in_the_order_of_their_keys()
     {
-        using var reader = new StateReader(Snapshot(200, leafBytes: 500).ReadAll());
+        using var reader = new StateReader(Snapshot(200, rangeBytes: 2000).ReadAll());
 
-        var entries = reader.ReadEntries().ToLookup(static one => one.Tree, static one => one.Entry.Key);
+        var entries = reader.ReadEntries().ToLookup(static one => one.Table, static one => one.Entry.Key);
 
         Assert.Equal(3, entries[0].Count()); // one reply for each request
         Assert.Equal(
@@ -109,9 +108,9 @@ public sealed class StateReaderTests
         );
     }
 
-    private static StateSnapshot Snapshot(int keys, int leafBytes = ProtocolOptions.DefaultLeafBytes)
+    private static StateSnapshot Snapshot(int keys, int rangeBytes = 2048)
     {
-        var state = new StateUnderTest(leafBytes: leafBytes);
+        var state = new StateUnderTest(rangeBytes: rangeBytes);
         state.Execute(StateUnderTest.Fill(keys, valueBytes: 200));
         return state.State.TakeSnapshot();
     }
@@ -121,7 +120,7 @@ public sealed class StateReaderTests
         try
         {
             using var reader = new StateReader(chunks);
-            return reader.CopyTo(new MemoryPageStorage(), new(of.Sequence, of.Digest));
+            return reader.CopyTo(new MemoryStateStorage(), new(of.Sequence, of.Digest));
         }
         catch (InvalidDataException)
         {
@@ -136,7 +135,7 @@ public sealed class StateReaderTests
 
         public string Name => "KeyValueStore/2";
 
-        public StateTree State => _store.State;
+        public StateTable State => _store.State;
 
         public void Apply(
             ReadOnlySpan<byte> operation,
@@ -147,7 +146,7 @@ public sealed class StateReaderTests
         public void Query(ReadOnlySpan<byte> operation, System.Buffers.IBufferWriter<byte> result) =>
             _store.Query(operation, result);
 
-        public bool Restore(StateTree state) => _store.Restore(state);
+        public bool Restore(StateTable state) => _store.Restore(state);
     }
 
     private static string Describe(Chunk chunk) => $"{chunk.Id} {Convert.ToHexString(chunk.Bytes.Span)}";

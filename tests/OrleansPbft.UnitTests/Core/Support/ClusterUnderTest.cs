@@ -7,23 +7,23 @@ internal sealed class ClusterUnderTest : InMemoryCluster
     private readonly Outbox _outbox = new();
     private readonly Func<ProtocolOptions, ProtocolOptions>? _configure;
     private readonly Func<int, IStateMachine>? _createSecond;
-    private readonly Func<int, PageStore>? _createPages;
+    private readonly Func<int, (IStateStorage Storage, long CacheBytes)>? _createStorage;
 
     /// <param name="replicas">How many replicas there are.</param>
     /// <param name="configure">Changes the options.</param>
     /// <param name="createSecond">Makes the second service of a replica; null if there is one service.</param>
-    /// <param name="createPages">Makes the pages of a replica at each start; null for new ones in memory.</param>
+    /// <param name="createStorage">Gives the storage of a replica at each start; null for a new one in memory.</param>
     /// <param name="down">Replicas that are down from the start.</param>
     public ClusterUnderTest(
         int replicas = 4,
         Func<ProtocolOptions, ProtocolOptions>? configure = null,
         Func<int, IStateMachine>? createSecond = null,
-        Func<int, PageStore>? createPages = null,
+        Func<int, (IStateStorage Storage, long CacheBytes)>? createStorage = null,
         params int[] down
     )
         : base(replicas, Make.Noon)
     {
-        (_createSecond, _createPages) = (createSecond, createPages);
+        (_createSecond, _createStorage) = (createSecond, createStorage);
         _configure = configure;
         Cut.UnionWith(down);
         Members = new ReplicaUnderTest[replicas];
@@ -142,7 +142,8 @@ internal sealed class ClusterUnderTest : InMemoryCluster
     /// </summary>
     public void Restart(int index, int? records = null)
     {
-        Start(index, [.. Members[index].Journal.Take(records ?? int.MaxValue)]);
+        // A storage that survives has the state. Otherwise it is copied from the record.
+        Start(index, [.. Members[index].Journal.Take(records ?? int.MaxValue).Select(one => one.Subject is StateSnapshot && _createStorage is not null ? one with { Subject = null } : one)]);
         Settle();
     }
 
@@ -176,7 +177,7 @@ internal sealed class ClusterUnderTest : InMemoryCluster
             options,
             journal,
             _createSecond?.Invoke(index),
-            _createPages?.Invoke(index)
+            _createStorage?.Invoke(index)
         )
         {
             Now = Now,

@@ -14,7 +14,7 @@ internal sealed class RecordingService : IStateMachine
     /// <summary>An operation that does nothing, and is not remembered.</summary>
     public const string Ping = "ping";
 
-    private StateTree _tree = new();
+    private StateTable _tree = new();
 
     public List<string> Applied { get; } = [];
 
@@ -25,7 +25,7 @@ internal sealed class RecordingService : IStateMachine
 
     public string Name => "Recording/1";
 
-    public StateTree State => _tree;
+    public StateTable State => _tree;
 
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
@@ -78,7 +78,7 @@ internal sealed class RecordingService : IStateMachine
     /// <summary>Changes the state behind the protocol's back.</summary>
     public void Corrupt() => _tree.Set(Key(0), "bits"u8);
 
-    public bool Restore(StateTree state)
+    public bool Restore(StateTable state)
     {
         _tree = state;
         Applied.Clear();

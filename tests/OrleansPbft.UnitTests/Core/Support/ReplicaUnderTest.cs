@@ -15,7 +15,7 @@ internal sealed class ReplicaUnderTest
         Func<ProtocolOptions, ProtocolOptions>? configure = null,
         IEnumerable<JournalRecord>? journal = null,
         IStateMachine? secondService = null,
-        PageStore? pages = null
+        (IStateStorage Storage, long CacheBytes)? storage = null
     )
     {
         Options = new()
@@ -29,8 +29,8 @@ internal sealed class ReplicaUnderTest
         Options = Options with { SilenceTimeout = TimeSpan.FromHours(1) };
         if (configure is not null)
             Options = configure(Options);
-        pages ??= new(new MemoryPageStorage());
-        State = new(Options, new(42), pages, secondService is null ? [Service] : [Service, secondService]);
+        var (rows, cacheBytes) = storage ?? (new MemoryStateStorage(), ReplicatedState.DefaultCacheBytes);
+        State = new(Options, new(42), rows, cacheBytes, secondService is null ? [Service] : [Service, secondService]);
         Replica = new(new(self), Options, State);
         if (journal is not null)
         {

@@ -11,6 +11,7 @@ internal sealed class StateUnderTest
     public static readonly ProtocolOptions Options = new()
     {
         Cluster = new(4),
+        CheckpointInterval = 1,
         MaxSessions = 12,
         SessionWindow = 4,
         MaxResultBytes = 16 << 10,
@@ -22,19 +23,24 @@ internal sealed class StateUnderTest
 
     public StateUnderTest(
         IStateMachine? service = null,
-        int leafBytes = ProtocolOptions.DefaultLeafBytes,
-        long cacheBytes = PageStore.DefaultBytes,
-        TestStorage? storage = null
+        int rangeBytes = ProtocolOptions.DefaultRangeBytes,
+        long cacheBytes = ReplicatedState.DefaultCacheBytes,
+        TestStorage? storage = null,
+        int checkpointInterval = 1,
+        int minHistoryBytes = ProtocolOptions.DefaultMinHistoryBytes
     )
     {
         Storage = storage ?? new();
         State = new(
             Options with
             {
-                LeafBytes = leafBytes,
+                RangeBytes = rangeBytes,
+                CheckpointInterval = checkpointInterval,
+                MinHistoryBytes = minHistoryBytes,
             },
             new(42),
-            new PageStore(Storage, cacheBytes),
+            Storage,
+            cacheBytes,
             service ?? new KeyValueStore()
         );
     }
@@ -43,6 +49,9 @@ internal sealed class StateUnderTest
 
     public ReplicatedState State { get; }
 
+    /// <summary>True if each checkpoint is saved, as if it had been certified.</summary>
+    public bool Saves { get; set; } = true;
+
     public Digest Digest => State.ComputeDigest();
 
     /// <summary>Executes a batch and returns what was replied, as text.</summary>
@@ -50,6 +59,8 @@ internal sealed class StateUnderTest
     {
         _outbox.Clear();
         State.Execute(State.LastExecuted.Next, batch, View.Initial, new(0), _outbox);
+        if (Saves && !State.IsLost && State.Checkpoint.Sequence == State.LastExecuted)
+            Assert.True(State.Store.Save(State.Checkpoint));
         return [.. _outbox.Effects.ToArray().Select(static effect => Describe(effect.ReplyMessage))];
     }
 

@@ -2,26 +2,28 @@ using System.Text;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Four replicas of a key-value store with tiny pages, whose disks a test can see and damage. K = 4.</summary>
+/// <summary>Four replicas of a key-value store with tiny ranges, whose disks a test can see and damage. K = 4.</summary>
 internal sealed class StoreCluster
 {
+    /// <summary>The table of the store.</summary>
+    public const byte Table = 2;
+
     private long _number;
 
     /// <param name="createStore">Makes a replica's store.</param>
-    /// <param name="cacheBytes">The size of each cache. Without one, every page but a root is read from the disk.</param>
-    /// <param name="logWindow">L.</param>
-    public StoreCluster(Func<IStateMachine>? createStore = null, long cacheBytes = 0, int logWindow = 8) =>
+    /// <param name="cacheBytes">The size of each cache. Without one, every row is read from the disk.</param>
+    public StoreCluster(Func<IStateMachine>? createStore = null, long cacheBytes = 0, int logWindow = 8, int rangeBytes = 2048) =>
         Replicas = new(
             configure: options =>
                 options with
                 {
-                    LeafBytes = 128,
+                    RangeBytes = rangeBytes,
                     LogWindow = logWindow,
                     SessionWindow = 4,
                     PrimaryTerm = TimeSpan.FromDays(1),
                 },
             createSecond: _ => createStore?.Invoke() ?? new KeyValueStore(),
-            createPages: i => new(Disks[i], cacheBytes)
+            createStorage: i => (Disks[i], cacheBytes)
         );
 
     public TestStorage[] Disks { get; } = [new(), new(), new(), new()];
@@ -38,16 +40,8 @@ internal sealed class StoreCluster
     public static ReadOnlyMemory<byte> ForStore(byte[] operation) =>
         ServiceAddress.Add(operation, service: 1, services: 2);
 
-    /// <summary>The pages from the root of the store down to the leaf of a key.</summary>
-    public static Page[] PathTo(StateSnapshot state, int key)
-    {
-        var pages = new PageStore(state.Storage);
-        List<Page> path = [pages.Load(state.Header.Trees[^1].Root.Id)];
-        while (!path[^1].IsLeaf)
-            path.Add(path[^1].ChildAt(path[^1].Locate(Encoding.UTF8.GetBytes(Key(key))), pages));
-
-        return [.. path];
-    }
+    /// <summary>Makes reads of a key fail at a replica.</summary>
+    public void Rot(int replica, int key) => Disks[replica].Rot(Table, Encoding.UTF8.GetBytes(Key(key)));
 
     public StateSnapshot StableAt(int replica) => Replicas[replica].Replica.StableState!;
 
@@ -98,7 +92,7 @@ internal sealed class StoreCluster
             ),
             Replicas.ToString()
         );
-        return Replicas.Events(replica, ProtocolEventKind.StateRepaired).Sum(static repair => repair.FetchedPages);
+        return Replicas.Events(replica, ProtocolEventKind.StateRepaired).Sum(static repair => repair.FetchedChunks);
     }
 
     public void AssertAllEqual() => Replicas.AssertAllAt(Replicas[0].Replica.LastExecuted.Value, 0, 1, 2, 3);

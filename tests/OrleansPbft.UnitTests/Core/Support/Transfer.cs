@@ -4,33 +4,41 @@ namespace OrleansPbft.Core.Tests;
 internal static class Transfer
 {
     /// <summary>Starts to download what <paramref name="snapshot"/> holds.</summary>
-    public static StateDownload To(
-        this StateSnapshot snapshot,
-        StateUnderTest receiver,
-        SequenceNumber? completeUpTo = null
-    ) => new(new(snapshot.Sequence, snapshot.Digest), receiver.State, completeUpTo);
+    public static StateDownload To(this StateSnapshot snapshot, StateUnderTest receiver) => new(snapshot.Id, receiver.State);
 
-    /// <summary>Reads a chunk as a donor does; null if it is not there.</summary>
-    public static byte[]? Read(this StateSnapshot donor, PageId id) =>
-        id.IsHeader ? donor.Header.Encode() : donor.Storage.Read(id);
+    /// <summary>Reads a whole chunk as a donor does; null if it is not there.</summary>
+    public static byte[]? Read(this StateSnapshot donor, ChunkId id)
+    {
+        var history = new ChangeHistory(donor.Storage, 0);
+        var bytes = id.Kind switch
+        {
+            ChunkKind.Header when id.Number == donor.Sequence.Value => donor.Header.Encode(),
+            ChunkKind.Header => history.ReadHeader(id.Number).ToArray(),
+            ChunkKind.Changes => history.ReadChanges(id.Number, 0, int.MaxValue).ToArray(),
+            ChunkKind.Index => StateRange.EncodeIndex(donor.Ranges),
+            _ => Row.EncodeAll(donor.Ranges[(int)id.Number].TryRead(donor.Rows)!),
+        };
+        return bytes is [] ? null : bytes;
+    }
 
-    /// <summary>Fetches up to <paramref name="chunks"/> chunks. Each must be there and be accepted.</summary>
+    /// <summary>Fetches up to <paramref name="chunks"/> chunks. Each must be accepted, and only history may be gone.</summary>
     public static StateDownload Fetch(this StateDownload download, StateSnapshot donor, int chunks = int.MaxValue)
     {
         for (var i = 0; i < chunks && download.NextWanted() is { } id; i++)
-            Assert.Equal(ChunkOutcome.Accepted, download.Offer(id, donor.Read(id)));
+        {
+            if (donor.Read(id) is null && download.NeedsHistory)
+                download.SkipHistory();
+            else
+                Assert.Equal(ChunkOutcome.Accepted, download.Offer(id, donor.Read(id)));
+        }
 
         return download;
     }
 
     /// <summary>Walks on, and returns the next chunk to ask for; null if there is none.</summary>
-    public static PageId? NextWanted(this StateDownload download)
+    public static ChunkId? NextWanted(this StateDownload download)
     {
-        download.Walk(int.MaxValue);
+        download.Walk(long.MaxValue);
         return download.TryNextWanted(out var id) ? id : null;
     }
-
-    /// <summary>Verifies all pages of a state, and returns them, each before its children.</summary>
-    public static Page[] Pages(this StateSnapshot state) =>
-        [.. state.ReadAll().Skip(1).Select(static chunk => Page.Read(chunk.Id, chunk.Bytes.ToArray())!)];
 }

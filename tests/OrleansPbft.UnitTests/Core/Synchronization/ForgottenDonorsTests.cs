@@ -19,7 +19,7 @@ public sealed class ForgottenDonorsTests
         var behind = TransferTests.Behind(donors);
         var open = new Dictionary<int, FetchChunks>();
         var given = new Dictionary<int, Chunks>();
-        var here = new HashSet<PageId>();
+        var here = new HashSet<ChunkId>();
         Note();
 
         // Replicas 1 and 2 answer in turn, until each of them has answered, and is asked for something else.

@@ -115,7 +115,7 @@ public sealed class LeftBehindTests
             .Range(1, 8)
             .Count(i =>
             {
-                slow.Step(new FetchChunks(new(20 * i), [PageId.Header], new(0)));
+                slow.Step(new FetchChunks(new(20 * i), [ChunkId.Header(new(20 * i))], new(0)));
                 return !Assert.Single(slow.Sent<Chunks>(0)).Items.IsEmpty;
             });
 

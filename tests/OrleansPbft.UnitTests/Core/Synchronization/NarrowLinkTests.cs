@@ -37,7 +37,7 @@ public sealed class NarrowLinkTests
         while (n < Last)
             Order(operations: 16);
 
-        var size = donor.State.TakeSnapshot().Bytes;
+        var size = donor.State.TakeSnapshot().Header.Bytes;
         var ideal = TimeSpan.FromSeconds(size * 8.0 / 1e6 / megabits);
         var behind = new ReplicaUnderTest(self, replicas);
         Announce();

@@ -7,6 +7,8 @@ namespace OrleansPbft.Core.Tests;
 /// </summary>
 public sealed class StateTransferTests
 {
+    private const int RangeBytes = 8192;
+
     private enum Receiver
     {
         Empty,
@@ -31,20 +33,20 @@ public sealed class StateTransferTests
             var keys = 1 + random.Next(seed % 3 == 0 ? 1500 : 30);
             var before = StateUnderTest.Load(random, random.Next(200), keys);
             var after = StateUnderTest.Load(random, 40, keys, from: before.Count);
-            var leafBytes = 1 << random.Next(6, 12);
-            var donor = new StateUnderTest(leafBytes: leafBytes);
+            var rangeBytes = 1 << random.Next(9, 16);
+            var donor = new StateUnderTest(rangeBytes: rangeBytes);
             donor.Execute(before);
             var snapshot = donor.State.TakeSnapshot();
             Assert.Equal((donor.State.LastExecuted, donor.Digest), (snapshot.Sequence, snapshot.Digest));
+            donor.Saves = false; // so its history still ends there
             var answers = after.Select(donor.Execute).ToArray();
 
             foreach (var kind in Enum.GetValues<Receiver>())
             {
-                var receiver = Make(kind, random, before, after, keys, leafBytes);
+                var receiver = Make(kind, random, before, after, keys, rangeBytes);
                 var download = snapshot.To(receiver).Fetch(snapshot);
 
-                Assert.True(download.IsComplete);
-                Assert.True(receiver.State.Restore(download.Target!));
+                Assert.True(receiver.State.Restore(download.Result!));
                 Assert.Equal((snapshot.Sequence, snapshot.Digest), (receiver.State.LastExecuted, receiver.Digest));
                 Assert.Equal(answers, after.Select(receiver.Execute));
                 Assert.Equal(
@@ -63,7 +65,7 @@ public sealed class StateTransferTests
         if (!PropertyCheck.IsThorough(usual: 40))
             return;
         Assert.True(
-            restored == 5 * 40 && fetched > 4000 && executed > 150,
+            restored == 5 * 40 && fetched > 1000 && executed > 150,
             $"restored {restored}, fetched {fetched}, executed {executed}"
         );
     }
@@ -86,90 +88,76 @@ public sealed class StateTransferTests
             Assert.NotEqual(snapshot.Digest, next.Digest);
             Assert.NotEqual(next.Digest, donor.Digest);
             Assert.Equal(Text(chunks), Text(snapshot.ReadAll().ToList()));
-            Assert.True(next.To(new()).Fetch(next).IsComplete);
+            Assert.NotNull(next.To(new()).Fetch(next).Result);
         }
     }
 
-    /// <summary>Three neighbours of 20,000 entries are new. The header, their path and the sessions are fetched.</summary>
     [Fact]
-    public void Only_the_pages_that_differ_are_fetched_and_older_ones_are_not_even_read()
+    public void A_replica_that_is_behind_applies_the_change_sets_and_reads_only_their_rows()
     {
-        PropertyCheck.NeedsLargeInput();
-        var (donor, receiver) = (Filled(20_000), Filled(20_000));
-        donor.Execute(StateUnderTest.Count(201, 1, 2, 3));
+        var (donor, receiver) = (Filled(2000), Filled(2000));
+        donor.Execute([StateUnderTest.Count(21, 1, 2), Tests.Make.Batch(Tests.Make.Noon), StateUnderTest.Count(22, 1, 3)]);
         var snapshot = donor.State.TakeSnapshot();
         receiver.Storage.Reads = 0;
 
-        var download = snapshot.To(receiver, completeUpTo: receiver.State.LastExecuted).Fetch(snapshot);
+        var download = snapshot.To(receiver).Fetch(snapshot);
 
-        Assert.InRange(download.ChunksTaken, 5, 9);
-        Assert.Equal((download.ChunksTaken - 1, snapshot.Bytes), (receiver.Storage.Reads, download.BytesPresent));
-        Assert.True(receiver.State.Restore(download.Target!));
-        Assert.Equal(donor.Digest, receiver.Digest);
-        var again = snapshot.To(receiver).Fetch(snapshot);
-        Assert.Equal((1, true), (again.ChunksTaken, again.IsComplete)); // only the header
+        Assert.Equal((3 + 2, 6), (download.ChunksTaken, receiver.Storage.Reads)); // the empty change set is not fetched
+        Assert.Equal(snapshot.Id, download.Result!.Id);
+        Assert.Equal(snapshot.Read(ChunkId.Changes(snapshot.Sequence)), download.Result.Read(ChunkId.Changes(snapshot.Sequence)));
+        Assert.Equal(0, snapshot.To(receiver).Fetch(snapshot).ChunksTaken);
     }
 
     [Fact]
-    public void A_replica_that_was_killed_during_a_transfer_fetches_no_page_again()
+    public void Without_the_change_sets_only_the_ranges_that_differ_are_read_and_fetched()
     {
-        var snapshot = Filled(3000).State.TakeSnapshot();
-        var receiver = new StateUnderTest();
-        var first = snapshot.To(receiver).Fetch(snapshot, chunks: 30);
-        Assert.False(first.IsComplete);
-
-        var second = snapshot.To(new(storage: receiver.Storage)).Fetch(snapshot);
-
-        Assert.True(second.IsComplete);
-        Assert.Equal(snapshot.Pages().Length + 2, first.ChunksTaken + second.ChunksTaken); // the header twice
-    }
-
-    /// <summary>
-    /// The target changes after every few chunks, and every entry changes now and then. Fetched parts are kept.
-    /// </summary>
-    [Fact]
-    public void A_transfer_keeps_fetched_parts_when_its_target_changes()
-    {
-        PropertyCheck.NeedsLargeInput();
-        var donor = new StateUnderTest();
-        donor.Execute(StateUnderTest.Fill(20_000));
+        var (donor, receiver) = (Filled(2000), Filled(2000));
+        donor.Execute(StateUnderTest.Count(21, 1));
+        donor.Storage.Write(donor.State.Store.History.Clear());
         var snapshot = donor.State.TakeSnapshot();
-        var whole = snapshot.To(new()).Fetch(snapshot).BytesTaken;
-        var receiver = new StateUnderTest();
-        var download = snapshot.To(receiver);
-        var (bytes, targets) = (0L, 1);
-        for (; !download.Fetch(snapshot, chunks: 20).IsComplete && targets < 100; targets++)
-        {
-            bytes += download.BytesTaken;
-            donor.Execute(StateUnderTest.Count(200 + targets, targets));
-            snapshot = donor.State.TakeSnapshot();
-            download = snapshot.To(receiver);
-        }
+        receiver.Storage.Reads = 0;
 
-        Assert.InRange(targets, 3, 50);
-        Assert.True(bytes < 2 * whole, $"{bytes} fetched of {whole}");
-        Assert.True(receiver.State.Restore(download.Target!));
-        Assert.Equal(donor.Digest, receiver.Digest);
+        var download = snapshot.To(receiver).Fetch(snapshot);
+
+        Assert.InRange(download.ChunksTaken, 4, 5); // header, index, the sessions and the counter's range
+        Assert.InRange(receiver.Storage.Reads, 1, 200);
+        Assert.Equal((snapshot.Header.Bytes, snapshot.Header.Bytes), download.Progress);
+        download.Result!.Verify();
     }
 
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public void Whichever_page_is_missing_or_damaged_only_that_one_is_fetched(bool isMissing)
+    [Fact]
+    public void A_change_set_that_meets_a_wrong_row_stores_nothing_and_counts_as_damage()
     {
-        var (snapshot, receiver) = (Filled(500).State.TakeSnapshot(), Filled(500));
-        Assert.Contains(snapshot.Pages(), static page => !page.IsLeaf);
+        var (donor, receiver) = (Filled(200), Filled(200));
+        donor.Execute(Tests.Make.Batch(Tests.Make.Noon, StateUnderTest.Write(3, KeyValueOperation.Delete("key/7"))));
+        receiver.Storage.Corrupt(1, new("key/7"u8, 1, new byte[16]));
+        var (snapshot, before) = (donor.State.TakeSnapshot(), receiver.State.Store.Id);
 
-        foreach (var page in snapshot.Pages())
+        var download = snapshot.To(receiver).Fetch(snapshot);
+
+        Assert.Equal((null, before, true), (download.Result, receiver.State.Store.Id, receiver.State.IsLost));
+    }
+
+    /// <summary>Each restart finds the rows unverified, and a target in which every range has changed.</summary>
+    [Fact]
+    public void A_replica_that_is_killed_again_and_again_fetches_no_range_twice()
+    {
+        var (donor, storage, bytes) = (Filled(1000), new TestStorage(), 0L);
+        for (var kills = 0; ; kills++)
         {
-            if (isMissing)
-                receiver.Storage.Delete(page.Id);
-            else
-                receiver.Storage.Rot(page.Id);
-
-            Assert.Equal(2, snapshot.To(receiver).Fetch(snapshot).ChunksTaken); // with the header
-            Assert.Equal(page.Bytes, receiver.Storage.Read(page.Id));
+            Assert.InRange(kills, 0, 8);
+            var (snapshot, receiver) = (donor.State.TakeSnapshot(), new StateUnderTest(rangeBytes: RangeBytes, storage: storage));
+            Assert.Null(receiver.State.Store.State);
+            var download = snapshot.To(receiver).Fetch(snapshot, chunks: 10);
+            bytes += download.BytesTaken;
+            if (download.Result is not null)
+                break;
+            donor.Execute(Tests.Make.Batch(Tests.Make.Noon, StateUnderTest.Write(11 + kills, [.. Enumerable.Range(0, 40).Select(i => KeyValueOperation.Put(StateUnderTest.Key(25 * i), new byte[16]))])));
         }
+
+        Assert.InRange(bytes, donor.State.Size, 2 * donor.State.Size);
+        Assert.Equal(donor.Digest, new StateStore(storage).State!.Digest);
+        new StateStore(storage).State!.Verify();
     }
 
     [Fact]
@@ -186,40 +174,25 @@ public sealed class StateTransferTests
         var download = snapshot.To(receiver).Fetch(snapshot);
 
         picky.Refuses = true;
-        Assert.False(receiver.State.Restore(download.Target!));
+        Assert.False(receiver.State.Restore(download.Result!));
         picky.Refuses = false;
         picky.Forgets = true;
-        Assert.False(receiver.State.Restore(download.Target!));
+        Assert.False(receiver.State.Restore(download.Result!));
         picky.Forgets = false;
 
         Assert.Equal(before, (receiver.State.LastExecuted, receiver.Digest));
-        Assert.True(receiver.State.Restore(download.Target!));
+        Assert.True(receiver.State.Restore(download.Result!));
         Assert.Equal(donor.Digest, receiver.Digest);
-    }
-
-    /// <summary>A snapshot is not a copy: one write costs one path, and the leaf of the sessions.</summary>
-    [Fact]
-    public void A_snapshot_costs_only_the_changes_since_the_last_one()
-    {
-        PropertyCheck.NeedsLargeInput();
-        var donor = Filled(20_000);
-        var written = donor.State.Pages.Writes;
-
-        donor.Execute(StateUnderTest.Count(201, 1));
-        donor.State.TakeSnapshot();
-
-        Assert.InRange(donor.State.Pages.Writes - written, 4, 8);
     }
 
     private static IEnumerable<string> Text(List<Chunk> chunks) =>
         chunks.Select(static c => $"{c.Id} {Convert.ToHexString(c.Bytes.Span)}");
 
-    /// <summary>A state of several levels, whose pages are written.</summary>
+    /// <summary>A saved state of many ranges.</summary>
     private static StateUnderTest Filled(int keys)
     {
-        var state = new StateUnderTest();
+        var state = new StateUnderTest(rangeBytes: RangeBytes);
         state.Execute(StateUnderTest.Fill(keys));
-        state.State.TakeSnapshot();
         return state;
     }
 
@@ -229,10 +202,10 @@ public sealed class StateTransferTests
         IReadOnlyList<Batch> before,
         IReadOnlyList<Batch> after,
         int keys,
-        int leafBytes
+        int rangeBytes
     )
     {
-        var receiver = new StateUnderTest(leafBytes: leafBytes);
+        var receiver = new StateUnderTest(rangeBytes: rangeBytes);
         switch (kind)
         {
             case Receiver.Older:
@@ -246,12 +219,12 @@ public sealed class StateTransferTests
                 break;
             case Receiver.Corrupted:
                 receiver.Execute(before);
-                foreach (var page in receiver.State.TakeSnapshot().Pages().Where(_ => random.Next(10) == 0))
-                    receiver.Storage.Rot(page.Id);
+                foreach (var row in receiver.Storage.Current.Scan(1, KeyRange.All).Where(_ => random.Next(10) == 0))
+                    receiver.Storage.Corrupt(1, random.Next(2) == 0 ? Row.Removal(row.KeySpan) : new(row.KeySpan, 0, []));
+                receiver.State.Store.Invalidate();
                 break;
         }
 
-        receiver.State.TakeSnapshot(); // writes its pages
         return receiver;
     }
 
@@ -266,7 +239,7 @@ public sealed class StateTransferTests
 
         public string Name => _store.Name;
 
-        public StateTree State => _store.State;
+        public StateTable State => _store.State;
 
         public void Apply(
             ReadOnlySpan<byte> operation,
@@ -277,6 +250,6 @@ public sealed class StateTransferTests
         public void Query(ReadOnlySpan<byte> operation, System.Buffers.IBufferWriter<byte> result) =>
             _store.Query(operation, result);
 
-        public bool Restore(StateTree state) => !Refuses && (Forgets || _store.Restore(state));
+        public bool Restore(StateTable state) => !Refuses && (Forgets || _store.Restore(state));
     }
 }

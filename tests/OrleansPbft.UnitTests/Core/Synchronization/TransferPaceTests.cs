@@ -10,7 +10,7 @@ public sealed class TransferPaceTests
     public void A_donor_serves_each_peer_a_limited_number_of_times()
     {
         var donor = Donors()[0];
-        var fetch = new FetchChunks(new(Far), [PageId.Header], new(3));
+        var fetch = new FetchChunks(new(Far), [ChunkId.Header(new(Far))], new(3));
         var served = 0;
         while (donor.Step(fetch).Any(static e => e.Kind == EffectKind.Send))
             served++;

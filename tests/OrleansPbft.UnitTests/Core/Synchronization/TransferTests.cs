@@ -34,7 +34,7 @@ public sealed class TransferTests
         Assert.Equal(D("x"), Assert.Single(behind.Events(ProtocolEventKind.TransferStarted)).Digest);
         Assert.Equal(ReplicaCondition.Behind, behind.Replica.Snapshot().Condition);
         Assert.Equal(others[..(f + 1)], Fetches(behind).Select(static f => f.To)); // one of them is correct
-        Assert.All(Fetches(behind), static f => Assert.Equal(PageId.Header, f.Fetch.Ids.Single()));
+        Assert.All(Fetches(behind), static f => Assert.Equal(ChunkKind.Header, f.Fetch.Ids.Single().Kind));
     }
 
     /// <summary>The state comes in chunks from several donors at once. Execution continues from the target.</summary>

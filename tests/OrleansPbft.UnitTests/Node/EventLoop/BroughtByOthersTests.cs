@@ -31,7 +31,7 @@ public sealed class BroughtByOthersTests
         IPeerMessage message =
             kind == MessageKind.Checkpoint
                 ? new Checkpoint(new(128), default, new(2))
-                : new FetchChunks(new(128), [PageId.Header], new(2));
+                : new FetchChunks(new(128), [ChunkId.Header(new(128))], new(2));
         var envelope = LoopUnderTest.SignerOf(2).Sign(message);
 
         replica.Loop.Deliver(new(envelope, relayedBy));

@@ -25,7 +25,7 @@ public sealed class BackupFileTests : IDisposable
         Assert.Equal((Founded.Id, 1), (backup.Cluster.Id, backup.Cluster.Current.Epoch));
         Assert.Equal(["a", "b", "c"], backup.Signers);
         Assert.Equal(new(State.Sequence, State.Digest), backup.Id);
-        Assert.Equal(State.OpenTrees()[1].Root, backup.CopyTo(new MemoryPageStorage()).OpenTrees()[1].Root);
+        Assert.Equal(State.OpenTables()[1].Root, backup.CopyTo(new MemoryStateStorage()).OpenTables()[1].Root);
     }
 
     [Fact]
@@ -63,7 +63,7 @@ public sealed class BackupFileTests : IDisposable
 
         Assert.Throws<InvalidDataException>(() => BackupFile.Open(_path));
         using var backup = BackupFile.Open(_path, isCertified: false);
-        Assert.Equal(State.Digest, backup.CopyTo(new MemoryPageStorage()).Digest);
+        Assert.Equal(State.Digest, backup.CopyTo(new MemoryStateStorage()).Digest);
     }
 
     [Fact]
@@ -102,7 +102,7 @@ public sealed class BackupFileTests : IDisposable
 
     private static StateSnapshot StateOf(byte value)
     {
-        var tree = new StateTree();
+        var tree = new StateTable();
         for (byte key = 0; key < 10; key++)
             tree.Set([key], [value]);
         return StateWith("S/1", tree, new(4096), new(7));
@@ -118,7 +118,7 @@ public sealed class BackupFileTests : IDisposable
     {
         File.WriteAllBytes(_path, bytes);
         using var backup = BackupFile.Open(_path);
-        return backup.CopyTo(new MemoryPageStorage());
+        return backup.CopyTo(new MemoryStateStorage());
     }
 
     private void AssertRefused(string reason, byte[] bytes) =>

@@ -136,7 +136,7 @@ internal sealed class ConfigurationUnderTest
         var final = StateWith(Service.Name, Service.State, sequence, Now);
         File = After(File, final);
         Service = new(Current, Clients);
-        Assert.True(Service.Restore(final.OpenTrees()[1]));
+        Assert.True(Service.Restore(final.OpenTables()[1]));
         Assert.False(Service.HasEnded);
     }
 }

@@ -10,7 +10,7 @@ public sealed class BlockStreamTests
     [InlineData(3)]
     public void It_behaves_like_a_list_of_bytes_and_its_tree_has_exactly_the_retained_ones(int seed)
     {
-        var (random, tree, model) = (new Random(seed), new StateTree(), new List<byte>());
+        var (random, tree, model) = (new Random(seed), new StateTable(), new List<byte>());
         var stream = new BlockStream(tree, id: 7, Block, start: 0, length: 0);
         var start = 0;
 

@@ -265,24 +265,26 @@ public sealed class LedgerStateTests
     }
 
     [Fact]
-    public void With_any_page_of_the_ledger_damaged_a_replica_gives_the_right_answer_or_none()
+    public void With_any_row_of_the_ledger_damaged_a_replica_gives_the_right_answer_or_none()
     {
         var sound = new LedgerUnderTest().Fill(Tile + 50, valueBytes: 100);
         var snapshot = sound.State.TakeSnapshot();
-        var pages = Page.ReadTree(snapshot.Header.Trees[^1].Root, sound.State.Pages.Load).ToArray();
+        var table = (byte)(snapshot.Header.Tables.Length - 1);
+        var rows = snapshot.Rows.Scan(table, KeyRange.All).ToArray();
         LedgerCommand[] reads =
         [
             new ReadEntry(3, 0),
             new ReadTiles(Level: 0, Offset: 0, Length: 100),
             new ReadHistory(nameof(KeyValueStore), "key 3", long.MaxValue, Limit: 1),
         ];
+        Assert.True(sound.State.Restore(snapshot));
         var request = sound.NextRequest(Authority, ForLedger(new EraseBody(3)), Put("key"));
         var (answer, replies) = (sound.Query(Alice, reads, out _)!, sound.Execute(request));
         var (lostReads, lostBatches) = (0, 0);
 
-        foreach (var page in pages.Select(static one => one.Id))
+        foreach (var row in rows)
         {
-            var (reader, writer) = (Damaged(page), Damaged(page));
+            var (reader, writer) = (Damaged(row), Damaged(row));
             if (reader.Query(Alice, reads, out _) is { } read)
                 Assert.Equal(answer, read);
             else
@@ -290,7 +292,9 @@ public sealed class LedgerStateTests
             if (writer.TryExecute(request) is not { } results)
             {
                 lostBatches++;
-                Assert.True(writer.State.Restore(snapshot)); // which copies the pages
+                writer.Storage.Corrupt(table, row);
+                writer.Storage.RepairedDamage = writer.Storage.Damage;
+                Assert.True(writer.State.Restore(snapshot));
                 results = writer.TryExecute(request);
             }
 
@@ -298,23 +302,22 @@ public sealed class LedgerStateTests
             Assert.Equal(sound.State.ComputeDigest(), writer.State.ComputeDigest());
         }
 
-        Assert.InRange(lostReads, 1, pages.Length - 1);
-        Assert.InRange(lostBatches, 1, pages.Length - 1);
+        Assert.InRange(lostReads, 1, rows.Length - 1);
+        Assert.InRange(lostBatches, 1, rows.Length - 1);
 
-        LedgerUnderTest Damaged(PageId page)
+        LedgerUnderTest Damaged(Row row)
         {
             var replica = new LedgerUnderTest();
             Assert.True(replica.State.Restore(snapshot));
-            replica.State.Pages.Clear();
-            replica.Storage.Rot(page);
+            replica.Storage.Rot(table, row.KeySpan);
             return replica;
         }
     }
 
     [Fact]
-    public void A_tree_that_is_no_ledger_is_refused_and_changes_nothing()
+    public void A_table_that_is_no_ledger_is_refused_and_changes_nothing()
     {
-        var (ledger, other) = (new LedgerUnderTest().Fill(3), new StateTree());
+        var (ledger, other) = (new LedgerUnderTest().Fill(3), new StateTable());
         other.Set("key"u8, "value"u8);
 
         Assert.False(ledger.Service.Restore(other));

@@ -15,10 +15,10 @@ public sealed class CrashAfterReportTests
     public void A_repair_survives_a_crash_of_all(int downMilliseconds)
     {
         var report = Run(
-            new PagesSpoiled(TimeSpan.FromSeconds(2), TimeSpan.FromMilliseconds(downMilliseconds), new(1), 1000)
+            new RowsSpoiled(TimeSpan.FromSeconds(2), TimeSpan.FromMilliseconds(downMilliseconds), new(1), 1000)
         );
 
-        Assert.Equal((1, 1), (report[Occurrence.PagesRepaired], report[Occurrence.AllCrashedAfterReport]));
+        Assert.Equal((1, 1), (report[Occurrence.RangesRepaired], report[Occurrence.AllCrashedAfterReport]));
     }
 
     [Fact]

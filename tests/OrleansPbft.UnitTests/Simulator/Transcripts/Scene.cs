@@ -167,7 +167,7 @@ internal sealed class Scene : IDisposable
 
         public string Name => _store.Name;
 
-        public StateTree State => _store.State;
+        public StateTable State => _store.State;
 
         public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
         {
@@ -178,6 +178,6 @@ internal sealed class Scene : IDisposable
 
         public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) => _store.Query(operation, result);
 
-        public bool Restore(StateTree state) => _store.Restore(state);
+        public bool Restore(StateTable state) => _store.Restore(state);
     }
 }

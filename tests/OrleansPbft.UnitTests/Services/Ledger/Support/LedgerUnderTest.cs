@@ -26,7 +26,7 @@ internal sealed class LedgerUnderTest
     private Dictionary<ClientId, long> _numbers = [];
 
     public LedgerUnderTest(ProtocolOptions? options = null, bool hasAuthority = true)
-        : this(options ?? Options, hasAuthority ? [Authority] : [], new(), PageStore.DefaultBytes) { }
+        : this(options ?? Options, hasAuthority ? [Authority] : [], new(), ReplicatedState.DefaultCacheBytes) { }
 
     private LedgerUnderTest(
         ProtocolOptions options,
@@ -38,7 +38,7 @@ internal sealed class LedgerUnderTest
         (_options, _authority, Storage) = (options, authority, storage);
         IStateMachine[] application = [new KeyValueStore(), new Diary()];
         Service = new(options, Names, application, authority);
-        State = new(options, new(42), new PageStore(storage, cacheBytes), [.. application, Service]);
+        State = new(options, new(42), storage, cacheBytes, [.. application, Service]);
     }
 
     public TestStorage Storage { get; }
@@ -95,7 +95,7 @@ internal sealed class LedgerUnderTest
     }
 
     /// <summary>Makes another replica of its state, with nothing in its caches. Both have the same model.</summary>
-    public LedgerUnderTest Restart(ProtocolOptions? options = null, long cacheBytes = PageStore.DefaultBytes)
+    public LedgerUnderTest Restart(ProtocolOptions? options = null, long cacheBytes = ReplicatedState.DefaultCacheBytes)
     {
         var next = new LedgerUnderTest(options ?? _options, _authority, Storage, cacheBytes)
         {
@@ -226,7 +226,7 @@ internal sealed class Diary : IStateMachine, IHistorySource
 
     public string Name => nameof(Diary);
 
-    public StateTree State { get; } = new();
+    public StateTable State { get; } = new();
 
     public IEnumerable<ReadOnlyMemory<byte>> LastChanged { get; private set; } = [];
 
@@ -239,7 +239,7 @@ internal sealed class Diary : IStateMachine, IHistorySource
     public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
         throw new OperationRejectedException("A diary has no queries.");
 
-    public bool Restore(StateTree state) => state.LongCount == 0;
+    public bool Restore(StateTable state) => state.LongCount == 0;
 
     public string ResolveForHistory(string name, ClientId? reader) =>
         reader is null || reader == Friend ? name.Trim() : throw new OperationRejectedException("Only for friends.");

@@ -38,9 +38,6 @@ internal static unsafe partial class RocksNative
     [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]
     public static partial nint rocksdb_open_for_read_only(nint options, string path, byte refusesLog, ref nint error);
 
-    [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]
-    public static partial void rocksdb_repair_db(nint options, string path, ref nint error);
-
     [LibraryImport(Library)]
     public static partial void rocksdb_close(nint db);
 
@@ -48,7 +45,25 @@ internal static unsafe partial class RocksNative
     public static partial void rocksdb_free(nint memory);
 
     [LibraryImport(Library)]
+    public static partial nint rocksdb_create_snapshot(nint db);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_release_snapshot(nint db, nint snapshot);
+
+    [LibraryImport(Library)]
     public static partial nint rocksdb_readoptions_create();
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_readoptions_destroy(nint options);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_readoptions_set_snapshot(nint options, nint snapshot);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_readoptions_set_iterate_lower_bound(nint options, byte* key, nuint keyLength);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_readoptions_set_iterate_upper_bound(nint options, byte* key, nuint keyLength);
 
     [LibraryImport(Library)]
     public static partial void rocksdb_readoptions_set_fill_cache(nint options, byte value);
@@ -90,10 +105,19 @@ internal static unsafe partial class RocksNative
     public static partial void rocksdb_writebatch_delete(nint batch, ReadOnlySpan<byte> key, nuint keyLength);
 
     [LibraryImport(Library)]
+    public static partial void rocksdb_writebatch_delete_range(nint batch, ReadOnlySpan<byte> from, nuint fromLength, ReadOnlySpan<byte> to, nuint toLength);
+
+    [LibraryImport(Library)]
     public static partial void rocksdb_writebatch_destroy(nint batch);
 
     [LibraryImport(Library)]
     public static partial void rocksdb_write(nint db, nint options, nint batch, ref nint error);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_compact_range(nint db, nint from, nuint fromLength, nint to, nuint toLength);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_disable_manual_compaction(nint db);
 
     [LibraryImport(Library)]
     public static partial nint rocksdb_flushoptions_create();
@@ -105,13 +129,22 @@ internal static unsafe partial class RocksNative
     public static partial nint rocksdb_create_iterator(nint db, nint options);
 
     [LibraryImport(Library)]
-    public static partial void rocksdb_iter_seek(nint iterator, ReadOnlySpan<byte> key, nuint keyLength);
+    public static partial void rocksdb_iter_seek_to_first(nint iterator);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_iter_seek_to_last(nint iterator);
 
     [LibraryImport(Library)]
     public static partial byte rocksdb_iter_valid(nint iterator);
 
     [LibraryImport(Library)]
     public static partial void rocksdb_iter_next(nint iterator);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_iter_prev(nint iterator);
+
+    [LibraryImport(Library)]
+    public static partial byte* rocksdb_iter_value(nint iterator, out nuint length);
 
     [LibraryImport(Library)]
     public static partial byte* rocksdb_iter_key(nint iterator, out nuint length);

@@ -1,0 +1,94 @@
+using System.Numerics;
+using System.Runtime.InteropServices;
+using Blake3;
+
+namespace OrleansPbft.Core;
+
+/// <summary>The lattice hash of a set. An element is added or removed without the others. Not thread-safe.</summary>
+/// <remarks>
+/// LtHash16 (Lewi and others, "Securing Update Propagation with Homomorphic Hashing", 2019) with the parameters of
+/// Solana's SIMD-0215. An element's hash is the first 2,048 bytes of its BLAKE3 output, as 1,024 little-endian numbers
+/// of 16 bits. The hash of a set is their sum. It is secure only for sets: 65,536 copies of an element add up to zero.
+/// </remarks>
+internal sealed class LtHash
+{
+    public const int Bytes = 2048;
+
+    [ThreadStatic]
+    private static Hasher? _hasher;
+
+    private readonly byte[] _lanes;
+
+    /// <summary>Makes the hash of the empty set.</summary>
+    public LtHash() => _lanes = new byte[Bytes];
+
+    /// <summary>Copies an <see cref="Encoded"/> hash.</summary>
+    public LtHash(ReadOnlySpan<byte> encoded) => _lanes = encoded[..Bytes].ToArray();
+
+    /// <summary>How many elements this thread has hashed, and how many bytes they had.</summary>
+    [field: ThreadStatic]
+    public static (long Elements, long Bytes) HashedByThisThread { get; private set; }
+
+    public ReadOnlySpan<byte> Encoded => _lanes;
+
+    /// <summary>The BLAKE3 digest of its bytes.</summary>
+    public Digest Checksum => ContentDescriptor.Of(_lanes).Digest;
+
+    /// <summary>Adds the element table ‖ bytes.</summary>
+    public void Add(byte table, ReadOnlySpan<byte> bytes) => Change(table, bytes, isRemoval: false);
+
+    public void Remove(byte table, ReadOnlySpan<byte> bytes) => Change(table, bytes, isRemoval: true);
+
+    /// <summary>Adds the elements of another set, of which it has none.</summary>
+    public void Add(LtHash other) => Combine(other._lanes, isRemoval: false);
+
+    /// <summary>Removes the elements of a subset.</summary>
+    public void Remove(LtHash other) => Combine(other._lanes, isRemoval: true);
+
+    private void Change(byte table, ReadOnlySpan<byte> bytes, bool isRemoval)
+    {
+        Span<byte> lanes = stackalloc byte[Bytes];
+        var hasher = _hasher ??= Hasher.New();
+        hasher.Reset();
+        hasher.Update(new ReadOnlySpan<byte>(in table));
+        hasher.Update(bytes);
+        hasher.Finalize(lanes);
+        Combine(lanes, isRemoval);
+        HashedByThisThread = (HashedByThisThread.Elements + 1, HashedByThisThread.Bytes + 1 + bytes.Length);
+    }
+
+    private void Combine(ReadOnlySpan<byte> lanes, bool isRemoval)
+    {
+        Invariant.Require(BitConverter.IsLittleEndian, "the lanes are in this machine's byte order");
+        var sum = MemoryMarshal.Cast<byte, Vector<ushort>>(_lanes.AsSpan());
+        var other = MemoryMarshal.Cast<byte, Vector<ushort>>(lanes);
+        for (var i = 0; i < sum.Length; i++)
+            sum[i] = isRemoval ? sum[i] - other[i] : sum[i] + other[i];
+    }
+}
+
+/// <summary>Names some bytes by their length and their BLAKE3 digest.</summary>
+internal readonly record struct ContentDescriptor(int Bytes, Digest Digest)
+{
+    public const int EncodedBytes = sizeof(uint) + Digest.Bytes;
+
+    private const int MaxBytes = 1 << 30;
+
+    public static ContentDescriptor Of(ReadOnlySpan<byte> content) =>
+        new(content.Length, new(Hasher.Hash(content).AsSpan()));
+
+    public static bool TryRead(ref WireReader reader, out ContentDescriptor descriptor)
+    {
+        descriptor = default;
+        if (!reader.TryReadLength(out var bytes) || bytes > MaxBytes || !reader.TryReadDigest(out var digest))
+            return false;
+        descriptor = new((int)bytes, digest);
+        return true;
+    }
+
+    public void Write(ref WireWriter writer)
+    {
+        writer.WriteLength(Bytes);
+        writer.WriteDigest(Digest);
+    }
+}

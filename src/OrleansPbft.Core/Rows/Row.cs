@@ -1,0 +1,125 @@
+using System.Buffers.Binary;
+
+namespace OrleansPbft.Core;
+
+/// <summary>A key with its version and value, or the removal of a key. It never changes.</summary>
+/// <remarks>
+/// Encoded: key's length (u16) ‖ value's length (u32, all ones for a removal) ‖ version (i64) ‖ key ‖ value.
+/// </remarks>
+internal readonly struct Row
+{
+    public const int HeadBytes = sizeof(ushort) + sizeof(uint) + sizeof(long);
+
+    private const uint NoValue = uint.MaxValue;
+
+    private readonly byte[] _bytes;
+
+    /// <summary>Copies the key and the value.</summary>
+    public Row(ReadOnlySpan<byte> key, long version, ReadOnlySpan<byte> value)
+        : this(key, version, value, (uint)value.Length) { }
+
+    private Row(ReadOnlySpan<byte> key, long version, ReadOnlySpan<byte> value, uint valueLength)
+    {
+        _bytes = new byte[HeadBytes + key.Length + value.Length];
+        BinaryPrimitives.WriteUInt16LittleEndian(_bytes, checked((ushort)key.Length));
+        BinaryPrimitives.WriteUInt32LittleEndian(_bytes.AsSpan(2), valueLength);
+        BinaryPrimitives.WriteInt64LittleEndian(_bytes.AsSpan(6), version);
+        key.CopyTo(_bytes.AsSpan(HeadBytes));
+        value.CopyTo(_bytes.AsSpan(HeadBytes + key.Length));
+    }
+
+    private Row(byte[] encoded) => _bytes = encoded;
+
+    public static IComparer<Row> ByKey { get; } = new KeyComparer();
+
+    public ReadOnlySpan<byte> Encoded => _bytes;
+
+    public ReadOnlyMemory<byte> Key => new(_bytes, HeadBytes, KeyLength);
+
+    public ReadOnlySpan<byte> KeySpan => new(_bytes, HeadBytes, KeyLength);
+
+    public long Version => BinaryPrimitives.ReadInt64LittleEndian(_bytes.AsSpan(6));
+
+    public ReadOnlyMemory<byte> Value => _bytes.AsMemory(HeadBytes + KeyLength);
+
+    public bool IsRemoval => BinaryPrimitives.ReadUInt32LittleEndian(_bytes.AsSpan(2)) == NoValue;
+
+    /// <summary>What is at the key after this change.</summary>
+    public Row? Result => IsRemoval ? null : this;
+
+    /// <summary>How many rows it is: none for a removal.</summary>
+    public int Count => IsRemoval ? 0 : 1;
+
+    /// <summary>How many bytes it adds to its table: none for a removal.</summary>
+    public int Size => IsRemoval ? 0 : _bytes.Length;
+
+    private int KeyLength => BinaryPrimitives.ReadUInt16LittleEndian(_bytes);
+
+    public static Row Removal(ReadOnlySpan<byte> key) => new(key, 0, [], NoValue);
+
+    /// <summary>Reads a copy of the next row. False if the bytes end too early, or are not canonical.</summary>
+    public static bool TryRead(ref ReadOnlySpan<byte> bytes, out Row row)
+    {
+        row = default;
+        if (bytes.Length < HeadBytes)
+            return false;
+        var value = BinaryPrimitives.ReadUInt32LittleEndian(bytes[2..]);
+        var length = (long)HeadBytes + BinaryPrimitives.ReadUInt16LittleEndian(bytes) + (value == NoValue ? 0 : value);
+        if (length > bytes.Length)
+            return false;
+        row = new(bytes[..(int)length].ToArray());
+        bytes = bytes[(int)length..];
+        return !row.IsRemoval || row.Version == 0;
+    }
+
+    /// <summary>Reads what <see cref="EncodeAll"/> writes. Null if it has anything else, or a removal.</summary>
+    public static List<Row>? DecodeAll(ReadOnlySpan<byte> bytes)
+    {
+        List<Row> rows = [];
+        while (!bytes.IsEmpty)
+        {
+            if (!TryRead(ref bytes, out var row) || row.IsRemoval)
+                return null;
+            rows.Add(row);
+        }
+
+        return rows;
+    }
+
+    public static byte[] EncodeAll(IReadOnlyList<Row> rows)
+    {
+        var bytes = new byte[rows.Sum(static row => row.Encoded.Length)];
+        var writer = new WireWriter(bytes);
+        foreach (var row in rows)
+            writer.WriteBytes(row.Encoded);
+        return bytes;
+    }
+
+    /// <summary>Applies changes to rows. Both are in the same order, and so is the result.</summary>
+    public static IEnumerable<Row> Merge(IEnumerable<Row> changes, IEnumerable<Row> rows, bool isDescending)
+    {
+        using var change = changes.GetEnumerator();
+        using var row = rows.GetEnumerator();
+        for (var (hasChange, hasRow) = (change.MoveNext(), row.MoveNext()); hasChange || hasRow; )
+        {
+            var order =
+                !hasRow ? 1
+                : !hasChange ? -1
+                : isDescending ? ByKey.Compare(change.Current, row.Current)
+                : ByKey.Compare(row.Current, change.Current);
+            if ((order < 0 ? row.Current : change.Current) is { IsRemoval: false } next)
+                yield return next;
+            if (order <= 0)
+                hasRow = row.MoveNext();
+            if (order >= 0)
+                hasChange = change.MoveNext();
+        }
+    }
+
+    public bool IsSameAs(Row? other) => other is { } one && Encoded.SequenceEqual(one.Encoded);
+
+    private sealed class KeyComparer : IComparer<Row>
+    {
+        public int Compare(Row left, Row right) => left.KeySpan.SequenceCompareTo(right.KeySpan);
+    }
+}

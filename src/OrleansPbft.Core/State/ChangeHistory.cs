@@ -1,0 +1,114 @@
+using System.Buffers.Binary;
+
+namespace OrleansPbft.Core;
+
+/// <summary>The headers and change sets of the last checkpoints, for peers that are behind. Not thread-safe.</summary>
+/// <remarks>
+/// It takes at most a quarter of the state's size, and keeps nothing for longer than a day of agreed time. What a peer
+/// is fetching may take as much as the state. Replicas need not agree on any of this.
+/// </remarks>
+/// <param name="minBytes">How much it may take however small the state is.</param>
+internal sealed class ChangeHistory(IStateStorage storage, long minBytes)
+{
+    /// <summary>Key: n. Value: the header.</summary>
+    public const byte HeaderSpace = 0xF2;
+
+    /// <summary>Key: n ‖ the number of a piece. Value: that piece of the change set.</summary>
+    public const byte ChangeSpace = 0xF3;
+
+    private const int PieceBytes = 64 << 10;
+
+    private static readonly TimeSpan MaxAge = TimeSpan.FromDays(1);
+
+    private long _oldest; // no entry is before it
+
+    public long Bytes { get; private set; }
+
+    /// <summary>The oldest checkpoint from which a peer is catching up; null for none.</summary>
+    public SequenceNumber? NeededAfter { get; set; }
+
+    /// <summary>Version: <see cref="Bytes"/>.</summary>
+    private static ReadOnlySpan<byte> SizeKey => "history"u8;
+
+    /// <inheritdoc cref="IRowReader.Get"/>
+    public void Reload() => (_oldest, Bytes) = (0, storage.Current.Get(StateStore.MarkSpace, SizeKey)?.Version ?? 0);
+
+    /// <summary>Reads an encoded header; empty if it is not kept.</summary>
+    /// <inheritdoc cref="IRowReader.Get"/>
+    public ReadOnlyMemory<byte> ReadHeader(long sequence) =>
+        storage.Current.Get(HeaderSpace, StateStore.KeyOf(sequence))?.Value ?? default;
+
+    /// <summary>Reads a change set from an offset on, up to about so many bytes; empty if it is not kept.</summary>
+    /// <inheritdoc cref="IRowReader.Get"/>
+    public ReadOnlyMemory<byte> ReadChanges(long sequence, int offset, int maxBytes)
+    {
+        List<byte> bytes = [];
+        for (var (piece, skipped) = Math.DivRem(offset, PieceBytes); bytes.Count < maxBytes; (piece, skipped) = (piece + 1, 0))
+        {
+            if (storage.Current.Get(ChangeSpace, KeyOf(sequence, piece)) is not { } row || row.Value.Length <= skipped)
+                break;
+            bytes.AddRange(row.Value.Span[skipped..]);
+        }
+
+        return bytes.ToArray();
+    }
+
+    /// <summary>Returns the writes that add a checkpoint, and remove the oldest ones beyond the limits.</summary>
+    /// <param name="pending">The writes that will come before them.</param>
+    public List<WriteBatch> Add(SequenceNumber sequence, StateHeader header, ChangeSet changes, IReadOnlyList<WriteBatch> pending)
+    {
+        Bytes += BytesOf(header);
+        List<Row> headers = [],
+            pieces = [];
+        try
+        {
+            var rows = new RowOverlay(pending, storage.Current);
+            foreach (var row in rows.Scan(HeaderSpace, new(StateStore.KeyOf(_oldest), StateStore.KeyOf(sequence.Value))))
+            {
+                _oldest = BinaryPrimitives.ReadInt64BigEndian(row.KeySpan);
+                if (StateHeader.TryRead(row.Value, out var old) && Keeps(new(_oldest), old, header))
+                    return Finish(isKept: true);
+                Bytes -= row.Version;
+                headers.Add(Row.Removal(row.KeySpan));
+                for (var piece = 0; piece * (long)PieceBytes < old.Changes.Bytes; piece++)
+                    pieces.Add(Row.Removal(KeyOf(_oldest, piece)));
+            }
+        }
+        catch (DamagedStateException)
+        {
+            return Finish(isKept: true); // the storage has counted it, and a later checkpoint removes the rest
+        }
+
+        (_oldest, Bytes) = (sequence.Value, BytesOf(header));
+        return Finish(Keeps(sequence, header, header));
+
+        List<WriteBatch> Finish(bool isKept)
+        {
+            if (isKept)
+            {
+                var piece = 0;
+                headers.Add(new(StateStore.KeyOf(sequence.Value), BytesOf(header), header.Encode()));
+                changes.Encode(PieceBytes, bytes => pieces.Add(new(KeyOf(sequence.Value, piece++), 0, bytes)));
+            }
+
+            Bytes = isKept ? Bytes : 0;
+            return [new(HeaderSpace, [.. headers]), new(ChangeSpace, [.. pieces]), StateStore.Mark(SizeKey, Bytes)];
+        }
+    }
+
+    /// <summary>Returns the writes that remove everything, because the next checkpoint does not follow from it.</summary>
+    public WriteBatch[] Clear()
+    {
+        (_oldest, Bytes) = (0, 0);
+        return [new(HeaderSpace, [], KeyRange.All), new(ChangeSpace, [], KeyRange.All), StateStore.Mark(SizeKey, 0)];
+    }
+
+    private static long BytesOf(StateHeader header) => header.EncodedBytes + (long)header.Changes.Bytes;
+
+    private static byte[] KeyOf(long sequence, int piece) => [.. StateStore.KeyOf(sequence), .. StateStore.KeyOf(piece)];
+
+    private bool Keeps(SequenceNumber sequence, StateHeader oldest, StateHeader newest) =>
+        sequence > NeededAfter
+            ? Bytes <= Math.Max(minBytes, newest.Bytes)
+            : Bytes <= Math.Max(minBytes, newest.Bytes / 4) && oldest.Timestamp.Plus(MaxAge) >= newest.Timestamp;
+}

@@ -1,0 +1,122 @@
+using System.Buffers.Binary;
+using System.Collections.Immutable;
+
+namespace OrleansPbft.Core;
+
+/// <summary>
+/// The rows of one table between two keys. It is the unit of transfer, repair, scrubbing and backup, and is verified by
+/// itself (a partition in TOCS 2002, section 6.2.1).
+/// </summary>
+/// <param name="Size">The bytes of its encoded rows.</param>
+/// <param name="Checksum">That of the <see cref="LtHash"/> of its rows.</param>
+internal sealed record StateRange(byte Table, KeyRange Keys, long Count, long Size, Digest Checksum)
+{
+    /// <summary>How many bytes a row weighs beside its own, because hashing it costs as much whatever its size.</summary>
+    public const int RowWeight = 128;
+
+    private const int ValueBytes = sizeof(long) + Digest.Bytes;
+    private const int MaxSize = 1 << 30;
+
+    /// <summary>The hash behind the checksum; null until this replica has computed it. Nobody may change it.</summary>
+    public LtHash? Hash { get; init; }
+
+    /// <summary>What decides whether it is split or merged.</summary>
+    public long Weight => Size + (Count * RowWeight);
+
+    public static StateRange Of(byte table, KeyRange keys, long count, long size, LtHash hash) =>
+        new(table, keys, count, size, hash.Checksum) { Hash = hash };
+
+    /// <summary>The only range of an empty table.</summary>
+    public static StateRange Empty(byte table) => Of(table, KeyRange.All, 0, 0, new());
+
+    /// <summary>Encodes the index of a state: all its ranges, in order.</summary>
+    public static byte[] EncodeIndex(IEnumerable<StateRange> ranges) =>
+        Row.EncodeAll([.. ranges.Select(static range => range.ToRow(withHash: false))]);
+
+    /// <summary>Reads the rows of an index. Null unless it is the one that the header names, and fits its tables.</summary>
+    public static ImmutableArray<StateRange>? ReadIndex(IReadOnlyList<Row>? rows, in StateHeader header)
+    {
+        if (rows is null || rows.Any(static row => row.Key.IsEmpty || row.Value.Length < ValueBytes))
+            return null;
+        var ranges = ImmutableArray.CreateBuilder<StateRange>(rows.Count);
+        for (var i = 0; i < rows.Count; i++)
+        {
+            var (table, from) = (rows[i].KeySpan[0], rows[i].KeySpan[1..].ToArray());
+            var to = i + 1 < rows.Count && rows[i + 1].KeySpan[0] == table ? rows[i + 1].KeySpan[1..].ToArray() : null;
+            var value = rows[i].Value.Span;
+            var range = new StateRange(
+                table,
+                new(from, to),
+                rows[i].Version,
+                BinaryPrimitives.ReadInt64LittleEndian(value),
+                new(value[sizeof(long)..ValueBytes])
+            );
+            var hash = value.Length == ValueBytes + LtHash.Bytes ? new LtHash(value[ValueBytes..]) : null;
+            ranges.Add(hash?.Checksum == range.Checksum ? range with { Hash = hash } : range);
+        }
+
+        var index = ranges.MoveToImmutable();
+        return ContentDescriptor.Of(EncodeIndex(index)) == header.Index && Covers(index, header) ? index : null;
+    }
+
+    /// <summary>Key: table (u8) ‖ first key. Version: the count. Value: size (i64) ‖ checksum ‖ perhaps the hash.</summary>
+    public Row ToRow(bool withHash)
+    {
+        Span<byte> value = stackalloc byte[ValueBytes + (withHash && Hash is not null ? LtHash.Bytes : 0)];
+        var writer = new WireWriter(value);
+        writer.WriteInt64(Size);
+        writer.WriteDigest(Checksum);
+        if (value.Length > ValueBytes)
+            writer.WriteBytes(Hash!.Encoded);
+        return new([Table, .. Keys.From], Count, value);
+    }
+
+    /// <summary>Reads its rows. Null if they cannot be read, or their count or size is another. Nothing is hashed.</summary>
+    public List<Row>? TryRead(IRowReader reader)
+    {
+        var (rows, size) = (new List<Row>(), 0L);
+        try
+        {
+            foreach (var row in reader.Scan(Table, Keys))
+            {
+                if ((size += row.Size) > Size)
+                    return null;
+                rows.Add(row);
+            }
+        }
+        catch (DamagedStateException)
+        {
+            return null; // the storage has counted it
+        }
+
+        return rows.Count == Count && size == Size ? rows : null;
+    }
+
+    /// <summary>Returns this range with its <see cref="Hash"/> if these are its rows, and else null.</summary>
+    public StateRange? Verify(List<Row>? rows)
+    {
+        if (rows is null || rows.Count != Count)
+            return null;
+        var hash = new LtHash();
+        for (var i = 0; i < rows.Count; i++)
+        {
+            // The hash ignores the order, and is secure only if no row is repeated.
+            if (!Keys.Contains(rows[i].KeySpan) || (i > 0 && Row.ByKey.Compare(rows[i - 1], rows[i]) >= 0))
+                return null;
+            hash.Add(Table, rows[i].Encoded);
+        }
+
+        return hash.Checksum == Checksum ? this with { Hash = hash } : null;
+    }
+
+    public override string ToString() => $"range {Convert.ToHexStringLower(Keys.From.AsSpan(..Math.Min(16, Keys.From.Length)))}… of table {Table}";
+
+    /// <summary>A state from a file need not be certified, so its index may be anything.</summary>
+    private static bool Covers(ImmutableArray<StateRange> index, StateHeader header) =>
+        index.All(static range => !range.Keys.IsEmpty && range is { Count: >= 0 and <= MaxSize, Size: >= 0 and <= MaxSize })
+        && index.Select(static range => range.Table).SequenceEqual(index.Select(static range => range.Table).Order())
+        && index
+            .GroupBy(static range => (int)range.Table)
+            .Select(static table => (table.Key, table.First().Keys.From.Length, table.Sum(static one => one.Count), table.Sum(static one => one.Size)))
+            .SequenceEqual(header.Tables.Select(static (table, i) => (i, 0, table.Count, table.Size)));
+}

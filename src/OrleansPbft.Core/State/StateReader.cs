@@ -1,0 +1,62 @@
+using System.Collections.Immutable;
+
+namespace OrleansPbft.Core;
+
+/// <summary>Reads the chunks of <see cref="StateSnapshot.ReadAll"/>, and verifies each before its use.</summary>
+/// <remarks>It keeps the index and one range, so the state can be larger than memory.</remarks>
+internal sealed class StateReader : IDisposable
+{
+    private readonly IEnumerator<Chunk> _chunks;
+
+    /// <summary>Reads the first chunk, which is the header.</summary>
+    /// <exception cref="System.IO.InvalidDataException">It is no header.</exception>
+    public StateReader(IEnumerable<Chunk> chunks)
+    {
+        _chunks = chunks.GetEnumerator();
+        if (!_chunks.MoveNext() || _chunks.Current.Id.Kind != ChunkKind.Header || !StateHeader.TryRead(_chunks.Current.Bytes, out var header))
+            throw Invalid("The state does not begin with its header.");
+        Header = header;
+    }
+
+    /// <summary>Names the tables and their index. The caller compares its digest with a certified one.</summary>
+    public StateHeader Header { get; }
+
+    /// <summary>Reads all entries by key, each with the number of its table. Enumerate it once.</summary>
+    /// <exception cref="System.IO.InvalidDataException">The chunks are not the whole state that the header describes.</exception>
+    public IEnumerable<(int Table, Row Entry)> ReadEntries() =>
+        ReadRanges(ReadIndex()).SelectMany(static one => one.Rows, static (one, row) => ((int)one.Range.Table, row));
+
+    /// <summary>Replaces what a storage has by this state.</summary>
+    /// <inheritdoc cref="ReadEntries"/>
+    public StateSnapshot CopyTo(IStateStorage storage, CheckpointId id)
+    {
+        var index = ReadIndex();
+        return new StateStore(storage).Import(id, Header, index, ReadRanges(index));
+    }
+
+    public void Dispose() => _chunks.Dispose();
+
+#pragma warning disable RS0030 // it performs no input or output
+    private static System.IO.InvalidDataException Invalid(string problem) => new(problem);
+#pragma warning restore RS0030
+
+    private List<Row>? ReadRows(ChunkId id) =>
+        _chunks.MoveNext() && _chunks.Current.Id == id ? Row.DecodeAll(_chunks.Current.Bytes.Span) : null;
+
+    private ImmutableArray<StateRange> ReadIndex() =>
+        StateRange.ReadIndex(ReadRows(ChunkId.Index), Header) is { } index && _chunks.Current.Bytes.Length == Header.Index.Bytes
+            ? index
+            : throw Invalid("The index of the state is missing, or does not have its digest.");
+
+    private IEnumerable<(StateRange Range, List<Row> Rows)> ReadRanges(ImmutableArray<StateRange> index)
+    {
+        foreach (var (number, range) in index.Index())
+        {
+            var rows = range.Count == 0 ? [] : ReadRows(ChunkId.Range(number));
+            yield return (range.Verify(rows) ?? throw Invalid($"The {range} is missing, or does not have its digest."), rows!);
+        }
+
+        if (_chunks.MoveNext())
+            throw Invalid("Something follows the last range of the state.");
+    }
+}

@@ -1,0 +1,219 @@
+using System.Buffers.Binary;
+using System.Collections.Immutable;
+
+namespace OrleansPbft.Core;
+
+/// <summary>The one certified checkpoint that a storage holds (ADR 0053). Not thread-safe.</summary>
+/// <remarks>
+/// The promise: after any crash, the rows are those of the stored header, or are marked as unverified. Each step is one
+/// atomic write. Nothing is executed from unverified rows.
+/// </remarks>
+internal sealed class StateStore
+{
+    /// <summary>The space of the index. Its rows are those of <see cref="StateRange.ToRow"/>.</summary>
+    public const byte IndexSpace = 0xF0;
+
+    /// <summary>The space of the three rows below, and of the size of the <see cref="ChangeHistory"/>.</summary>
+    public const byte MarkSpace = 0xF1;
+
+    private const long Unverified = -1;
+
+    /// <summary>The storage compacts its files once the data has shrunk by this much, and by a quarter.</summary>
+    private const long MinShrinkBytes = 8 << 20;
+
+    private long _salvage;
+    private long _peakBytes;
+
+    /// <summary>Reads what the storage has.</summary>
+    /// <param name="minHistoryBytes">The <see cref="ProtocolOptions.MinHistoryBytes"/>.</param>
+    public StateStore(IStateStorage storage, long minHistoryBytes = ProtocolOptions.DefaultMinHistoryBytes)
+    {
+        (Storage, History) = (storage, new(storage, minHistoryBytes));
+        Reload();
+    }
+
+    /// <summary>The row that a storage gives another version whenever it drops rows that it cannot read.</summary>
+    public static ReadOnlySpan<byte> SalvageKey => "salvage"u8;
+
+    public IStateStorage Storage { get; }
+
+    public ChangeHistory History { get; }
+
+    /// <summary>The checkpoint that the rows are, or are to become; null if there is none.</summary>
+    public CheckpointId? Id { get; private set; }
+
+    /// <summary>The header of that checkpoint.</summary>
+    public StateHeader Header { get; private set; }
+
+    /// <summary>The index of that checkpoint; null if it is missing.</summary>
+    public ImmutableArray<StateRange>? Ranges { get; private set; }
+
+    /// <summary>That checkpoint; null while the rows are unverified.</summary>
+    public StateSnapshot? State { get; private set; }
+
+    /// <summary>That checkpoint, although ranges may be wrong or missing. Null without its index.</summary>
+    public StateSnapshot? UnverifiedState =>
+        Ranges is { } ranges ? new(Id!.Value, Header, ranges, new([], Storage.Current), Storage) : null;
+
+    /// <summary>Version: n. Value: the state's digest ‖ its header.</summary>
+    private static ReadOnlySpan<byte> CheckpointKey => "checkpoint"u8;
+
+    /// <summary>Version: that of <see cref="SalvageKey"/> when all rows were last verified.</summary>
+    private static ReadOnlySpan<byte> VerifiedKey => "verified"u8;
+
+    /// <summary>Reads the storage again, because it may have dropped rows.</summary>
+    public void Reload()
+    {
+        var rows = Storage.Current;
+        (Id, Ranges, State) = (null, null, null);
+        try
+        {
+            _salvage = rows.Get(MarkSpace, SalvageKey)?.Version ?? 0;
+            History.Reload();
+            if (
+                rows.Get(MarkSpace, CheckpointKey) is not { Value.Length: > Digest.Bytes } stored
+                || !StateHeader.TryRead(stored.Value[Digest.Bytes..], out var header)
+            )
+                return;
+            (Id, Header) = (new(new(stored.Version), new(stored.Value.Span[..Digest.Bytes])), header);
+            Ranges = StateRange.ReadIndex([.. rows.Scan(IndexSpace, KeyRange.All)], header);
+            if (rows.Get(MarkSpace, VerifiedKey)?.Version == _salvage && Ranges?.All(static one => one.Hash is not null) == true)
+                State = UnverifiedState;
+        }
+        catch (DamagedStateException)
+        {
+            // The storage has counted it. The replica fetches what is not known by now.
+        }
+    }
+
+    /// <summary>Writes a certified checkpoint, with the unsaved ones before it.</summary>
+    /// <returns>False if they do not follow from the stored one. Nothing has changed then.</returns>
+    public bool Save(StateSnapshot state)
+    {
+        Stack<StateSnapshot> unsaved = [];
+        var first = state;
+        for (; first.Unsaved is { Previous: var previous }; first = previous)
+            unsaved.Push(first);
+        var isFirstState = first.Id == default;
+        if (!isFirstState && first.Id != Id)
+            return false;
+        if (unsaved.Count == 0)
+            return true;
+
+        var isVerified = isFirstState || State is not null;
+        List<WriteBatch> batches = isFirstState ? [.. Clear(state.Header.Tables.Length), Mark(VerifiedKey, _salvage)] : [];
+        foreach (var next in unsaved)
+        {
+            batches.AddRange(next.Unsaved!.Value.Changes.Tables);
+            batches.AddRange(History.Add(next.Sequence, next.Header, next.Unsaved.Value.Changes, batches));
+        }
+
+        batches.Add(new(IndexSpace, ChangesOf(isFirstState ? [] : first.Ranges, state.Ranges)));
+        Write(state.Id, state.Header, state.Ranges, batches);
+        state.Rows.ReplaceBy(Storage.Current);
+        (state.Unsaved, State) = (null, isVerified ? state : null);
+        return true;
+    }
+
+    /// <summary>Marks the rows as unverified.</summary>
+    public void Invalidate()
+    {
+        State = null;
+        Storage.Write(Mark(VerifiedKey, Unverified));
+    }
+
+    /// <summary>Applies the next checkpoint's changes to unverified rows. Those that were right stay right.</summary>
+    public void WriteChanges(CheckpointId id, StateHeader header, ChangeSet changes)
+    {
+        Invariant.Require(State is null && header.Previous == Id, "a change set follows its checkpoint");
+        Write(id, header, null, [.. changes.Tables, .. History.Add(id.Sequence, header, changes, [])]);
+    }
+
+    /// <summary>Begins to turn the rows into those of a checkpoint, range by range.</summary>
+    public void Begin(CheckpointId id, StateHeader header, ImmutableArray<StateRange> ranges)
+    {
+        State = null;
+        Write(id, header, ranges, [Mark(VerifiedKey, Unverified), IndexOf(ranges), .. id == Id ? [] : History.Clear()]);
+    }
+
+    /// <summary>Replaces the rows of a range by verified ones.</summary>
+    public void WriteRange(StateRange range, List<Row> rows)
+    {
+        Invariant.Require(State is null && range.Hash is not null, "only a verified range replaces unverified rows");
+        // Reads are slower while the storage has cleared ranges, and a new replica has nothing to clear.
+        var isEmpty = (range with { Count = 0, Size = 0 }).TryRead(Storage.Current) is not null;
+        Storage.Write(new WriteBatch(range.Table, [.. rows], isEmpty ? null : range.Keys));
+    }
+
+    /// <summary>Marks the rows as verified.</summary>
+    /// <param name="ranges">All ranges, as <see cref="StateRange.Verify"/> has returned them.</param>
+    public StateSnapshot Finish(ImmutableArray<StateRange> ranges)
+    {
+        Invariant.Require(ranges.All(static range => range.Hash is not null), "a transfer ends only when it has every range");
+        Ranges = ranges;
+        Storage.Write(IndexOf(ranges), Mark(VerifiedKey, _salvage));
+        return State = UnverifiedState!;
+    }
+
+    /// <summary>Replaces the state by one whose verified ranges come in order. No replica may be running on it.</summary>
+    public StateSnapshot Import(
+        CheckpointId id,
+        StateHeader header,
+        ImmutableArray<StateRange> index,
+        IEnumerable<(StateRange Range, List<Row> Rows)> ranges
+    )
+    {
+        Begin(id, header, index);
+        var verified = ImmutableArray.CreateBuilder<StateRange>(index.Length);
+        foreach (var (range, rows) in ranges)
+        {
+            WriteRange(range, rows);
+            Storage.WriteOut();
+            verified.Add(range);
+        }
+
+        var state = Finish(verified.MoveToImmutable());
+        Storage.WriteOut();
+        return state;
+    }
+
+    /// <summary>The key of a number, which sorts as numbers do.</summary>
+    internal static byte[] KeyOf(long number)
+    {
+        var key = new byte[sizeof(long)];
+        BinaryPrimitives.WriteInt64BigEndian(key, number);
+        return key;
+    }
+
+    internal static WriteBatch Mark(ReadOnlySpan<byte> key, long version, ReadOnlySpan<byte> value = default) =>
+        new(MarkSpace, [new(key, version, value)]);
+
+    private static WriteBatch IndexOf(ImmutableArray<StateRange> ranges) =>
+        new(IndexSpace, [.. ranges.Select(static range => range.ToRow(withHash: true))], KeyRange.All);
+
+    private static Row[] ChangesOf(ImmutableArray<StateRange> before, ImmutableArray<StateRange> after)
+    {
+        SortedSet<Row> rows = new(Row.ByKey); // of two with one key, it keeps the first
+        rows.UnionWith(after.Except<StateRange>(before, ReferenceEqualityComparer.Instance).Select(static one => one.ToRow(withHash: true)));
+        foreach (var gone in before.Except<StateRange>(after, ReferenceEqualityComparer.Instance))
+            rows.Add(Row.Removal([gone.Table, .. gone.Keys.From]));
+        return [.. rows];
+    }
+
+    private WriteBatch[] Clear(int tables) =>
+        Id is null && _salvage == 0
+            ? []
+            : [.. Enumerable.Range(0, tables).Append(IndexSpace).Select(static space => new WriteBatch((byte)space, [], KeyRange.All)), .. History.Clear()];
+
+    private void Write(CheckpointId id, StateHeader header, ImmutableArray<StateRange>? ranges, List<WriteBatch> batches)
+    {
+        Span<byte> digest = stackalloc byte[Digest.Bytes];
+        id.Digest.CopyTo(digest);
+        var bytes = header.Bytes + History.Bytes;
+        var hasShrunk = _peakBytes - bytes >= Math.Max(MinShrinkBytes, _peakBytes / 4);
+        _peakBytes = hasShrunk ? bytes : Math.Max(_peakBytes, bytes);
+        batches.Add(Mark(CheckpointKey, id.Sequence.Value, [.. digest, .. header.Encode()]) with { Compacts = hasShrunk });
+        Storage.Write(batches);
+        (Id, Header, Ranges) = (id, header, ranges);
+    }
+}

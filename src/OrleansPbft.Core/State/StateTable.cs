@@ -1,0 +1,183 @@
+using System.Collections.Immutable;
+using System.Diagnostics.CodeAnalysis;
+using OrleansPbft.Core;
+
+namespace OrleansPbft;
+
+/// <summary>A service's whole state: a short header, and entries in the order of their keys.</summary>
+/// <remarks>
+/// <para>After each batch, the replica takes over the changes, and stores them as rows. It looks only at what the
+/// entries are then, so the order of changes, and changes that were taken back, leave no trace.</para>
+/// <para>Any member may read the disk. Let its exceptions pass: the replica discards the result anyway, repairs its
+/// state, and executes the operation again. Not thread-safe.</para>
+/// </remarks>
+[Experimental("PBFT901")]
+public sealed class StateTable
+{
+    /// <summary>The most bytes a header takes.</summary>
+    public const int MaxHeaderBytes = 1024;
+
+    private static readonly ImmutableSortedSet<Row> NoChanges = ImmutableSortedSet.Create(Row.ByKey);
+
+    private ImmutableSortedSet<Row>.Builder _changes = NoChanges.ToBuilder(); // only what differs from _committed
+    private ImmutableArray<byte> _header = [];
+    private TableBuffer? _committed;
+
+    /// <summary>Starts empty.</summary>
+    public StateTable() { }
+
+    internal StateTable(TableBuffer committed) => Become(committed);
+
+    /// <summary>
+    /// The part of the state that is not in entries, such as counters. At most <see cref="MaxHeaderBytes"/> bytes.
+    /// </summary>
+    public ReadOnlySpan<byte> Header => _header.AsSpan();
+
+    /// <summary>How many entries there are.</summary>
+    /// <exception cref="OverflowException">There are too many. Use <see cref="LongCount"/>.</exception>
+    public int Count => checked((int)LongCount);
+
+    /// <summary>How many entries there are.</summary>
+    public long LongCount { get; private set; }
+
+    /// <summary>How many bytes count against the quota: keys, values, and 14 for each entry.</summary>
+    public long Size { get; private set; }
+
+    /// <summary>All entries, in the order of their keys' bytes. Later changes of this batch do not show.</summary>
+    public IEnumerable<StateEntry> Entries => Scan(KeyRange.All).Select(StateEntry.Of);
+
+    /// <summary>A digest of the header and all entries, to compare small tables in tests.</summary>
+    internal Digest Root => Digest.Of([(byte)Header.Length, .. Header, .. Row.EncodeAll([.. Fork().Scan(KeyRange.All)])]);
+
+    /// <summary>
+    /// The bytes of all rows that were read, and <see cref="Work.SeekBytes"/> for each search. It is equal at every
+    /// replica, wherever the rows were.
+    /// </summary>
+    internal long BytesVisited { get; set; }
+
+    /// <summary>Sets the header; the bytes are copied.</summary>
+    /// <exception cref="ArgumentException">It has more than <see cref="MaxHeaderBytes"/> bytes.</exception>
+    public void SetHeader(ReadOnlySpan<byte> header)
+    {
+        if (header.Length > MaxHeaderBytes)
+            throw new ArgumentException(
+                $"A header of {header.Length} bytes is too large; {MaxHeaderBytes} is the most.",
+                nameof(header)
+            );
+        if (!header.SequenceEqual(Header))
+            _header = [.. header];
+    }
+
+    /// <summary>Sets the entry at its key.</summary>
+    public void Set(StateEntry entry)
+    {
+        ArgumentNullException.ThrowIfNull(entry);
+        Make(new(entry.Key.AsSpan(), entry.Version, entry.Value.AsSpan()));
+    }
+
+    /// <summary>Sets an entry without a version; key and value are copied.</summary>
+    /// <exception cref="ArgumentException">It is larger than a <see cref="StateEntry"/> may be.</exception>
+    public void Set(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    {
+        StateEntry.RequireFit(key, value);
+        Make(new(key, version: 0, value));
+    }
+
+    /// <summary>Removes the entry at <paramref name="key"/>. Returns false if there is none.</summary>
+    public bool Remove(ReadOnlySpan<byte> key) => Get(key) is not null && Make(Row.Removal(key)) is not null;
+
+    /// <summary>The entry at <paramref name="key"/>, or null.</summary>
+    public StateEntry? Find(ReadOnlySpan<byte> key) => Get(key) is { } entry ? StateEntry.Of(entry) : null;
+
+    /// <summary>Returns an independent table with the same content, without copying any entries.</summary>
+    /// <remarks>Use it within an operation, for example to take changes back. It is not valid after the batch.</remarks>
+    public StateTable Fork() =>
+        new()
+        {
+            _committed = _committed,
+            _changes = _changes.ToImmutable().ToBuilder(),
+            _header = _header,
+            LongCount = LongCount,
+            Size = Size,
+        };
+
+    /// <summary>The entry at a key, without a copy.</summary>
+    internal Row? Get(ReadOnlySpan<byte> key) =>
+        Visit(
+            key.Length > StateEntry.MaxKeyBytes ? null
+            : _changes.Count > 0 && _changes.TryGetValue(Row.Removal(key), out var change) ? change.Result
+            : _committed?.Get(key)
+        );
+
+    /// <summary>Sets or removes a row, and returns what was at its key before.</summary>
+    internal Row? Make(Row change)
+    {
+        var committed = _committed?.Get(change.KeySpan);
+        var before = _changes.TryGetValue(change, out var earlier) && _changes.Remove(change) ? earlier.Result : committed;
+        if (change.IsRemoval ? committed is not null : !change.IsSameAs(committed))
+            _changes.Add(change);
+        LongCount += change.Count - (before?.Count ?? 0);
+        Size += change.Size - (before?.Size ?? 0);
+        return Visit(before);
+    }
+
+    /// <summary>Enumerates entries in either order. Later changes of this batch do not show.</summary>
+    internal IEnumerable<Row> Scan(KeyRange keys, bool isDescending = false)
+    {
+        BytesVisited += Work.SeekBytes;
+        // No row has a longer key, so the bounds need no more than tells them from any row.
+        keys = new(Cut(keys.From), keys.To is null ? null : Cut(keys.To));
+        var changes = _changes.ToImmutable();
+        return Row.Merge(keys.Select(changes, changes.IndexOf, isDescending), _committed?.Scan(keys, isDescending) ?? [], isDescending)
+            .Select(row =>
+            {
+                BytesVisited += row.Size + StateRange.RowWeight;
+                return row;
+            });
+
+        static byte[] Cut(byte[] key) => key.Length > StateEntry.MaxKeyBytes ? key[..(StateEntry.MaxKeyBytes + 1)] : key;
+    }
+
+    /// <summary>True if a buffer has the same header and entries.</summary>
+    internal bool HasContentOf(TableBuffer buffer) => Header.SequenceEqual(buffer.Header.AsSpan()) && !ChangesTo(buffer).Any();
+
+    /// <summary>Gives a buffer its content, and goes on from there.</summary>
+    /// <inheritdoc cref="IRowReader.Get"/>
+    internal void CommitTo(TableBuffer buffer)
+    {
+        if (_committed != buffer || _changes.Count > 0)
+        {
+            foreach (var change in ChangesTo(buffer))
+                buffer.Apply(change);
+        }
+
+        buffer.Header = _header;
+        Become(buffer);
+    }
+
+    private IEnumerable<Row> ChangesTo(TableBuffer buffer)
+    {
+        if (_committed == buffer)
+            return _changes;
+
+        // The service has filled a new table.
+        var result = new StateTable(buffer);
+        foreach (var row in buffer.Scan(KeyRange.All, isDescending: false))
+            result.Make(Row.Removal(row.KeySpan));
+        foreach (var row in Fork().Scan(KeyRange.All))
+            result.Make(row);
+        return result._changes;
+    }
+
+    private void Become(TableBuffer committed)
+    {
+        _changes.Clear();
+        (_committed, _header, LongCount, Size) = (committed, committed.Header, committed.Count, committed.Size);
+    }
+
+    private Row? Visit(Row? row)
+    {
+        BytesVisited += Work.SeekBytes + (row?.Size ?? 0);
+        return row;
+    }
+}

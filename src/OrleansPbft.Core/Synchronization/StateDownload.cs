@@ -1,0 +1,314 @@
+using System.Collections.Immutable;
+
+namespace OrleansPbft.Core;
+
+/// <summary>Turns what a <see cref="StateStore"/> has into one certified checkpoint. Donors need not be trusted.</summary>
+/// <remarks>
+/// <para>It follows the headers back to the stored checkpoint, and applies the change sets since. If the stored rows
+/// were verified, that is all. Otherwise, or without those change sets, it gets the index, verifies each local range,
+/// and wants those that differ.</para>
+/// <para>Each chunk is verified against the certified digest, and is stored at once. So it also serves a later target,
+/// or this replica after a restart. Not thread-safe.</para>
+/// </remarks>
+internal sealed class StateDownload
+{
+    /// <summary>Change sets are applied in order, so it wants only about this many bytes ahead.</summary>
+    private const int MaxBytesAhead = 16 << 20;
+
+    private readonly ReplicatedState _local;
+    private readonly StateStore _store;
+    private readonly Dictionary<ChunkId, ContentDescriptor> _wants = []; // all of one kind
+    private readonly SortedSet<long> _ready = []; // the numbers of those that are not outstanding
+    private readonly List<Link> _links = []; // those that are not applied yet, the oldest last
+    private readonly Dictionary<long, ChangeSet> _arrived = [];
+    private ChunkKind _phase = ChunkKind.Header;
+    private CheckpointId? _stored; // as this download has left it
+    private StateHeader? _header;
+    private int _linksWanted; // at the end of _links
+    private long _bytesAhead;
+    private IEnumerator<int>? _applying;
+    private StateRange[] _ranges = [];
+    private int _visited;
+
+    /// <param name="local">The replica's own state. It is not changed, but its store is.</param>
+    public StateDownload(CheckpointId target, ReplicatedState local)
+    {
+        (Id, _local, _store, _stored) = (target, local, local.Store, local.Store.Id);
+        if (_stored != target)
+        {
+            Want(ChunkId.Header(target.Sequence), new(0, target.Digest));
+            return;
+        }
+
+        _header = _store.Header;
+        SkipHistory();
+    }
+
+    public CheckpointId Id { get; }
+
+    public SequenceNumber Sequence => Id.Sequence;
+
+    /// <summary>The target, once the store has all of it.</summary>
+    public StateSnapshot? Result => _stored == Id ? _store.State : null;
+
+    public bool HasHeader => _header is not null;
+
+    /// <summary>True if the store has gone on without this download, which must not be used any more.</summary>
+    public bool IsOvertaken => _store.Id != _stored;
+
+    /// <summary>True while it wants what donors keep only for a while: earlier headers, and change sets.</summary>
+    public bool NeedsHistory => HasHeader && _phase is ChunkKind.Header or ChunkKind.Changes;
+
+    /// <summary>The checkpoint after which it may need that history.</summary>
+    public SequenceNumber Since => _phase <= ChunkKind.Changes && _stored?.Sequence < Sequence ? _stored.Value.Sequence : Sequence;
+
+    /// <summary>True if <see cref="Walk"/> has something to do.</summary>
+    public bool CanWalk =>
+        _phase == ChunkKind.Changes
+            ? _links is [.., var next] && _arrived.ContainsKey(next.Id.Sequence.Value)
+            : _visited < _ranges.Length;
+
+    public long ChunksTaken { get; private set; }
+
+    public long BytesTaken { get; private set; }
+
+    /// <summary>How many bytes of the change sets or of the ranges are done, and how many there are.</summary>
+    public (long Done, long Total) Progress { get; private set; }
+
+    /// <summary>Applies change sets or verifies local ranges, until it has handled about so many rows.</summary>
+    /// <returns>How many it has handled.</returns>
+    public long Walk(long maxRows)
+    {
+        var rows = 0L;
+        while (rows < maxRows && CanWalk)
+            rows += _phase == ChunkKind.Changes ? ApplyNext() : VisitNext();
+        return rows;
+    }
+
+    /// <summary>Gets the next chunk to request. False if all that are known to be missing are outstanding.</summary>
+    public bool TryNextWanted(out ChunkId id)
+    {
+        id = new(_phase, _ready.Min);
+        return _ready.Remove(id.Number);
+    }
+
+    /// <summary>Returns true when a chunk is missing, whether it is outstanding or not.</summary>
+    public bool Wants(ChunkId id) => _wants.ContainsKey(id);
+
+    /// <summary>The certified length of a chunk that it wants; 0 for a header, which is never cut.</summary>
+    public int BytesOf(ChunkId id) => _wants[id].Bytes;
+
+    /// <summary>Lets another donor be asked for a chunk. A late answer is still accepted.</summary>
+    public void Release(ChunkId id)
+    {
+        if (Wants(id))
+            _ready.Add(id.Number);
+    }
+
+    /// <summary>Verifies and stores a whole chunk. Never throws. A bad chunk changes nothing.</summary>
+    public ChunkOutcome Offer(ChunkId id, ReadOnlyMemory<byte> bytes)
+    {
+        if (!_wants.Remove(id, out var certified))
+            return ChunkOutcome.NotWanted;
+        _ready.Remove(id.Number);
+        var isTaken = id.Kind switch
+        {
+            ChunkKind.Header => TryTakeHeader(new(new(id.Number), certified.Digest), bytes),
+            ChunkKind.Range => TryTakeRange((int)id.Number, bytes.Span),
+            _ when ContentDescriptor.Of(bytes.Span) != certified => false,
+            ChunkKind.Changes => _arrived.TryAdd(id.Number, ChangeSet.Decode(bytes.Span)),
+            _ => TryTakeIndex(bytes.Span),
+        };
+        if (!isTaken)
+        {
+            Want(id, certified);
+            return ChunkOutcome.Bad;
+        }
+
+        (ChunksTaken, BytesTaken) = (ChunksTaken + 1, BytesTaken + bytes.Length);
+        return ChunkOutcome.Accepted;
+    }
+
+    /// <summary>Goes on with ranges instead of change sets.</summary>
+    public void SkipHistory()
+    {
+        _wants.Clear();
+        _ready.Clear();
+        _links.Clear();
+        _arrived.Clear();
+        (_phase, Progress) = (ChunkKind.Index, (0, _header!.Value.Bytes));
+        if (Result is not null)
+            return;
+        if (_stored == Id && _store.Ranges is { } known)
+            BeginRanges(known);
+        else
+            Want(ChunkId.Index, _header.Value.Index);
+    }
+
+    private void Want(ChunkId id, ContentDescriptor certified)
+    {
+        _wants.Add(id, certified);
+        _ready.Add(id.Number);
+    }
+
+    private bool TryTakeHeader(CheckpointId id, ReadOnlyMemory<byte> bytes)
+    {
+        if (!StateHeader.TryRead(bytes, out var header) || header.ComputeDigest(_local.Configuration, id.Sequence) != id.Digest)
+            return false;
+        _header ??= header;
+        _links.Add(new(id, header));
+        Progress = (0, Progress.Total + header.Changes.Bytes);
+        var cost = Progress.Total + (_links.Count * (long)bytes.Length);
+        if (cost > Math.Max(_header.Value.Bytes, _local.Options.MinHistoryBytes))
+            SkipHistory(); // the ranges are less
+        else if (header.Previous == _stored)
+            WantChanges();
+        else if (header.Previous.Sequence > _stored?.Sequence)
+            Want(ChunkId.Header(header.Previous.Sequence), new(0, header.Previous.Digest));
+        else
+            SkipHistory();
+        return true;
+    }
+
+    private void WantChanges()
+    {
+        _phase = ChunkKind.Changes;
+        while (_linksWanted < _links.Count && _bytesAhead < MaxBytesAhead)
+        {
+            var (id, header) = _links[^++_linksWanted];
+            _bytesAhead += header.Changes.Bytes;
+            if (header.Changes.Bytes == 0)
+                _arrived.Add(id.Sequence.Value, new([]));
+            else
+                Want(ChunkId.Changes(id.Sequence), header.Changes);
+        }
+    }
+
+    private int ApplyNext()
+    {
+        var (id, header) = _links[^1];
+        try
+        {
+            _applying ??= Apply(id, header, _arrived[id.Sequence.Value]).GetEnumerator();
+            if (_applying.MoveNext())
+                return _applying.Current;
+        }
+        catch (DamagedStateException)
+        {
+            // Reported below, because the store has not moved.
+        }
+
+        _applying = null;
+        _arrived.Remove(id.Sequence.Value);
+        if ((_stored = _store.Id) != id)
+        {
+            _store.Storage.ReportDamage(); // the next download verifies all rows
+            return 1;
+        }
+
+        _links.RemoveAt(_links.Count - 1);
+        (_linksWanted, _bytesAhead) = (_linksWanted - 1, _bytesAhead - header.Changes.Bytes);
+        Progress = (Progress.Done + header.Changes.Bytes, Progress.Total);
+        if (_links.Count > 0)
+            WantChanges();
+        else
+            SkipHistory();
+        return 1;
+    }
+
+    /// <summary>Takes the store to the next checkpoint, unless its rows lead elsewhere. Yields the rows handled.</summary>
+    private IEnumerable<int> Apply(CheckpointId id, StateHeader header, ChangeSet changes)
+    {
+        if (_store.State is not { } verified)
+        {
+            yield return changes.Tables.Sum(static table => table.Rows.Length);
+            _store.WriteChanges(id, header, changes);
+            yield break;
+        }
+
+        var buffer = new StateBuffer(verified);
+        foreach (var (table, rows, _) in changes.Tables)
+        {
+            foreach (var row in rows)
+            {
+                buffer.Tables[table].Apply(row, isOfChangeSet: true);
+                yield return 1;
+            }
+        }
+
+        foreach (var (table, named) in buffer.Tables.Zip(header.Tables))
+            table.Header = named.Header;
+        var next = buffer.TakeSnapshot(id.Sequence, header.Timestamp, _local.Configuration, _local.Options.RangeBytes);
+        if (next.Id == id)
+            _store.Save(next);
+    }
+
+    private bool TryTakeIndex(ReadOnlySpan<byte> bytes)
+    {
+        if (StateRange.ReadIndex(Row.DecodeAll(bytes), _header!.Value) is not { } ranges)
+            return false;
+
+        // A range that the verified rows have already need not be read.
+        var known = (_store.State?.Ranges ?? []).Where(static one => one.Count > 0).ToDictionary(static one => one.Checksum);
+        BeginRanges([.. ranges.Select(one => known.GetValueOrDefault(one.Checksum) is { } same && same.Keys == one.Keys ? same : one)], trustsHashes: true);
+        return true;
+    }
+
+    private void BeginRanges(ImmutableArray<StateRange> ranges, bool trustsHashes = false)
+    {
+        _store.Begin(Id, _header!.Value, ranges);
+        (_phase, _stored) = (ChunkKind.Range, Id);
+        _ranges = [.. ranges.Select(one => trustsHashes ? one : one with { Hash = null })];
+    }
+
+    private long VisitNext()
+    {
+        var (position, range) = (_visited, _ranges[_visited++]);
+        var rows = range.Hash is null ? range.TryRead(_store.Storage.Current) : null;
+        if ((range.Hash is null ? range.Verify(rows) : range) is { } verified)
+            OnVerified(position, verified);
+        else if (range.Count == 0)
+            TryTakeRange(position, []);
+        else
+            Want(ChunkId.Range(position), new((int)range.Size, range.Checksum));
+        return 1 + (rows?.Count ?? 0) + (rows is null ? 0 : range.Size / LtHash.Bytes);
+    }
+
+    private bool TryTakeRange(int position, ReadOnlySpan<byte> bytes)
+    {
+        var rows = Row.DecodeAll(bytes);
+        if (_ranges[position].Verify(rows) is not { } verified)
+            return false;
+        _store.WriteRange(verified, rows!);
+        OnVerified(position, verified);
+        return true;
+    }
+
+    private void OnVerified(int position, StateRange range)
+    {
+        _ranges[position] = range;
+        Progress = (Progress.Done + range.Size, Progress.Total);
+        if (_visited == _ranges.Length && _wants.Count == 0)
+            _store.Finish([.. _ranges]);
+    }
+
+    /// <summary>A checkpoint between the stored one and the target.</summary>
+    private sealed record Link(CheckpointId Id, StateHeader Header);
+}
+
+/// <summary>What became of a chunk that a donor sent.</summary>
+internal enum ChunkOutcome
+{
+    /// <summary>The chunk was wanted and is verified. It was taken.</summary>
+    Accepted,
+
+    /// <summary>
+    /// The chunk does not match its digest, so the donor is faulty. It is wanted again, from another donor.
+    /// </summary>
+    Bad,
+
+    /// <summary>
+    /// The chunk is not wanted, or no longer. It was not verified, so this says nothing about its sender.
+    /// </summary>
+    NotWanted,
+}

@@ -1,0 +1,128 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Storage;
+
+/// <summary>The rows of a durable replica: its engine, behind a queue of writes. Thread-safe.</summary>
+/// <remarks>
+/// The engine may make a write durable at any time. So a checkpoint waits here until the journal has its certificate.
+/// A full disk loses nothing either: the writes stay in the queue.
+/// </remarks>
+internal sealed class BufferedStateStorage(IStorageEngine engine) : IStateStorage, IDisposable
+{
+    private readonly Lock _writing = new(); // taken before the gate
+    private readonly Lock _gate = new(); // guards the next three fields
+    private readonly Queue<(IReadOnlyList<WriteBatch> Batches, RowOverlay Rows)> _queue = [];
+    private readonly List<IEngineSnapshot> _snapshots = [];
+    private IRowReader? _current; // null if the engine has everything, and must be asked
+    private long _reportedDamage;
+    private long _queued;
+    private long _written;
+
+    /// <inheritdoc/>
+    /// <exception cref="IOException">The engine cannot be opened.</exception>
+    public IRowReader Current
+    {
+        get
+        {
+            lock (_gate)
+                return _current ??= TakeSnapshot();
+        }
+    }
+
+    public long Damage => engine.Damage + Volatile.Read(ref _reportedDamage);
+
+    public long RepairedDamage { get; set; }
+
+    /// <summary>How many writes were ever queued.</summary>
+    public long Queued => Volatile.Read(ref _queued);
+
+    /// <summary>How many of those have left the queue.</summary>
+    public long Written => Volatile.Read(ref _written);
+
+    public bool IsEmpty => Written == Queued;
+
+    public void ReportDamage() => Interlocked.Increment(ref _reportedDamage);
+
+    public void Write(params IReadOnlyList<WriteBatch> batches)
+    {
+        lock (_gate)
+        {
+            var rows = new RowOverlay(batches, Current);
+            _queue.Enqueue((batches, rows));
+            _current = rows;
+            _queued++;
+        }
+    }
+
+    /// <summary>Hands the queue to the engine. That does not make it durable.</summary>
+    /// <inheritdoc cref="IStorageEngine.Write"/>
+    public void WriteOut()
+    {
+        lock (_writing)
+        {
+            while (Peek() is var (batches, rows))
+            {
+                engine.Write(batches);
+                lock (_gate)
+                {
+                    rows.ReplaceBy(TakeSnapshot());
+                    _queue.Dequeue();
+                    _written++;
+                }
+            }
+        }
+    }
+
+    /// <summary>Drops the queue, because the journal that was to have its certificates is closed.</summary>
+    public void Discard()
+    {
+        lock (_writing)
+        lock (_gate)
+        {
+            _queue.Clear();
+            (_current, _written) = (null, _queued);
+        }
+    }
+
+    public void Retain(IEnumerable<IRowReader> readers)
+    {
+        lock (_gate)
+        {
+            var needed = readers.Append(_current).OfType<IRowReader>().Select(RowOverlay.BottomOf).ToHashSet();
+            foreach (var snapshot in _snapshots.Except(needed).Cast<IEngineSnapshot>())
+                snapshot.Dispose();
+            _snapshots.RemoveAll(snapshot => !needed.Contains(snapshot));
+        }
+    }
+
+    /// <summary>Makes durable what has left the queue.</summary>
+    /// <inheritdoc cref="IStorageEngine.Write"/>
+    public void Flush()
+    {
+        engine.Flush();
+        lock (_gate)
+            _current = _queue.Count == 0 ? null : _current; // a salvage may have ended its snapshot
+    }
+
+    /// <summary>Gives another directory a durable copy of what has left the queue.</summary>
+    /// <inheritdoc cref="IStorageEngine.Write"/>
+    public void CopyTo(IJournalStorage other)
+    {
+        Flush();
+        engine.CopyTo(other);
+    }
+
+    public void Dispose() => engine.Dispose();
+
+    private (IReadOnlyList<WriteBatch> Batches, RowOverlay Rows)? Peek()
+    {
+        lock (_gate)
+            return _queue.TryPeek(out var next) ? next : null;
+    }
+
+    private IEngineSnapshot TakeSnapshot()
+    {
+        _snapshots.Add(engine.TakeSnapshot());
+        return _snapshots[^1];
+    }
+}

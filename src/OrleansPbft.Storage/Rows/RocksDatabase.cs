@@ -1,0 +1,204 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using System.Runtime.InteropServices;
+using OrleansPbft.Core;
+using static OrleansPbft.Storage.RocksNative;
+
+namespace OrleansPbft.Storage;
+
+/// <summary>One open RocksDB. Key: space (u8) ‖ the row's key. Value: its version (i64) ‖ its value.</summary>
+/// <remarks>Thread-safe, until it is disposed of. Its members throw what <see cref="ExceptionOf"/> describes.</remarks>
+internal sealed class RocksDatabase : IDisposable
+{
+    // Indexes and filters are partitioned and in the cache, so memory does not grow with the state. The journal has
+    // the engine flush every few MiB, so level 0 collects many small files before it is compacted.
+    private const string Settings = """
+        create_if_missing=true; max_open_files=256; max_file_opening_threads=1; info_log_level=WARN_LEVEL;
+        keep_log_file_num=2; max_log_file_size=1048576; stats_dump_period_sec=0; stats_persist_period_sec=0;
+        manifest_preallocation_size=65536; bytes_per_sync=1048576; compression=kNoCompression;
+        write_buffer_size=16777216; max_write_buffer_number=2; target_file_size_base=67108864;
+        max_bytes_for_level_base=268435456; level0_file_num_compaction_trigger=16;
+        level0_slowdown_writes_trigger=40; level0_stop_writes_trigger=60;
+        memtable_whole_key_filtering=true; memtable_prefix_bloom_size_ratio=0.02;
+        memtable_max_range_deletions=256; min_tombstones_for_range_conversion=256;
+        block_based_table_factory={filter_policy=bloomfilter:10:false; index_type=kTwoLevelIndexSearch;
+          partition_filters=true; cache_index_and_filter_blocks=true; pin_l0_filter_and_index_blocks_in_cache=true;
+          block_cache={capacity=CACHE; num_shard_bits=0}}
+        """;
+
+    // It makes no directory, and opens a database of which files are missing: the others may have what is needed.
+    private const string ReadOnlySettings = Settings + "; create_if_missing=false; paranoid_checks=false";
+
+    private static readonly nint Flushing = rocksdb_flushoptions_create();
+    private static readonly nint Writing = WithoutLog();
+
+    private readonly nint _db;
+    private readonly Lock _gate = new(); // guards the next three fields
+    private readonly List<RocksSnapshot> _snapshots = [];
+    private Thread? _compacting;
+    private bool _needsCompaction;
+
+    public RocksDatabase(string path, bool isReadOnly, long cacheBytes)
+    {
+        var settings = (isReadOnly ? ReadOnlySettings : Settings).Replace("CACHE", $"{cacheBytes}", StringComparison.Ordinal);
+        var (defaults, options) = (rocksdb_options_create(), rocksdb_options_create());
+        try
+        {
+            nint error = 0;
+            rocksdb_get_options_from_string(defaults, settings, options, ref error);
+            ThrowIf(error);
+            // Deletions free room only when they meet their rows, so files that have many are compacted early.
+            rocksdb_options_add_compact_on_deletion_collector_factory(options, 65_536, 49_152);
+            _db = isReadOnly ? rocksdb_open_for_read_only(options, path, 0, ref error) : rocksdb_open(options, path, ref error);
+            ThrowIf(error);
+        }
+        finally
+        {
+            rocksdb_options_destroy(options);
+            rocksdb_options_destroy(defaults);
+        }
+    }
+
+    /// <summary>The stored keys at which some rows begin, and beyond them.</summary>
+    public static (byte[] From, byte[] To) BoundsOf(byte space, KeyRange keys) =>
+        ([space, .. keys.From], keys.To is null ? [(byte)(space + 1)] : [space, .. keys.To]);
+
+    /// <summary>Frees a status, of which the C API has only the text.</summary>
+    /// <returns>
+    /// An <see cref="InvalidDataException"/> if files are corrupt or missing, a <see cref="StorageFullException"/> if
+    /// there is no room, and an <see cref="IOException"/> for anything else.
+    /// </returns>
+    public static Exception ExceptionOf(nint error)
+    {
+        var text = Marshal.PtrToStringUTF8(error)!;
+        rocksdb_free(error);
+        var message = $"RocksDB says: {text.TrimEnd('.')}.";
+        string[] ofDamage = ["Corruption", "No such file", "Input/output error"];
+        return ofDamage.Any(text.Contains) ? new InvalidDataException(message)
+            : text.Contains("No space left on device", StringComparison.Ordinal) ? new StorageFullException(message)
+            : new IOException(message);
+    }
+
+    /// <inheritdoc cref="RocksSnapshot(nint, Action{Exception})"/>
+    public RocksSnapshot TakeSnapshot(Action<Exception> onFailed)
+    {
+        lock (_gate)
+        {
+            _snapshots.RemoveAll(static snapshot => snapshot.IsDisposed);
+            _snapshots.Add(new(_db, onFailed));
+            return _snapshots[^1];
+        }
+    }
+
+    /// <inheritdoc cref="IStorageEngine.Write"/>
+    public void Write(IReadOnlyList<WriteBatch> batches)
+    {
+        var (native, buffer) = (rocksdb_writebatch_create(), new ArrayBufferWriter<byte>());
+        foreach (var (space, rows, cleared) in batches)
+        {
+            if (cleared is { } keys && BoundsOf(space, keys) is var (from, to))
+                rocksdb_writebatch_delete_range(native, from, (nuint)from.Length, to, (nuint)to.Length);
+            foreach (var row in rows)
+                Add(native, space, row, buffer.GetSpan(row.Encoded.Length));
+        }
+
+        nint error = 0;
+        rocksdb_write(_db, Writing, native, ref error);
+        rocksdb_writebatch_destroy(native);
+        ThrowIf(error);
+        if (batches.Any(static batch => batch.Compacts))
+            BeginCompaction();
+    }
+
+    public void Flush()
+    {
+        nint error = 0;
+        rocksdb_flush(_db, Flushing, ref error);
+        ThrowIf(error);
+    }
+
+    /// <summary>Makes a copy in a directory that does not exist yet. It shares the files, by hard links.</summary>
+    public void CopyTo(string path)
+    {
+        nint error = 0;
+        var checkpoint = rocksdb_checkpoint_object_create(_db, ref error);
+        ThrowIf(error);
+        rocksdb_checkpoint_create(checkpoint, path, 0, ref error);
+        rocksdb_checkpoint_object_destroy(checkpoint);
+        ThrowIf(error);
+    }
+
+    /// <summary>Ends all snapshots, and closes the files.</summary>
+    public void Dispose()
+    {
+        Thread? compacting;
+        lock (_gate)
+        {
+            _snapshots.ForEach(static snapshot => snapshot.Dispose());
+            (compacting, _needsCompaction) = (_compacting, false);
+        }
+
+        if (compacting is not null)
+            rocksdb_disable_manual_compaction(_db);
+        compacting?.Join();
+        rocksdb_close(_db);
+    }
+
+    private static void Add(nint batch, byte space, Row row, Span<byte> buffer)
+    {
+        var key = buffer[..(1 + row.KeySpan.Length)];
+        key[0] = space;
+        row.KeySpan.CopyTo(key[1..]);
+        if (row.IsRemoval)
+        {
+            rocksdb_writebatch_delete(batch, key, (nuint)key.Length);
+            return;
+        }
+
+        var value = buffer.Slice(key.Length, sizeof(long) + row.Value.Length);
+        BinaryPrimitives.WriteInt64LittleEndian(value, row.Version);
+        row.Value.Span.CopyTo(value[sizeof(long)..]);
+        rocksdb_writebatch_put(batch, key, (nuint)key.Length, value, (nuint)value.Length);
+    }
+
+    /// <summary>The journal is the log: what a crash takes from here is executed again.</summary>
+    private static nint WithoutLog()
+    {
+        var options = rocksdb_writeoptions_create();
+        rocksdb_writeoptions_disable_WAL(options, 1);
+        return options;
+    }
+
+    private static void ThrowIf(nint error)
+    {
+        if (error != 0)
+            throw ExceptionOf(error);
+    }
+
+    /// <summary>Rewrites all files. What a snapshot still needs then, RocksDB removes when that is released.</summary>
+    private void BeginCompaction()
+    {
+        lock (_gate)
+        {
+            _needsCompaction = true;
+            if (_compacting is null)
+                (_compacting = new(Compact) { IsBackground = true, Name = "pbft compaction" }).UnsafeStart();
+        }
+
+        void Compact()
+        {
+            while (TakeRequest())
+                rocksdb_compact_range(_db, 0, 0, 0, 0); // the next write reports a failure
+        }
+
+        bool TakeRequest()
+        {
+            lock (_gate)
+            {
+                (var isNeeded, _needsCompaction) = (_needsCompaction, false);
+                _compacting = isNeeded ? _compacting : null;
+                return isNeeded;
+            }
+        }
+    }
+}

@@ -1,0 +1,288 @@
+using OrleansPbft.Core;
+using OrleansPbft.Security;
+
+namespace OrleansPbft.Storage;
+
+/// <summary>Keeps rows in RocksDB, in the subdirectory <c>state</c> (ADR 0053).</summary>
+/// <remarks>
+/// RocksDB cannot compact a file that has a bad block, and stops all writes when it meets one. So a salvage copies all
+/// that can be read into a new database. RocksDB's own repair is never used: it drops whole files, and reports success.
+/// </remarks>
+/// <param name="parent">The directory that has that subdirectory.</param>
+/// <param name="isReadOnly">True to change nothing, and to take no lock.</param>
+/// <param name="cacheBytes">How much memory blocks, indexes and filters may take.</param>
+internal sealed class RocksEngine(string parent, bool isReadOnly, long cacheBytes = RocksEngine.DefaultCacheBytes)
+    : IStorageEngine
+{
+    /// <summary>The name of the subdirectory.</summary>
+    public const string DirectoryName = "state";
+
+    public const long DefaultCacheBytes = 8 << 20;
+
+    private const int RowsPerCopy = 256;
+
+    private readonly string _path = Path.Combine(parent, DirectoryName);
+    private readonly ReaderWriterLockSlim _gate = new(); // held for reading while the database is used
+    private RocksDatabase? _database;
+    private bool _isDisposed;
+    private volatile bool _isDamaged;
+    private int _hasFailed; // a read has, since the last write
+    private long _damage;
+
+    /// <inheritdoc/>
+    public long Damage => Volatile.Read(ref _damage);
+
+    private string NewPath => _path + ".new";
+
+    private string OldPath => _path + ".old";
+
+    /// <summary>What is left of a database that cannot be opened at all. It stays for the operator.</summary>
+    private string UnreadablePath => _path + ".damaged";
+
+    /// <inheritdoc/>
+    public IEngineSnapshot TakeSnapshot()
+    {
+        try
+        {
+            IEngineSnapshot? snapshot = null;
+            Use(database => snapshot = database.TakeSnapshot(OnReadFailed));
+            return snapshot!;
+        }
+        catch (InvalidDataException damaged)
+        {
+            return isReadOnly ? new Unreadable(damaged) : throw Unusable(damaged);
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Write(IReadOnlyList<WriteBatch> batches)
+    {
+        Change(database => database.Write(batches));
+        Volatile.Write(ref _hasFailed, 0);
+    }
+
+    /// <inheritdoc/>
+    public void Flush() => Change(static database => database.Flush());
+
+    /// <inheritdoc/>
+    public void CopyTo(IJournalStorage other)
+    {
+        var copy = Path.Combine(other.Name, DirectoryName);
+        Delete(copy);
+        Change(database => database.CopyTo(copy));
+    }
+
+    public void Dispose() =>
+        Exclusively(() =>
+        {
+            _isDisposed = true;
+            Close();
+        });
+
+    private static void Delete(string path)
+    {
+        if (Directory.Exists(path))
+            Directory.Delete(path, recursive: true);
+    }
+
+    /// <summary>Enumerates rows up to the first that cannot be read.</summary>
+    /// <exception cref="IOException">An error that may pass, such as too many open files. It must not cost rows.</exception>
+    private static IEnumerable<Row> ReadSound(IRowReader rows, byte space, KeyRange keys)
+    {
+        using var scan = rows.Scan(space, keys).GetEnumerator();
+        while (TryMoveNext())
+            yield return scan.Current;
+
+        bool TryMoveNext()
+        {
+            try
+            {
+                return scan.MoveNext();
+            }
+            catch (DamagedStateException failure)
+            {
+                return failure.InnerException is IOException passing ? throw passing : false;
+            }
+        }
+    }
+
+    /// <summary>An iterator cannot step over a bad block, so the copy goes on with the next range of the index.</summary>
+    private static void CopySound(IRowReader from, RocksDatabase to)
+    {
+        var starts = ReadSound(from, StateStore.IndexSpace, KeyRange.All)
+            .Where(static row => row.Key.Length > 1)
+            .ToLookup(static row => row.KeySpan[0], static row => row.KeySpan[1..].ToArray());
+        for (byte space = 0; space < byte.MaxValue; space++)
+        {
+            byte[]?[] bounds = [[], .. starts[space], null];
+            foreach (var (first, end) in bounds.Zip(bounds.Skip(1)))
+            {
+                foreach (var rows in ReadSound(from, space, new(first!, end)).Chunk(RowsPerCopy))
+                    to.Write([new(space, rows)]);
+            }
+        }
+    }
+
+    private void OnReadFailed(Exception cause)
+    {
+        _isDamaged |= cause is InvalidDataException;
+        if (Interlocked.Exchange(ref _hasFailed, 1) == 0)
+            Interlocked.Increment(ref _damage);
+    }
+
+    private IOException Unusable(InvalidDataException damaged) =>
+        new($"{damaged.Message} If the other replicas work, rename {_path}: the replica then fetches its state.", damaged);
+
+    private void Change(Action<RocksDatabase> change)
+    {
+        try
+        {
+            try
+            {
+                Attempt();
+            }
+            catch (InvalidDataException)
+            {
+                _isDamaged = true; // a compaction has met a bad block
+                Attempt();
+            }
+        }
+        catch (InvalidDataException damaged)
+        {
+            throw Unusable(damaged);
+        }
+
+        void Attempt()
+        {
+            if (_isDamaged)
+                Exclusively(Salvage);
+            Use(change);
+        }
+    }
+
+    private void Use(Action<RocksDatabase> use)
+    {
+        while (true)
+        {
+            _gate.EnterReadLock();
+            try
+            {
+                if (_database is { } database)
+                {
+                    use(database);
+                    return;
+                }
+            }
+            finally
+            {
+                _gate.ExitReadLock();
+            }
+
+            Exclusively(Open);
+        }
+    }
+
+    private void Open()
+    {
+        if (_isDisposed)
+            throw new IOException($"{_path} is closed.");
+        try
+        {
+            _database ??= isReadOnly ? new(_path, isReadOnly, cacheBytes) : OpenForWriting();
+        }
+        catch (InvalidDataException) when (!isReadOnly)
+        {
+            _isDamaged = true;
+            Salvage();
+        }
+        catch (Exception failure) when (failure.GetBaseException() is DllNotFoundException missing)
+        {
+            throw new IOException(
+                $"RocksDB's native library cannot be loaded. docs/guides/storage.md lists the platforms that it runs on. {missing.Message}",
+                failure
+            );
+        }
+    }
+
+    private RocksDatabase OpenForWriting()
+    {
+        // A crash may have interrupted a salvage. Its copy was complete if the original is gone.
+        if (!Directory.Exists(_path) && Directory.Exists(NewPath))
+            Directory.Move(NewPath, _path);
+        new DirectoryStorage(_path).MakeDirectory();
+        FileSync.FlushDirectory(parent);
+        Delete(NewPath);
+        Delete(OldPath);
+        return new(_path, isReadOnly: false, cacheBytes);
+    }
+
+    /// <summary>Snapshots can be read until the copy is complete. Writes wait, so the replica does not vote.</summary>
+    private void Salvage()
+    {
+        if (!_isDamaged || _isDisposed)
+            return; // another thread was quicker
+        Delete(NewPath);
+        var size = new DirectoryInfo(_path).GetFiles().Sum(static file => file.Exists ? file.Length : 0);
+        if (new DriveInfo(_path).AvailableFreeSpace < size)
+            throw new StorageFullException($"{_path} is damaged, and {size >> 20} MiB are needed to copy what is sound.");
+        new DirectoryStorage(NewPath).MakeDirectory();
+        var source = _database ?? TryOpenDamaged();
+        using (source == _database ? null : source)
+        using (var copy = new RocksDatabase(NewPath, isReadOnly: false, DefaultCacheBytes))
+        {
+            using var rows = source?.TakeSnapshot(static _ => { });
+            if (rows is not null)
+                CopySound(rows, copy);
+            copy.Write([StateStore.Mark(StateStore.SalvageKey, Random.Shared.NextInt64(1, long.MaxValue))]);
+            copy.Flush();
+        }
+
+        Interlocked.Increment(ref _damage); // before anybody can read the copy, in which rows are simply missing
+        Close();
+        Delete(source is null ? UnreadablePath : OldPath);
+        Directory.Move(_path, source is null ? UnreadablePath : OldPath);
+        _database = OpenForWriting(); // completes the swap
+        (_isDamaged, _hasFailed) = (false, 0);
+    }
+
+    private RocksDatabase? TryOpenDamaged()
+    {
+        try
+        {
+            return new(_path, isReadOnly: true, DefaultCacheBytes);
+        }
+        catch (InvalidDataException)
+        {
+            return null;
+        }
+    }
+
+    private void Close()
+    {
+        _database?.Dispose();
+        _database = null;
+    }
+
+    private void Exclusively(Action action)
+    {
+        _gate.EnterWriteLock();
+        try
+        {
+            action();
+        }
+        finally
+        {
+            _gate.ExitWriteLock();
+        }
+    }
+
+    /// <summary>A database that is missing, or cannot be opened without a salvage.</summary>
+    private sealed class Unreadable(Exception cause) : IEngineSnapshot
+    {
+        public Row? Get(byte space, ReadOnlySpan<byte> key) => throw new DamagedStateException(cause.Message, cause);
+
+        public IEnumerable<Row> Scan(byte space, KeyRange keys, bool isDescending = false) => throw new DamagedStateException(cause.Message, cause);
+
+        public void Dispose() { }
+    }
+}

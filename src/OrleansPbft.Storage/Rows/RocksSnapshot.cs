@@ -1,0 +1,151 @@
+using System.Buffers.Binary;
+using OrleansPbft.Core;
+using static OrleansPbft.Storage.RocksNative;
+
+namespace OrleansPbft.Storage;
+
+/// <summary>A snapshot of a <see cref="RocksDatabase"/>. Thread-safe, also against its disposal.</summary>
+/// <remarks>A scan reads a few rows at a time, each time with a new iterator, so that none is ever left open.</remarks>
+internal sealed unsafe class RocksSnapshot : IEngineSnapshot
+{
+    private const int FirstRows = 2;
+    private const int MaxRows = 2048;
+    private const int MaxBytes = 256 << 10;
+
+    /// <summary>A scan of more rows at a time would push out of the cache what is used often.</summary>
+    private const int MaxCachedRows = 128;
+
+    private readonly Lock _gate = new(); // held during each call of RocksDB
+    private readonly nint _db;
+    private readonly nint _snapshot;
+    private readonly nint _getting;
+    private readonly Action<Exception> _onFailed;
+    private bool _isDisposed;
+
+    /// <param name="onFailed">Gets the <see cref="RocksDatabase.ExceptionOf"/> a read that has failed.</param>
+    public RocksSnapshot(nint db, Action<Exception> onFailed)
+    {
+        (_db, _onFailed, _snapshot) = (db, onFailed, rocksdb_create_snapshot(db));
+        _getting = CreateOptions();
+    }
+
+    public bool IsDisposed => Volatile.Read(ref _isDisposed);
+
+    public Row? Get(byte space, ReadOnlySpan<byte> key)
+    {
+        Span<byte> whole = stackalloc byte[1 + key.Length];
+        whole[0] = space;
+        key.CopyTo(whole[1..]);
+        nint error = 0;
+        lock (_gate)
+        {
+            RequireOpen();
+            var slice = rocksdb_get_pinned(_db, _getting, whole, (nuint)whole.Length, ref error);
+            Require(error);
+            if (slice == 0)
+                return null;
+            var row = RowOf(key, new(rocksdb_pinnableslice_value(slice, out var length), (int)length));
+            rocksdb_pinnableslice_destroy(slice);
+            return row;
+        }
+    }
+
+    public IEnumerable<Row> Scan(byte space, KeyRange keys, bool isDescending = false)
+    {
+        List<Row> rows = [];
+        for (var (limit, hasMore) = (FirstRows, true); hasMore && !keys.IsEmpty; limit = Math.Min(8 * limit, MaxRows))
+        {
+            rows.Clear();
+            var (isCut, failure) = Read(space, keys, isDescending, limit, rows);
+            foreach (var row in rows)
+                yield return row;
+            if (failure is not null)
+                throw failure;
+            if (hasMore = isCut)
+                keys = isDescending ? keys.Below(rows[^1].Key.ToArray()) : keys.AtLeast(KeyRange.After(rows[^1].KeySpan));
+        }
+    }
+
+    public void Dispose()
+    {
+        lock (_gate)
+        {
+            if (_isDisposed)
+                return;
+            _isDisposed = true;
+            rocksdb_readoptions_destroy(_getting);
+            rocksdb_release_snapshot(_db, _snapshot);
+        }
+    }
+
+    private static Row RowOf(ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored) =>
+        BinaryPrimitives.TryReadInt64LittleEndian(stored, out var version)
+            ? new(key, version, stored[sizeof(long)..])
+            : new(key, 0, stored); // another program's, which no range will verify
+
+    /// <returns>Whether there may be more, or why there is no more although the keys go on.</returns>
+    private (bool IsCut, DamagedStateException? Failure) Read(byte space, KeyRange keys, bool isDescending, int limit, List<Row> rows)
+    {
+        var (from, to) = RocksDatabase.BoundsOf(space, keys);
+        lock (_gate)
+        {
+            RequireOpen();
+            var (options, bytes) = (CreateOptions(), 0);
+            nint error = 0;
+            fixed (byte* lower = from, upper = to)
+            {
+                rocksdb_readoptions_set_fill_cache(options, limit <= MaxCachedRows ? (byte)1 : (byte)0);
+                rocksdb_readoptions_set_iterate_lower_bound(options, lower, (nuint)from.Length);
+                rocksdb_readoptions_set_iterate_upper_bound(options, upper, (nuint)to.Length);
+                var iterator = rocksdb_create_iterator(_db, options);
+                if (isDescending)
+                    rocksdb_iter_seek_to_last(iterator);
+                else
+                    rocksdb_iter_seek_to_first(iterator);
+                while (rocksdb_iter_valid(iterator) != 0)
+                {
+                    var key = new ReadOnlySpan<byte>(rocksdb_iter_key(iterator, out var length), (int)length);
+                    rows.Add(RowOf(key[1..], new(rocksdb_iter_value(iterator, out length), (int)length)));
+                    if ((bytes += rows[^1].Size) >= MaxBytes || rows.Count == limit)
+                        break;
+                    if (isDescending)
+                        rocksdb_iter_prev(iterator);
+                    else
+                        rocksdb_iter_next(iterator);
+                }
+
+                rocksdb_iter_get_error(iterator, ref error); // a damaged block looks like the end otherwise
+                rocksdb_iter_destroy(iterator);
+                rocksdb_readoptions_destroy(options);
+            }
+
+            return (bytes >= MaxBytes || rows.Count == limit, error == 0 ? null : Fail(error));
+        }
+    }
+
+    private nint CreateOptions()
+    {
+        var options = rocksdb_readoptions_create();
+        rocksdb_readoptions_set_snapshot(options, _snapshot);
+        return options;
+    }
+
+    private void RequireOpen()
+    {
+        if (_isDisposed)
+            throw new DamagedStateException("The replica no longer keeps that checkpoint.");
+    }
+
+    private void Require(nint error)
+    {
+        if (error != 0)
+            throw Fail(error);
+    }
+
+    private DamagedStateException Fail(nint error)
+    {
+        var cause = RocksDatabase.ExceptionOf(error);
+        _onFailed(cause);
+        return new(cause.Message, cause);
+    }
+}

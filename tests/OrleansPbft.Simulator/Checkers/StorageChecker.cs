@@ -1,0 +1,87 @@
+using OrleansPbft.Core;
+using OrleansPbft.Simulator.Cluster;
+
+namespace OrleansPbft.Simulator.Checkers;
+
+/// <summary>
+/// After any crash, the storage of a correct replica has a whole checkpoint that its journal proves, and that is not older
+/// than what it has saved or reported. Only a transfer or damage excuses it, and rows that pass for verified are right even
+/// then. No replica finds damage that the plan has not caused.
+/// </summary>
+internal sealed class StorageChecker(ProtocolOptions options, SimulationReport report)
+{
+    /// <summary>The states that a replica keeps for peers, one lease of each, and a few for its own work.</summary>
+    private const int SpareSnapshots = 12;
+
+    private readonly Dictionary<ReplicaId, SequenceNumber> _reported = [];
+    private readonly Dictionary<ReplicaId, int> _transfers = []; // that have begun since the last report of all
+
+    public void BeganTransfer(SimulatedReplica replica, bool isRepair)
+    {
+        if (isRepair && !replica.WasSpoiled)
+            throw new SimulationFailedException($"Storage: {replica.Id} finds damage, although nothing was spoiled.");
+        _transfers[replica.Id] = _transfers.GetValueOrDefault(replica.Id) + 1;
+    }
+
+    public void Restarted(ReplicaId replica) => _transfers[replica] = 0;
+
+    /// <summary>Takes the report of a transfer or a repair as a promise, and checks what a crash would leave now.</summary>
+    public void Reported(SimulatedReplica replica, in ProtocolEvent what)
+    {
+        _reported[replica.Id] = what.Sequence;
+        _transfers[replica.Id] = Math.Max(0, _transfers.GetValueOrDefault(replica.Id) - 1);
+        CheckSaved(replica, replica.Disk.ReadAfterCrash(), isReported: true);
+    }
+
+    /// <summary>Checks the state with which a start begins. False if the disk alone leads nowhere.</summary>
+    public bool CheckSaved(SimulatedReplica replica, DiskContents disk, bool isReported = false)
+    {
+        var checkpoints = RecoveredCheckpoints.Read(disk.Records, default);
+        var store = new StateStore(disk.Storage);
+        var (id, state) = replica.Disk is JournalDisk ? (store.Id, store.State) : (checkpoints.Saved?.Id, checkpoints.Saved);
+        var isSpoiled = !IsWhole(replica, state) || (replica.WasSpoiled && state is null);
+        var promised = disk.Records
+            .Where(static one => one.Kind == JournalRecordKind.StableState)
+            .Select(static one => one.Sequence)
+            .Append(_reported.GetValueOrDefault(replica.Id))
+            .Max();
+        if (!isSpoiled && (id?.Sequence ?? SequenceNumber.Zero) < promised)
+            throw new SimulationFailedException($"Storage: {replica.Id} has saved or reported the state at {promised}, which is not on its disk.");
+        if (id?.Sequence > checkpoints.Stable.Sequence)
+            throw new SimulationFailedException($"Storage: {replica.Id} has stored the state at {id.Value.Sequence} before its certificate.");
+        var isFetching = replica.Machine.TransferProgress is not null || _transfers.GetValueOrDefault(replica.Id) > 0;
+        if (isReported && !isFetching && state is null && promised > SequenceNumber.Zero && !replica.State.IsLost && disk.Storage.Damage == 0)
+            throw new SimulationFailedException($"Storage: {replica.Id} has reported the state at {promised}, but its rows are unverified.");
+        return !isSpoiled && (id is null || (state is not null && (checkpoints.Proves(state) || state.Id == checkpoints.Saved?.Id)));
+    }
+
+    /// <summary>Checks both states at the end of a run, and that the engine keeps no more old ones than are needed.</summary>
+    public void CheckAtEnd(SimulatedReplica replica)
+    {
+        IsWhole(replica, replica.Machine.StableState);
+        CheckSaved(replica, replica.Disk.ReadAfterCrash());
+        var limit = SpareSnapshots + options.Cluster.Replicas + (options.LogWindow / options.CheckpointInterval);
+        if (replica.Disk is JournalDisk { Storage.Engine.Snapshots: var kept } && kept > limit && replica.Machine.TransferProgress is null)
+            throw new SimulationFailedException($"Storage: the engine of {replica.Id} keeps {kept} snapshots.");
+    }
+
+    /// <summary>False if a read fails. That must be the plan's work, and what can be read must be right.</summary>
+    private bool IsWhole(SimulatedReplica replica, StateSnapshot? state)
+    {
+        try
+        {
+            foreach (var range in state?.Ranges ?? [])
+            {
+                if (range.Verify([.. state!.Rows.Scan(range.Table, range.Keys)]) is null && !(replica.State.IsLost && state.Storage == replica.State.Store.Storage))
+                    throw new SimulationFailedException($"Storage: {replica.Id} has wrong rows in the {range} of {state}.");
+                report.Count(range.Keys.From.Length > 0 ? Occurrence.SplitRangesVerified : Occurrence.RangesVerified);
+            }
+
+            return true;
+        }
+        catch (DamagedStateException) when (replica.WasSpoiled)
+        {
+            return false;
+        }
+    }
+}

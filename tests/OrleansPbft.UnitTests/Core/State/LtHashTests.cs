@@ -1,0 +1,42 @@
+using System.Buffers.Binary;
+using System.Text;
+
+namespace OrleansPbft.Core.Tests;
+
+public sealed class LtHashTests
+{
+    /// <summary>The vectors of Solana's implementation (anza-xyz/agave, lattice-hash/src/lt_hash.rs).</summary>
+    [Theory]
+    [InlineData("hello", "8fea 3d16 86b3 9282 445e c591 8de5 b34b", "9924", "4f9c1ab89ccd5ed0b6eb21936f99e598cf854b6db6c6773d0b51294618576455")]
+    [InlineData("world!", "56dc 1d98 5420 810d 936f 1011 a2ff 6681", "171f", "ab35b90ab3313097572b8d0d2b987901900778bc73f8d6dce5d2af86d7e712f5")]
+    [InlineData(null, "0000 0000 0000 0000 0000 0000 0000 0000", "0000", "be2a8de3dcf46c94ce85cdc8e07ac308f4d8a95490d956c38d780fd610db0813")]
+    public void It_gives_the_published_values(string? element, string firstLanes, string lastLane, string checksum)
+    {
+        var hash = element is null ? new() : Of(element);
+
+        Assert.Equal(firstLanes, string.Join(' ', Enumerable.Range(0, 8).Select(Lane)));
+        Assert.Equal((lastLane, checksum), (Lane(1023), hash.Checksum.ToHex()));
+
+        string Lane(int i) => $"{BinaryPrimitives.ReadUInt16LittleEndian(hash.Encoded[(2 * i)..]):x4}";
+    }
+
+    [Fact]
+    public void The_hash_of_a_set_does_not_depend_on_how_it_came_about()
+    {
+        var hash = Of("a", "b", "c");
+        hash.Remove((byte)'b', []);
+        hash.Add(Of("d", "e"));
+        hash.Remove(Of("a", "e"));
+
+        Assert.Equal(Of("d", "c").Checksum, hash.Checksum);
+        Assert.NotEqual(Of("c").Checksum, hash.Checksum);
+    }
+
+    private static LtHash Of(params string[] elements)
+    {
+        var hash = new LtHash();
+        foreach (var element in elements)
+            hash.Add((byte)element[0], Encoding.ASCII.GetBytes(element[1..]));
+        return hash;
+    }
+}

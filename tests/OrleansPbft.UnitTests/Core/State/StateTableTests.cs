@@ -1,0 +1,317 @@
+using System.Buffers;
+using System.Text;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.Core.Tests;
+
+/// <summary>A table behaves like a sorted dictionary, and its ranges depend only on its content after each batch.</summary>
+public sealed class StateTableTests
+{
+    private const int RangeBytes = 8192;
+
+    private readonly TestStorage _storage = new();
+    private readonly SortedDictionary<string, string> _model = new(StringComparer.Ordinal);
+    private readonly StateTable _table = new();
+    private readonly StateStore _store;
+    private readonly StateBuffer _buffer;
+
+    public StateTableTests() => (_store, _buffer) = (new(_storage), new(StateSnapshot.Empty([""], _storage), cacheBytes: 4096));
+
+    /// <summary>It grows, shrinks and grows again. Rows are in the batch, the buffer, unsaved checkpoints and the storage.</summary>
+    [Theory]
+    [InlineData(1, 3)]
+    [InlineData(2, 30)]
+    public void Random_batches_give_the_content_of_the_model(int seed, int batchSize)
+    {
+        var (random, mostRanges) = (new Random(seed), 0);
+        for (var step = 0; step < 3000; step++)
+        {
+            if (random.Next(100) < (step / 1000 == 1 ? 97 : 20))
+                Remove(Key());
+            else
+                Set(Key(), new string('v', random.Next(40) == 0 ? 2 * RangeBytes : random.Next(200)));
+
+            var (from, to, isDescending) = (random.Next(4) == 0 ? "" : Key(), random.Next(3) == 0 ? null : Key(), random.Next(2) == 0);
+            var expected = _model.Where(one => string.CompareOrdinal(one.Key, from) >= 0 && (to is null || string.CompareOrdinal(one.Key, to) < 0));
+            Assert.Equal(_model.GetValueOrDefault(from), _table.Get(Make.Bytes(from)) is { } found ? Text(found.Value) : null);
+            Assert.Equal((isDescending ? expected.Reverse() : expected).Take(3), Content(_table, from, to, isDescending).Take(3));
+            if (random.Next(batchSize) > 0)
+                continue;
+            Commit();
+            if (random.Next(60 / batchSize) == 0)
+                mostRanges = Math.Max(mostRanges, Checkpoint(saves: random.Next(3) == 0).Ranges.Length);
+        }
+
+        Assert.InRange(mostRanges, 10, 100);
+
+        string Key() => $"{random.Next(300)}";
+    }
+
+    [Theory]
+    [InlineData("ascending")]
+    [InlineData("descending")]
+    [InlineData("random")]
+    public void Deletions_in_any_order_merge_the_ranges(string order)
+    {
+        var keys = Fill(1000);
+        Assert.InRange(Checkpoint().Ranges.Length, 17, 35);
+        if (order == "descending")
+            Array.Reverse(keys);
+        if (order == "random")
+            new Random(1).Shuffle(keys);
+
+        foreach (var batch in keys.Where(static key => !key.EndsWith("00", StringComparison.Ordinal)).Chunk(200))
+        {
+            Array.ForEach(batch, Remove);
+            Checkpoint();
+        }
+
+        Assert.InRange(Checkpoint().Ranges.Length, 1, 3);
+        Array.ForEach(keys, Remove);
+        Assert.Equal(KeyRange.All, Assert.Single(Checkpoint().Ranges).Keys);
+    }
+
+    [Fact]
+    public void Evenly_filled_ranges_are_not_all_split_at_once()
+    {
+        var keys = Fill(2000);
+        var before = Checkpoint().Ranges.Length;
+
+        foreach (var key in keys.Where(static (_, i) => i % 10 == 0))
+            Set(key + "+", "v");
+        var after = Checkpoint().Ranges;
+
+        Assert.InRange(after.Count(static range => range.Weight > RangeBytes), before / 2, before);
+        Assert.InRange(after.Length - before, 1, before / 4);
+    }
+
+    [Fact]
+    public void The_longest_keys_and_the_largest_entries_are_stored()
+    {
+        for (var i = 0; i < 32; i++)
+            Set($"{i:d2}".PadLeft(StateEntry.MaxKeyBytes), new('v', i % 8 == 0 ? StateEntry.MaxBytes - StateEntry.MaxKeyBytes : 0));
+
+        Assert.Equal(32, Checkpoint().Ranges.Length);
+        Assert.Throws<ArgumentException>(() => _table.Set(new byte[StateEntry.MaxKeyBytes + 1], []));
+        Assert.False(_table.Remove(new byte[100_000]));
+        Assert.Equal(32, _table.Scan(new(new byte[100_000], null)).Count());
+    }
+
+    [Fact]
+    public void Changes_that_are_taken_back_or_change_nothing_are_in_no_change_set()
+    {
+        Fill(100);
+        Checkpoint();
+
+        Set("0001", "v");
+        Set("0002", "other");
+        Set("0002", "v");
+        Remove("0003");
+        Set("0003", "v");
+        Set("new", "v");
+        Commit();
+        Remove("new");
+
+        Assert.Equal(0, Checkpoint().Header.Changes.Bytes);
+    }
+
+    [Fact]
+    public void A_key_that_is_written_often_is_hashed_and_stored_once_for_each_checkpoint()
+    {
+        Fill(100);
+        Checkpoint();
+        _storage.Written.Clear();
+        var before = LtHash.HashedByThisThread.Elements;
+
+        for (var i = 0; i < 50; i++)
+        {
+            Set("0007", $"{i}");
+            Commit();
+        }
+
+        Assert.True(_store.Save(TakeSnapshot()));
+        Assert.Equal(2, LtHash.HashedByThisThread.Elements - before);
+        Assert.Single(_storage.Written.Where(static batch => batch.Space == 0).SelectMany(static batch => batch.Rows));
+    }
+
+    /// <summary>Otherwise a checkpoint would hash them all at once, and its replica would seem to hang.</summary>
+    [Fact]
+    public void Changes_beyond_a_limit_are_hashed_before_the_checkpoint()
+    {
+        var keys = Enumerable.Range(0, 40).Select(static i => $"{i:d2}").ToArray();
+        Array.ForEach(keys, key => Set(key, new('v', 250_000)));
+        Checkpoint();
+        var before = LtHash.HashedByThisThread.Elements;
+
+        Array.ForEach(keys, key => Set(key, "small"));
+        Commit();
+
+        Assert.InRange(LtHash.HashedByThisThread.Elements - before, 20, 40);
+        Set(keys[0], "again");
+        Checkpoint();
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_queue_is_read_from_its_head_and_not_from_where_it_once_began(bool isDescending)
+    {
+        var keys = Fill(1000);
+        Checkpoint();
+        Array.ForEach(isDescending ? keys[10..] : keys[..^10], Remove);
+        Commit();
+        var head = Content(_table, isDescending: isDescending).First();
+        _storage.Reads = 0;
+
+        Assert.Equal(head, Content(_table, isDescending: isDescending).First());
+
+        Assert.InRange(_storage.Reads, 1, 2);
+        Set("0500", "back");
+        Commit();
+        Assert.Equal("0500", Content(_table, isDescending: isDescending).First().Key);
+    }
+
+    [Fact]
+    public void A_fork_and_an_enumeration_do_not_see_later_changes_of_the_batch()
+    {
+        var keys = Fill(100);
+        Commit();
+        Set("uncommitted", "v");
+        var (fork, entries, before) = (_table.Fork(), Content(_table), _model.ToArray());
+
+        Array.ForEach(keys, key => Set(key, "new"));
+
+        Assert.Equal(before, Content(fork));
+        Assert.Equal(before, entries);
+        Assert.True(fork.Remove("0005"u8));
+        Checkpoint();
+    }
+
+    /// <summary>The promise of ADR 0053. The replies are equal too.</summary>
+    [Fact]
+    public void Digests_depend_neither_on_the_cache_nor_on_restarts_nor_on_how_a_service_keeps_its_table()
+    {
+        for (var seed = 0; seed < PropertyCheck.Rounds(2); seed++)
+        {
+            var random = new Random(seed);
+            var usual = Create();
+            StateUnderTest[] others = [Create(), Create(cacheBytes: 0), Create(cacheBytes: 20_000), Create(service: new RefillingStore()), Create()];
+            others[^1].Saves = false;
+            foreach (var batch in StateUnderTest.Load(random, 100, keys: 200))
+            {
+                var replies = usual.Execute(batch);
+                Assert.All(others, other => Assert.Equal(replies, other.Execute(batch)));
+                Assert.All(others, other => Assert.Equal(usual.Digest, other.Digest));
+                if (usual.State.LastExecuted.Value % 8 > 0)
+                    continue;
+                others[0] = Create(storage: others[0].Storage);
+                Assert.True(others[0].State.Restore(others[0].State.Store.State!));
+            }
+        }
+
+        static StateUnderTest Create(IStateMachine? service = null, long cacheBytes = 1 << 20, TestStorage? storage = null) =>
+            new(service, RangeBytes, cacheBytes, storage, checkpointInterval: 4);
+    }
+
+    /// <summary>So the time to start does not depend on the size of the state.</summary>
+    [Fact]
+    public void A_restore_reads_only_the_sessions()
+    {
+        var state = new StateUnderTest();
+        state.Execute(StateUnderTest.Fill(1000));
+        state.Storage.Reads = 0;
+        var again = new StateUnderTest(storage: state.Storage);
+
+        Assert.True(again.State.Restore(again.State.Store.State!));
+
+        Assert.Equal((state.Digest, state.State.Checkpoint.Header.Tables[0].Count), (again.Digest, state.Storage.Reads));
+    }
+
+    [Fact]
+    public void The_history_stays_within_its_limits_and_a_state_that_shrinks_has_the_storage_compact()
+    {
+        var keys = Enumerable.Range(0, 100).Select(static i => $"{i:d2}").ToArray();
+        foreach (var batch in keys.Chunk(5))
+        {
+            Array.ForEach(batch, key => Set(key, new('v', 100_000)));
+            Assert.True(_store.Save(TakeSnapshot()));
+        }
+
+        var stored = _storage.Current.Scan(ChangeHistory.ChangeSpace, KeyRange.All).Sum(static row => row.Value.Length);
+        Assert.InRange(stored, _table.Size / 5, _table.Size / 4);
+        Assert.Equal(_store.History.Bytes, new StateStore(_storage).History.Bytes);
+        Assert.DoesNotContain(_storage.Written, static batch => batch.Compacts);
+
+        Array.ForEach(keys, Remove);
+        Assert.True(_store.Save(TakeSnapshot()));
+        Assert.Contains(_storage.Written, static batch => batch.Compacts);
+        Assert.InRange(_store.History.Bytes, 1, ProtocolOptions.DefaultMinHistoryBytes);
+
+        Assert.True(_store.Save(TakeSnapshot(Make.Noon.Plus(TimeSpan.FromHours(25)))));
+        Assert.Empty(_storage.Current.Scan(ChangeHistory.ChangeSpace, KeyRange.All));
+    }
+
+    private static string Text(ReadOnlyMemory<byte> bytes) => Encoding.UTF8.GetString(bytes.Span);
+
+    private static IEnumerable<KeyValuePair<string, string>> Content(StateTable table, string from = "", string? to = null, bool isDescending = false) =>
+        table.Scan(new(Make.Bytes(from), to is null ? null : Make.Bytes(to)), isDescending).Select(static one => KeyValuePair.Create(Text(one.Key), Text(one.Value)));
+
+    private string[] Fill(int count)
+    {
+        var keys = Enumerable.Range(0, count).Select(static i => $"{i:d4}").ToArray();
+        Array.ForEach(keys, key => Set(key, "v"));
+        return keys;
+    }
+
+    private void Set(string key, string value) => _table.Set(Make.Bytes(key), Make.Bytes(_model[key] = value));
+
+    private void Remove(string key) => Assert.Equal(_model.Remove(key), _table.Remove(Make.Bytes(key)));
+
+    private void Commit() => _table.CommitTo(_buffer.Tables[0]);
+
+    private StateSnapshot TakeSnapshot(Instant? time = null)
+    {
+        Commit();
+        _buffer.MoveTo(_buffer.TakeSnapshot(_buffer.Checkpoint.Sequence.Next, time ?? Make.Noon, default, RangeBytes));
+        return _buffer.Checkpoint;
+    }
+
+    /// <summary>Takes a checkpoint, and checks it against the model and the limits of its ranges.</summary>
+    private StateSnapshot Checkpoint(bool saves = true)
+    {
+        var state = TakeSnapshot();
+        Assert.True(!saves || _store.Save(state));
+        var read = saves ? new StateStore(_storage).State! : state;
+        read.Verify();
+        Assert.Equal(_model, Content(read.OpenTables()[0]));
+        Assert.Equal((_model.Count, _table.Size), (_table.Count, read.Ranges.Sum(static range => range.Size)));
+        Assert.All(read.Ranges, static range => Assert.True(range.Weight <= 2 * RangeBytes || range.Count == 1, $"{range} weighs {range.Weight}"));
+        return state;
+    }
+
+    private sealed class RefillingStore : IStateMachine
+    {
+        private readonly KeyValueStore _store = new();
+
+        public string Name => _store.Name;
+
+        public StateTable State
+        {
+            get
+            {
+                var table = new StateTable();
+                table.SetHeader(_store.State.Header);
+                foreach (var entry in _store.State.Entries.Reverse())
+                    table.Set(entry);
+                return table;
+            }
+        }
+
+        public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result) =>
+            _store.Apply(operation, context, result);
+
+        public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) => _store.Query(operation, result);
+
+        public bool Restore(StateTable state) => _store.Restore(state);
+    }
+}
