@@ -20,4 +20,8 @@ build_baseline() {
   for project in silo client eng/load; do build $baseline/$project; done
 }
 
+require_etcd() {
+  command -v etcd >/dev/null || { echo "etcd is not on the PATH. Debian has it as etcd-server, and conda-forge as etcd." >&2; exit 1; }
+}
+
 benchmark() { dotnet tests/OrleansPbft.Benchmarks/bin/Release/net10.0/OrleansPbft.Benchmarks.dll "$@"; }

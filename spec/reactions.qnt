@@ -12,7 +12,7 @@ module reactions {
     | Commits(Entry)
     | Checkpoints(State)
     | Certificate(State)
-    | Pages
+    | Chunks
     | StateSaved
     | Suspects(int) // the others have given up all views before this one
     | ViewChanges(List[ViewChange])
@@ -95,7 +95,7 @@ module reactions {
             .executeAndSign(id)
       | Checkpoints(state) => c.attempt(id, MoveWindow(state)).resume(id, buffered)
       | Certificate(state) => c.attempt(id, MoveWindow(state)).resume(id, buffered)
-      | Pages => c.attempt(id, FetchState).executeAndSign(id)
+      | Chunks => c.attempt(id, FetchState).executeAndSign(id)
       | StateSaved => c.attempt(id, SaveState).executeAndSign(id)
       | Suspects(view) => c.attempt(id, LeaveView(r.viewChangeOf(view)))
       | ViewChanges(list) => c.enter(id, newViewOf(r.view, list.setOf()), buffered)

@@ -137,7 +137,7 @@ module runs {
     )
     val fetched = moved
       .giveEach(epoch, d.third, (_, r) => only(not(r.isSaved), StateSaved))
-      .giveEach(epoch, d.second, (_, r) => only(not(r.hasState()), Pages))
+      .giveEach(epoch, d.second, (_, r) => only(not(r.hasState()), Chunks))
     // The host verifies an epoch's certificate, so the core never sees a wrong one.
     d.third.exclude(x.cluster.faulty).fold(fetched, (y, id) =>
       val successor = if (y.replica(id).epoch < epoch) { epoch: epoch, start: pivot.start } else end

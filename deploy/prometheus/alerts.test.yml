@@ -273,7 +273,7 @@ tests:
         expr: *firing
         exp_samples: []
 
-  - name: One replica finds a damaged page
+  - name: One replica finds damage to its state
     interval: 1m
     input_series:
       - { series: 'up{job="orleanspbft"}', values: 1x150 }

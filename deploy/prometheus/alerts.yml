@@ -231,7 +231,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Replica {{ $labels.pbft_replica }} at {{ $labels.instance }} has found damaged pages of its state.
+          summary: Replica {{ $labels.pbft_replica }} at {{ $labels.instance }} has found damage to its state.
           remedy: '"pbft doctor" says whether the repair has ended. Check the disk and the memory of that machine.'
 
   - name: orleanspbft-traffic

@@ -40,7 +40,7 @@ internal sealed class MemberDirectory : IDisposable
     private const string RetiredFile = "retired";
 
     /// <summary>The next cluster file, while the state and the journal of its epoch are written.</summary>
-    private static readonly string NextClusterFile = ConfigFolder.NextOf(ConfigFolder.Cluster);
+    private const string NextClusterFile = "cluster.next.json";
 
     private static readonly string NextKeyFile = ConfigFolder.NextOf(ConfigFolder.VotingKey);
 

@@ -12,6 +12,9 @@ internal sealed record Measurement(double Rate, double Median, double P99, doubl
     /// <summary>The context switches of all server processes for each call.</summary>
     public double Switches { get; init; }
 
+    /// <summary>How many bytes one server process writes to its disk for each call.</summary>
+    public double WrittenBytes { get; init; }
+
     /// <summary>The median of each figure.</summary>
     public static Measurement MedianOf(IReadOnlyCollection<Measurement> rounds) =>
         new(
@@ -23,6 +26,7 @@ internal sealed record Measurement(double Rate, double Median, double P99, doubl
         {
             ProcessorTime = MedianOf(rounds.Select(static one => one.ProcessorTime)),
             Switches = MedianOf(rounds.Select(static one => one.Switches)),
+            WrittenBytes = rounds.Average(static one => one.WrittenBytes), // few rounds have a compaction
         };
 
     public static double MedianOf(IEnumerable<double> values) => values.Order().ElementAt(values.Count() / 2);
@@ -53,14 +57,22 @@ internal sealed class Callers(string tree, string target, string keyOrder, IEnum
     {
         var running = RunAsync(callers, work, keys, seconds, before);
         await Task.Delay(TimeSpan.FromSeconds(before));
-        var (time, switches, clock) = (ReadProcessorTime(), ReadSwitches(), Stopwatch.StartNew());
+        var (time, switches, written, clock) = (ReadProcessorTime(), ReadSwitches(), ReadWrittenBytes(), Stopwatch.StartNew());
         var measured = await running;
         var calls = measured.Rate * clock.Elapsed.TotalSeconds;
         return measured with
         {
             ProcessorTime = (ReadProcessorTime() - time) / calls,
             Switches = ReadSwitches().Sum(thread => thread.Value - switches.GetValueOrDefault(thread.Key)) / calls,
+            WrittenBytes = (ReadWrittenBytes() - written) / calls,
         };
+    }
+
+    /// <summary>Waits until the servers compact no more, so that they do not slow down another system.</summary>
+    public async Task SettleAsync()
+    {
+        for (var before = double.MinValue; ReadProcessorTime() - before > 0.05; await Task.Delay(500))
+            before = ReadProcessorTime();
     }
 
     public void Dispose()
@@ -70,6 +82,11 @@ internal sealed class Callers(string tree, string target, string keyOrder, IEnum
     }
 
     private double ReadProcessorTime() => servers.Average(static server => server.TotalProcessorTime.TotalSeconds);
+
+    private double ReadWrittenBytes() =>
+        servers.Average(static server =>
+            long.Parse(File.ReadLines($"/proc/{server.Id}/io").Single(static line => line.StartsWith("write_bytes:", StringComparison.Ordinal)).Split(':')[1], CultureInfo.InvariantCulture)
+        );
 
     /// <summary>Reads the switches of both kinds by thread, because a thread's counts end with it.</summary>
     private Dictionary<string, long> ReadSwitches()

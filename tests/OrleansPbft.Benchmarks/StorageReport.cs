@@ -9,6 +9,58 @@ internal static class StorageReport
     private const int Rounds = 3;
     private const int Seconds = 12;
 
+    /// <summary>Runs a federation of four and etcd in turns, with the same keys, and draws their throughput.</summary>
+    /// <remarks>At the first size a federation with a ledger runs too.</remarks>
+    public static async Task CompareWithEtcdAsync(long[] sizes)
+    {
+        const int MaxKeysOfEtcd = 1_000_000; // it would take ten minutes to fill three times as many
+        var version = await MeasuredEtcd.ReadVersionAsync();
+        using var etcd = new MeasuredEtcd();
+        using var federation = new MeasuredCluster(".", 4, 7600, "random");
+        await etcd.StartAsync();
+        await federation.StartAsync();
+        Console.WriteLine($"| keys | overwrites a second | {version} | ratio | p99, ms | etcd's | slowest, ms | etcd's | bytes that a replica writes for each | processor time of a replica for each, µs |");
+        Console.WriteLine("|---|---|---|---|---|---|---|---|---|---|");
+        List<(long Keys, double Ours, double? Theirs)> points = [];
+        foreach (var (from, keys) in sizes.Prepend(0).Zip(sizes))
+        {
+            using var withLedger = from == 0 ? new MeasuredCluster(".", 4, 7620, "random") : null;
+            await (withLedger?.StartAsync("--option", "LedgerMiB=32") ?? Task.CompletedTask);
+            Callers?[] systems = [federation.Callers, keys <= MaxKeysOfEtcd ? etcd.Callers : null, withLedger?.Callers];
+            var rounds = Array.ConvertAll(systems, static _ => new List<Measurement>());
+            foreach (var callers in systems.OfType<Callers>())
+            {
+                await Console.Error.WriteLineAsync(Invariant($"  filling to {keys:N0}"));
+                await callers.RunAsync(Callers, "fill", from, keys);
+                await callers.RunAsync(Callers, "put", keys, from == 0 ? Seconds : 2);
+                await callers.SettleAsync();
+            }
+
+            for (var turn = 0; turn < Rounds * systems.Length; turn++)
+            {
+                if (systems[turn % systems.Length] is not { } callers)
+                    continue;
+                rounds[turn % systems.Length].Add(await callers.MeasureAsync(Callers, "put", (int)keys, from == 0 ? Seconds / 3 : Seconds, before: 1));
+                await callers.SettleAsync();
+            }
+
+            var medians = Array.ConvertAll(rounds, static one => one is [] ? null : Measurement.MedianOf(one));
+            Print(Invariant($"{keys:N0}"), medians[0]!, medians[1]);
+            if (medians[2] is { } ledger)
+                Print(Invariant($"{keys:N0}, with a ledger"), ledger, medians[1]);
+            points.Add((keys, medians[0]!.Rate, medians[1]?.Rate));
+        }
+
+        Plots.DrawThroughput("docs/images/size.svg", points, version);
+
+        static void Print(string keys, Measurement ours, Measurement? theirs) =>
+            Console.WriteLine(
+                Invariant(
+                    $"| {keys} | {ours.Rate:N0} | {theirs?.Rate:N0} | {ours.Rate / theirs?.Rate:N2} | {1000 * ours.P99:N0} | {1000 * theirs?.P99:N0} | {1000 * ours.Slowest:N0} | {1000 * theirs?.Slowest:N0} | {ours.WrittenBytes:N0} | {1e6 * ours.ProcessorTime:N0} |"
+                )
+            );
+    }
+
     /// <summary>Runs this version and the baseline in turns, and prints their ratios.</summary>
     public static async Task CompareAsync(long[] sizes)
     {

@@ -79,7 +79,7 @@ public sealed class StorageTests
         await federation.StartAllAsync();
         await using var values = new Values(federation);
         await values.AddAsync(mebibytes: 4);
-        // A new epoch saves the state, so no start makes these pages again from its log.
+        // A new epoch saves the state, so no start makes these rows again from its log.
         await federation.DecideAsync([0, 1, 2], "members", "propose", "--option", "MaxStateMiB=100");
         await federation.SettledAsync();
 
@@ -94,18 +94,18 @@ public sealed class StorageTests
 
         await federation.StartAsync(2);
         await values.VerifyAsync();
-        await federation[2].SaidAsync("has repaired its state", "with 1 pages");
+        await federation[2].SaidAsync("has repaired its state");
         await federation.SettledAsync();
-        Assert.Contains("has repaired them", (await federation.AskAsync("doctor")).Output, StringComparison.Ordinal);
+        Assert.Contains("has repaired it", (await federation.AskAsync("doctor")).Output, StringComparison.Ordinal);
 
         await federation.KillAsync(1);
         Directory.Delete(StateOf(federation, 1), recursive: true);
         await federation.StartAsync(1);
-        await federation[1].SaidAsync("has repaired its state");
+        await federation[1].SaidAsync("has fetched the state at");
 
         await federation.SettledAsync();
         Assert.DoesNotContain(
-            "Replica 1 had damaged",
+            "Replica 1 had damage",
             (await federation.AskAsync("doctor")).Output,
             StringComparison.Ordinal
         );

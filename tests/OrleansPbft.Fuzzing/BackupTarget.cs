@@ -95,7 +95,7 @@ internal sealed class BackupTarget : ITarget
     }
 
     /// <summary>Gives each range in the index the checksum of its rows, and the header the index's digest.</summary>
-    private static List<Chunk> RepairState(byte[] header, byte[][] parts)
+    private static List<Chunk> RepairState(byte[] header, List<byte[]> parts)
     {
         List<Chunk> chunks = [new(ChunkId.Header(default), header)];
         if (parts is not [var index, .. var rest])

@@ -11,6 +11,7 @@ internal sealed class CommittedReplay
 {
     private readonly ReplicatedState _state;
     private readonly RecoveredCheckpoints _checkpoints;
+    private readonly bool _isSkipped;
 
     // Proposed in any view, and not executed yet.
     private readonly Dictionary<SequenceNumber, List<Batch>> _batches = [];
@@ -23,7 +24,10 @@ internal sealed class CommittedReplay
     {
         (_state, _checkpoints) = (state, checkpoints);
         // The storage is written without the journal, so it may be further than the journal's snapshot.
-        if ((state.Store.State is { } stored && checkpoints.Proves(stored) && !(checkpoints.Saved?.Sequence > stored.Sequence) ? stored : checkpoints.Saved) is not { } saved)
+        var saved = state.Store.State is { } stored && checkpoints.Proves(stored) ? stored : checkpoints.Saved;
+        // What a transfer has stored is worth more than what the first batches of a cluster lead to.
+        _isSkipped = saved is null && state.Store.Id?.Sequence <= checkpoints.Stable.Sequence;
+        if (saved is null)
             return;
         if (!TryRestore(saved))
         {
@@ -46,7 +50,7 @@ internal sealed class CommittedReplay
     /// </exception>
     public void Add(in JournalRecord record)
     {
-        if (_state.IsLost || record.Sequence <= _state.LastExecuted || record.Sequence > _checkpoints.Stable.Sequence)
+        if (_isSkipped || _state.IsLost || record.Sequence <= _state.LastExecuted || record.Sequence > _checkpoints.Stable.Sequence)
             return;
         if (record.Kind == JournalRecordKind.Committed)
             _committed[record.Sequence] = record.Digest;

@@ -21,6 +21,7 @@ internal sealed class StateStore
     /// <summary>The storage compacts its files once the data has shrunk by this much, and by a quarter.</summary>
     private const long MinShrinkBytes = 8 << 20;
 
+    private bool _isUnused; // nothing was ever written
     private long _salvage;
     private long _peakBytes;
 
@@ -65,10 +66,11 @@ internal sealed class StateStore
     public void Reload()
     {
         var rows = Storage.Current;
-        (Id, Ranges, State) = (null, null, null);
+        (Id, Ranges, State, _isUnused) = (null, null, null, false);
         try
         {
             _salvage = rows.Get(MarkSpace, SalvageKey)?.Version ?? 0;
+            _isUnused = !rows.Scan(MarkSpace, KeyRange.All).Any();
             History.Reload();
             if (
                 rows.Get(MarkSpace, CheckpointKey) is not { Value.Length: > Digest.Bytes } stored
@@ -201,7 +203,7 @@ internal sealed class StateStore
     }
 
     private WriteBatch[] Clear(int tables) =>
-        Id is null && _salvage == 0
+        _isUnused
             ? []
             : [.. Enumerable.Range(0, tables).Append(IndexSpace).Select(static space => new WriteBatch((byte)space, [], KeyRange.All)), .. History.Clear()];
 
@@ -214,6 +216,6 @@ internal sealed class StateStore
         _peakBytes = hasShrunk ? bytes : Math.Max(_peakBytes, bytes);
         batches.Add(Mark(CheckpointKey, id.Sequence.Value, [.. digest, .. header.Encode()]) with { Compacts = hasShrunk });
         Storage.Write(batches);
-        (Id, Header, Ranges) = (id, header, ranges);
+        (Id, Header, Ranges, _isUnused) = (id, header, ranges, false);
     }
 }

@@ -130,7 +130,6 @@ internal sealed class JournalDirectory : IDisposable
             log.Start(_newest.Fail);
             return new(
                 _newest,
-                _state,
                 new RecoveredRecords(_storage, layout, store, _cluster),
                 isNew: summary.Records == 0 && layout.Snapshot is null,
                 layout.Torn

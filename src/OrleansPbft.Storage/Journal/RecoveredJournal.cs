@@ -5,7 +5,6 @@ namespace OrleansPbft.Storage;
 /// <summary>A journal that was opened, and what it contained.</summary>
 internal sealed class RecoveredJournal(
     ReplicaJournal journal,
-    IStateStorage state,
     IEnumerable<JournalRecord> records,
     bool isNew,
     TornTail? torn
@@ -13,8 +12,8 @@ internal sealed class RecoveredJournal(
 {
     public ReplicaJournal Journal { get; } = journal;
 
-    /// <summary>Where the replica keeps its state.</summary>
-    public IStateStorage State { get; } = state;
+    /// <inheritdoc cref="ReplicaJournal.Rows"/>
+    public IStateStorage State => Journal.Rows;
 
     /// <summary>
     /// Everything that was durable, for <see cref="Replica.Recover"/>. Each enumeration reads the files again, and must

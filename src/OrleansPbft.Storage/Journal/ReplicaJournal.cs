@@ -53,6 +53,9 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
     /// <summary>Which opening of the journal this is: 1, 2, 3 ...</summary>
     public long FencingToken => _log.FencingToken;
 
+    /// <summary>Where the replica keeps its state.</summary>
+    public IStateStorage Rows => _rows;
+
     public JournalState State
     {
         get
@@ -79,8 +82,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
     {
         if (record.Kind == JournalRecordKind.None)
             throw new ArgumentException("The record records nothing.", nameof(record));
-        if (record.Subject is StateSnapshot state && state.Storage != _rows)
-            state.CopyTo(_rows);
+        Invariant.Require(record.Subject is not StateSnapshot state || state.Storage == _rows, "a journal saves the state of its own storage");
         var message = _codec.MessageOf(record, out var bodyBytes);
         // Each view proposes all batches since the stable checkpoint again, without signatures of their own.
         var isReference = message is PrePrepare { Envelope.IsEmpty: true } && _snapshots.HasBatch(record);

@@ -43,31 +43,23 @@ public sealed class BackupTests : IAsyncDisposable
         Assert.Equal(fresh.GetProperty("digest").GetString(), stale.GetProperty("digest").GetString());
     }
 
-    [Theory]
+    [Fact]
     [Trait("Category", "Long")]
-    [InlineData(1, "00:01:00", true, new byte[] { 1, 2, 3 })]
-    [InlineData(int.MaxValue, "00:00:00.1", false, new byte[] { 1 })]
-    public async Task A_backup_goes_on_at_a_damaged_page_if_that_is_repaired_in_time(
-        int failures,
-        string requestTimeout,
-        bool isWhole,
-        byte[] expected
-    )
+    public async Task A_backup_that_meets_damage_is_aborted_and_the_next_one_follows_the_repair()
     {
-        var silo = await StartAsync(0, $"--Pbft:RequestTimeout={requestTimeout}");
-        using var written = new MemoryStream();
+        for (var member = 0; member < 3; member++)
+            await StartAsync(member, $"--Pbft:ClientTimeout={SafetyNet.Limit}");
+        var source = _silos[0].Services.GetRequiredService<BackupSource>();
+        await RunAsync("put", "deed", "alice").Says();
+        var backup = (await source.TakeAsync(Cancelled))!;
+        using var lease = backup.Lease;
 
-        var result = await silo.Services.GetRequiredService<BackupSource>().TryWriteAsync(Read(), written, Cancelled);
+        var isWhole = await source.TryWriteAsync(backup with { Pieces = backup.Pieces.Select<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>>(static _ => throw new DamagedStateException()) }, Stream.Null, Cancelled);
 
-        Assert.Equal(isWhole, result);
-        Assert.Equal(expected, written.ToArray());
-
-        IEnumerable<ReadOnlyMemory<byte>> Read()
-        {
-            yield return new byte[] { 1 };
-            yield return failures-- > 0 ? throw new DamagedStateException() : new byte[] { 2 };
-            yield return new byte[] { 3 };
-        }
+        Assert.False(isWhole);
+        await RunAsync("put", "deed", "bob").Says();
+        await RunAsync("backup", "--out", File).Says();
+        Assert.Equal(1, backup.Replica.Health.Storage!.Repairs);
     }
 
     [Fact]

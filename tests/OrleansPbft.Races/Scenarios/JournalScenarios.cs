@@ -123,13 +123,13 @@ internal static class JournalScenarios
         );
 
     private static void AppendFetched(ReplicaJournal journal) =>
-        journal.Append(new(JournalRecordKind.StateFetched, default, Fetched.Sequence, Fetched.Digest, Fetched));
+        journal.AppendWithState(new(JournalRecordKind.StateFetched, default, Fetched.Sequence, Fetched.Digest, Fetched));
 
     private static void Save(ReplicaJournal journal, Action<long> confirm, params long[] sequences)
     {
         foreach (var sequence in sequences)
         {
-            journal.Append(new(JournalRecordKind.Prepared, default, new(sequence), default, null));
+            journal.AppendWithState(new(JournalRecordKind.Prepared, default, new(sequence), default, null));
             journal.Flush();
             confirm(sequence);
         }

@@ -46,7 +46,7 @@ internal sealed class StorageChecker(ProtocolOptions options, SimulationReport r
             .Append(_reported.GetValueOrDefault(replica.Id))
             .Max();
         if (!isSpoiled && (id?.Sequence ?? SequenceNumber.Zero) < promised)
-            throw new SimulationFailedException($"Storage: {replica.Id} has saved or reported the state at {promised}, which is not on its disk.");
+            throw new SimulationFailedException($"Storage: {replica.Id} has saved or reported the state at {promised}, but its disk has that at {id?.Sequence}.");
         if (id?.Sequence > checkpoints.Stable.Sequence)
             throw new SimulationFailedException($"Storage: {replica.Id} has stored the state at {id.Value.Sequence} before its certificate.");
         var isFetching = replica.Machine.TransferProgress is not null || _transfers.GetValueOrDefault(replica.Id) > 0;

@@ -15,7 +15,7 @@ internal sealed class SimulatedEngine(IJournalStorage directory, bool isReadOnly
 {
     public const string FileName = "state.rows";
 
-    private const int BufferBytes = 8 << 10;
+    private const int BufferBytes = 32 << 10;
     private const int HeadBytes = sizeof(byte) + sizeof(uint);
 
     private readonly Lock _gate = new();

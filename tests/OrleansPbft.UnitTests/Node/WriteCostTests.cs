@@ -46,7 +46,7 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
         Require(
             writes: 1,
             new(Messages: 29, BytesSent: 4816, Flushes: 8, BytesWritten: 3424, Signed: 2, Verified: 4),
-            allocated: 49_400
+            allocated: 35_800
         );
 
     [Fact]
@@ -61,7 +61,7 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
                 Signed: 1 + (1.0 / FullBatch),
                 Verified: 1 + (3.0 / FullBatch)
             ),
-            allocated: 12_000
+            allocated: 9_500
         );
 
     /// <summary>64 keys are overwritten eight times, and so are the replies in the sessions' windows.</summary>
@@ -75,8 +75,9 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
         WriteBatches(FullBatch);
 
         Assert.All(_replicas, static one => Assert.Equal(2 * Batches, one.Node.Replica!.Gauges.StableCheckpoint));
+        // For each replica. Each row is hashed as it was and as it is, and is stored again in the change set.
         Assert.Equal(
-            (Rows: 0, Bytes: 0, Stored: 0),
+            (Rows: 1152, Bytes: 138_368, Stored: 142_537),
             ((LtHash.HashedByThisThread.Elements - hashed.Elements) / 4, (LtHash.HashedByThisThread.Bytes - hashed.Bytes) / 4, (Total(static disk => disk.Engine!.WrittenBytes) - stored) / 4)
         );
     }

@@ -74,8 +74,8 @@ internal sealed class ModelReplay
                 member.Core.Now = member.Core.Now.Plus(StatusInterval); // it skips ahead once it has stalled
                 Step(member, Input.Tick);
                 break;
-            case "Pages":
-                GivePages(member);
+            case "Chunks":
+                GiveChunks(member);
                 break;
             case "StateSaved":
                 Step(member, Input.StateSaved(member.Journal.FindLast(IsFetchedState).Sequence));
@@ -196,7 +196,7 @@ internal sealed class ModelReplay
                     if (message is Checkpoint signed)
                         KeepState(member.State.FindSnapshot(signed.Sequence)!);
                     break;
-                case { Kind: EffectKind.Send, IsVote: false, Message: FetchChunks fetch }:
+                case { Kind: EffectKind.Send, IsVote: false, Message: FetchChunks { Ids.IsEmpty: false } fetch }:
                     member.Fetches.Enqueue((effect.To, fetch));
                     break;
                 case { Kind: EffectKind.Persist } when IsFetchedState(effect.Record):
@@ -222,14 +222,14 @@ internal sealed class ModelReplay
         }
     }
 
-    private void GivePages(Member member)
+    private void GiveChunks(Member member)
     {
         while (member.Fetches.TryDequeue(out var asked))
         {
             var chunks = _states[asked.Fetch.Sequence.Value].Chunks;
             Step(
                 member,
-                Input.Of(new Chunks(asked.Fetch.Sequence, [.. asked.Fetch.Ids.Select(id => chunks[id])], asked.Donor))
+                Input.Of(new Chunks(asked.Fetch.Sequence, [.. asked.Fetch.Ids.Where(chunks.ContainsKey).Select(id => chunks[id])], asked.Donor))
             );
         }
     }

@@ -19,7 +19,7 @@ public sealed class ModelTraceTests
         var kinds = Files.SelectMany(static file => ModelTrace.Load(file).Steps).Select(static step => step.Input.Tag);
 
         Assert.Equal(
-            "Certificate Checkpoints Commits Crash EpochCertificate NewViewArrives OwnProposal Pages Prepares Proposal "
+            "Certificate Checkpoints Chunks Commits Crash EpochCertificate NewViewArrives OwnProposal Prepares Proposal "
                 + "StateSaved Suspects ViewChanges",
             string.Join(' ', kinds.Distinct().Order(StringComparer.Ordinal))
         );

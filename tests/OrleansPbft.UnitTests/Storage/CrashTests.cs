@@ -122,7 +122,7 @@ public sealed class CrashTests
         {
             for (var i = from; i < to; i++)
             {
-                journal.Append(Script[i]);
+                journal.AppendWithState(Script[i]);
                 if (i % 3 != 0 && i % 7 != 0 && i != to - 1)
                     continue;
                 journal.Flush();
@@ -154,7 +154,7 @@ public sealed class CrashTests
     /// </summary>
     private static int RequirePrefix(JournalRecord[] read, int confirmed, string when)
     {
-        var snapshot = read is [{ Subject: StateSnapshot state }, ..] ? state.Sequence : SequenceNumber.Zero;
+        var snapshot = read is [{ Kind: JournalRecordKind.StableState } state, ..] ? state.Sequence : SequenceNumber.Zero;
         var (certified, after) = (
             read.LastOrDefault(static one => one.Kind == JournalRecordKind.Certificate),
             read.Skip(snapshot > SequenceNumber.Zero ? 1 : 0)

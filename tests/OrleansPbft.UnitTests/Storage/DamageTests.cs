@@ -240,14 +240,14 @@ public sealed class DamageTests
         Assert.NotEqual(0, unsealed);
     }
 
-    /// <summary>The votes are intact, and the peers have the pages.</summary>
+    /// <summary>The votes are intact, and the peers have the rows.</summary>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Missing_or_damaged_pages_are_reported_but_do_not_keep_the_journal_from_opening(bool isMissing)
+    public void Missing_or_damaged_rows_are_reported_but_do_not_keep_the_journal_from_opening(bool isMissing)
     {
         var storage = WithSnapshot(out _);
-        var intact = Disk.Open(storage.Copy()).Records.Described().ToList();
+        var intact = Disk.Open(storage.Copy()).Records.Skip(1).Described().ToList();
         if (isMissing)
             storage.Delete(SimulatedEngine.FileName);
         else
@@ -256,8 +256,8 @@ public sealed class DamageTests
         var report = new JournalInspector(storage).Inspect();
 
         Assert.Equal(JournalHealth.Damaged, report.Health);
-        Assert.Contains("fetches such pages from the others", report.Problem, StringComparison.Ordinal);
-        Assert.Equal(intact, Disk.Open(storage.AfterKill()).Records.Described());
+        Assert.Contains("fetches what it lacks from the others", report.Problem, StringComparison.Ordinal);
+        Assert.Equal(intact, Disk.Open(storage.AfterKill()).Records.Skip(1).Described());
     }
 
     /// <summary>

@@ -44,7 +44,7 @@ public sealed class DirectoryStorageTests : IDisposable
             var to = cluster.Records[0].Count * start / 3;
             for (; from < to; from++)
             {
-                recovered.Journal.Append(cluster.Records[0][from]);
+                recovered.Journal.AppendWithState(cluster.Records[0][from]);
                 if (from % 5 == 0)
                     recovered.Journal.Flush();
             }

@@ -19,7 +19,7 @@ public sealed class DivergenceTests
             OnRecord = (of, record) =>
             {
                 if (of == Replica)
-                    journal.Append(record);
+                    journal.AppendWithState(record);
             },
             OnStepped = _ => journal.Flush(),
         }.Start();

@@ -51,7 +51,7 @@ public sealed class FetchedStateTests
 
                 JournalRecord[] read = [.. Disk.Open(storage.AfterCrash(new((ulong)crashAt), outcome)).Records];
 
-                var state = read.FirstOrDefault(static one => one.Subject is StateSnapshot);
+                var state = read.FirstOrDefault(static one => one.Kind == JournalRecordKind.StableState);
                 Assert.True(
                     state.Sequence.Value >= kept,
                     $"crash at {crashAt}: n = {kept} was said to be kept, and {state.Sequence} is"
@@ -67,6 +67,28 @@ public sealed class FetchedStateTests
         }
 
         Assert.True(withState > 30, $"{withState}");
+    }
+
+    /// <summary>The engine has only one state. Without its certificate, a start could use neither it nor the old one.</summary>
+    [Fact]
+    public void A_state_is_stored_only_after_its_certificate()
+    {
+        HashSet<bool> stored = [];
+        for (var crashAt = 0L; crashAt < 40; crashAt++)
+        {
+            var storage = new SimulatedStorage();
+            var journal = Disk.Open(storage).Journal;
+            storage.CrashAt = storage.Operations + crashAt;
+            _ = Record.Exception(() => journal.Save(Certificate(Fetched), Fetch(Fetched)));
+
+            var opened = Disk.Open(storage.AfterCrash(new(1), CrashOutcome.Lost));
+
+            var isStored = new StateStore(opened.State).Id is not null;
+            Assert.True(!isStored || StableIn([.. opened.Records]).Value == Fetched, $"crash at {crashAt}");
+            stored.Add(isStored);
+        }
+
+        Assert.Equal(2, stored.Count);
     }
 
     [Fact]
@@ -124,10 +146,10 @@ public sealed class FetchedStateTests
             var storage = new SimulatedStorage { CrashAt = crashAt };
             var confirmed = Append(storage);
 
-            var records = Disk.Open(storage.AfterCrash(new((ulong)crashAt), CrashOutcome.Lost), options).Records;
+            var opened = Disk.Open(storage.AfterCrash(new((ulong)crashAt), CrashOutcome.Lost), options);
 
             Assert.InRange(
-                TestMember.From(0, new TestCluster(replicas: 1).Options, records).Replica.LastExecuted.Value,
+                TestMember.From(0, new TestCluster(replicas: 1).Options, opened.Records, opened.State).Replica.LastExecuted.Value,
                 confirmed,
                 15
             );
@@ -171,7 +193,7 @@ public sealed class FetchedStateTests
         journal.OnStateSaved = kept.SetResult;
         storage.MaxBytes = storage.BytesUsed + 100;
 
-        journal.Append(fetched with { Subject = ((StateSnapshot)fetched.Subject!).CopyTo(opened.State) });
+        journal.AppendWithState(fetched);
         Assert.Throws<JournalOutOfSpaceException>(journal.Flush);
         Assert.False(kept.Task.IsCompleted);
 
@@ -179,24 +201,6 @@ public sealed class FetchedStateTests
         journal.Flush();
         Assert.Equal(new(Fetched), await kept.Task.WaitAsync(TestContext.Current.CancellationToken));
         journal.Dispose();
-    }
-
-    /// <summary>The fetched pages are durable, but those that the snapshot flushes with them find no room.</summary>
-    [Fact]
-    public void Voting_continues_while_only_the_snapshot_of_a_fetched_state_lacks_room()
-    {
-        var storage = new SimulatedStorage();
-        var journal = Disk.Open(storage, Disk.Options(segmentBytes: 64 << 10)).Journal;
-        var kept = new List<SequenceNumber>();
-        journal.OnStateSaved = kept.Add;
-        storage.MaxBytes = storage.BytesUsed + 100;
-
-        journal.SaveEach([Fetch(Fetched), Make.Prepared(17)]);
-        Assert.Equal((0, JournalState.Healthy), (kept.Count, journal.State));
-
-        storage.MaxBytes = long.MaxValue;
-        journal.Save(Make.Prepared(18));
-        Assert.Equal([new(Fetched)], kept);
     }
 
     /// <summary>
@@ -245,7 +249,7 @@ public sealed class FetchedStateTests
             journal.OnStateSaved = n => kept = n.Value;
             for (var i = 0; i < Script.Length; i++)
             {
-                journal.Append(Script[i]);
+                journal.AppendWithState(Script[i]);
                 if (i % 8 != 0 && i != Script.Length - 1)
                     continue;
                 journal.Flush();

@@ -22,7 +22,7 @@ public sealed class FormatPageTests
         var cluster = new TestCluster(replicas: 1, checkpointInterval: 1, logWindow: 4).Start();
         cluster.Submit(Make.Ping());
         foreach (var record in cluster.Records[0])
-            journal.Append(record);
+            journal.AppendWithState(record);
         journal.Flush();
         journal.Append(Make.Left(1, cluster.Records[0]));
         journal.Flush();

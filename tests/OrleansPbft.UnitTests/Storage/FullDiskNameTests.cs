@@ -29,7 +29,7 @@ public sealed class FullDiskNameTests
         Assert.Equal(JournalState.Healthy, journal.State);
 
         // 2. The record that names the state would need another segment.
-        journal.Append(Fetched());
+        journal.AppendWithState(Fetched());
         while (journal.State == JournalState.Healthy && !kept.Task.IsCompleted)
             await Task.Yield();
         Assert.Equal((JournalState.OutOfSpace, false), (journal.State, kept.Task.IsCompleted));

@@ -161,7 +161,7 @@ public sealed class GroupCommitTests
         var journal = Disk.Open(storage, options).Journal;
         foreach (var record in cluster.Records[0])
         {
-            journal.Append(record);
+            journal.AppendWithState(record);
             journal.Flush();
         }
 
@@ -169,7 +169,8 @@ public sealed class GroupCommitTests
 
         Assert.True(journal.Statistics.SnapshotsWritten > 0);
         Assert.DoesNotContain("0000000001.segment", storage.List());
-        var actual = TestMember.From(0, cluster.Options, Disk.Open(storage.Storage.AfterKill(), options).Records);
+        var opened = Disk.Open(storage.Storage.AfterKill(), options);
+        var actual = TestMember.From(0, cluster.Options, opened.Records, opened.State);
         Assert.Equal(
             TestMember.From(0, cluster.Options, cluster.Records[0]).Replica.Snapshot(),
             actual.Replica.Snapshot()

@@ -94,7 +94,7 @@ public sealed class SpaceTests
             var journal = Disk.Open(storage).Journal;
             foreach (var record in cluster.Records[0])
             {
-                journal.Append(record);
+                journal.AppendWithState(record);
                 try
                 {
                     journal.Flush();

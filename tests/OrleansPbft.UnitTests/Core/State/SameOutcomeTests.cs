@@ -38,7 +38,9 @@ public sealed class SameOutcomeTests
         Execute(stayed, Make.Ping());
         Execute(stayed, Make.Request(1, operations: "say 33000"));
         Execute(stayed, Make.Request(2, operations: "say 40000"));
-        Assert.True(restarted.Restore(stayed.TakeSnapshot()));
+        while (stayed.Checkpoint.Sequence != stayed.LastExecuted)
+            stayed.Execute(stayed.LastExecuted.Next, BatchEncoding.Null, View.Initial, default, new());
+        Assert.True(restarted.Restore(stayed.Checkpoint));
 
         Assert.Equal(
             Execute(stayed, Make.Request(3, operations: "say 60000")),

@@ -92,8 +92,8 @@ public sealed class SeveralServicesTests
         Assert.False(refusing.Restore(snapshot));
         Assert.False(swapped.Restore(snapshot));
 
-        Assert.Equal(state.ComputeDigest(), same.ComputeDigest());
-        Assert.Equal(empty, refusing.ComputeDigest()); // the store had taken its tree already, and gave it back
+        Assert.Equal(snapshot.Digest, same.ComputeDigest());
+        Assert.Equal(empty, refusing.ComputeDigest()); // the store had taken its table already, and gave it back
     }
 
     /// <summary>

@@ -23,6 +23,7 @@ internal sealed class ReplicaUnderTest
             Cluster = new(replicas),
             CheckpointInterval = 4,
             LogWindow = 8,
+            RangeBytes = 16 << 10,
             HeartbeatInterval = TimeSpan.FromHours(1),
         };
         // Nobody sends heartbeats to a replica that is stepped by hand.

@@ -18,6 +18,7 @@ internal sealed class StoreCluster
                 options with
                 {
                     RangeBytes = rangeBytes,
+                    ChunkBytes = 8192,
                     LogWindow = logWindow,
                     SessionWindow = 4,
                     PrimaryTerm = TimeSpan.FromDays(1),

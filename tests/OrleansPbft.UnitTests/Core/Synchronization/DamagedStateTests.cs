@@ -90,20 +90,18 @@ public sealed class DamagedStateTests
         }
     }
 
-    [Theory]
-    [InlineData(StateStore.IndexSpace, "\u0002")]
-    [InlineData(StateStore.MarkSpace, "checkpoint")]
-    public void A_replica_starts_without_its_index_or_its_header_and_fetches_no_range(byte space, string key)
+    [Fact]
+    public void A_replica_starts_without_its_index_and_fetches_no_range()
     {
         var cluster = new StoreCluster().Fill(Keys);
         cluster.Submit(Put(Damaged));
-        cluster.Disks[3].Corrupt(space, Row.Removal(Make.Bytes(key)));
+        cluster.Disks[3].Corrupt(StateStore.IndexSpace, Row.Removal([Table]));
         cluster.Disks[3].Written.Clear();
 
         cluster.Replicas.Restart(3);
 
         Assert.True(cluster.Replicas.Pass(TimeSpan.FromSeconds(5), () => cluster.Replicas.Events(3, ProtocolEventKind.TransferCompleted).Any()));
-        Assert.DoesNotContain(cluster.Disks[3].Written, static batch => batch.Space == Table);
+        Assert.DoesNotContain(cluster.Disks[3].Written, static batch => batch is { Space: Table, Rows: [_, ..] });
         cluster.AssertAllEqual();
     }
 

@@ -241,7 +241,7 @@ public sealed class LedgerStateTests
             restarting.TryExecute(request);
             var target = Math.Max(MiB, before - MiB);
             Assert.InRange(steady.Service.Size, target - (48 << 10), target);
-            Assert.Equal(steady.State.ComputeDigest(), restarting.State.ComputeDigest());
+            Assert.Equal(steady.Service.State.Root, restarting.Service.State.Root);
         }
 
         Assert.Equal(4, batches);

@@ -11,7 +11,7 @@ namespace OrleansPbft.Simulator.Tests.Durable;
 /// </summary>
 public sealed class SabotageTests(ITestOutputHelper output)
 {
-    private static readonly string[] Promises = ["Proof", "Double vote", "Vote account", "Agreement", "Accusation"];
+    private static readonly string[] Promises = ["Proof", "Double vote", "Vote account", "Agreement", "Accusation", "Storage"];
 
     /// <summary>A record that was reported as durable before its flush is missing after the crash.</summary>
     [Fact]
@@ -50,14 +50,14 @@ public sealed class SabotageTests(ITestOutputHelper output)
         );
 
     /// <summary>
-    /// A record names a state whose pages are not durable. The earlier segments are deleted, so nothing leads to its state.
+    /// A record names a state whose rows are not durable. The earlier segments are deleted, so nothing leads to its state.
     /// </summary>
     [Fact]
     public void A_snapshot_that_is_named_before_it_is_flushed_is_found_out() =>
         RequireFound(
             new() { Medium = static medium => new SkippingStorage(medium, SimulatedEngine.FileName) },
             CrashOutcome.Lost,
-            "Pages"
+            "Storage"
         );
 
     private void RequireFound(DiskConditions sabotaged, CrashOutcome outcome, params string[] properties)

@@ -46,7 +46,7 @@ internal static class Disk
     public static void Save(this ReplicaJournal journal, params ReadOnlySpan<JournalRecord> records)
     {
         foreach (ref readonly var record in records)
-            journal.Append(record);
+            journal.AppendWithState(record);
         journal.Flush();
     }
 

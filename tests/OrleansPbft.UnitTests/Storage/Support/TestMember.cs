@@ -10,10 +10,11 @@ internal sealed class TestMember
         ProtocolOptions options,
         IEnumerable<JournalRecord>? records,
         Outbox outbox,
-        Instant now
+        Instant now,
+        IStateStorage? storage = null
     )
     {
-        State = new(options, Make.Cluster, new KeyValueStore());
+        State = new(options, Make.Cluster, storage ?? new MemoryStateStorage(), ReplicatedState.DefaultCacheBytes, new KeyValueStore());
         Replica = new(new(self), options, State);
         Leader = new(new(self), options);
         if (records is not null)
@@ -28,6 +29,6 @@ internal sealed class TestMember
     public Leader Leader { get; }
 
     /// <summary>Starts a replica from records, to inspect it.</summary>
-    public static TestMember From(int self, ProtocolOptions options, IEnumerable<JournalRecord> records) =>
-        new(self, options, records, new(), Make.Noon);
+    public static TestMember From(int self, ProtocolOptions options, IEnumerable<JournalRecord> records, IStateStorage? storage = null) =>
+        new(self, options, records, new(), Make.Noon, storage);
 }
