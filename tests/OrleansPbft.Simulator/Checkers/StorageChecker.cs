@@ -41,7 +41,7 @@ internal sealed class StorageChecker(ProtocolOptions options, SimulationReport r
         var (id, state) = replica.Disk is JournalDisk ? (store.Id, store.State) : (checkpoints.Saved?.Id, checkpoints.Saved);
         var isSpoiled = !IsWhole(replica, state) || (replica.WasSpoiled && state is null);
         var promised = disk.Records
-            .Where(static one => one.Kind == JournalRecordKind.StableState)
+            .Where(static (one, i) => one.Subject is StateSnapshot || (i == 0 && one.Kind == JournalRecordKind.StableState))
             .Select(static one => one.Sequence)
             .Append(_reported.GetValueOrDefault(replica.Id))
             .Max();

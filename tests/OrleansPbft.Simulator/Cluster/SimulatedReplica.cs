@@ -117,11 +117,20 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILoopObserver
         Resume();
     }
 
-    /// <summary>Continues from what is on the disk.</summary>
+    /// <summary>Continues from what is on the disk. It stays down if the disk crashes meanwhile.</summary>
     public void Resume()
     {
         IsCrashed = false;
-        Machine.Recover(_recovered);
+        try
+        {
+            Machine.Recover(_recovered);
+        }
+        catch (SimulatedCrashException)
+        {
+            LosePower();
+            return;
+        }
+
         _cluster.Observer.OnRestarted(this, _recovered);
         Start();
         if (!IsCrashed)

@@ -49,7 +49,7 @@ public sealed class CrashTests
                     unconfirmed++;
                 if (read is [{ Subject: StateSnapshot }, ..])
                     snapshots++;
-                RequireState(read, length);
+                RequireState(read, recovered.State, length);
                 GoOn(storage, recovered.Journal, length);
             }
         }
@@ -180,10 +180,10 @@ public sealed class CrashTests
         return 0;
     }
 
-    private static void RequireState(JournalRecord[] read, int length)
+    private static void RequireState(JournalRecord[] read, IStateStorage rows, int length)
     {
         var expected = TestMember.From(0, Options, Script.Take(length));
-        var actual = TestMember.From(0, Options, read);
+        var actual = TestMember.From(0, Options, read, rows);
         Assert.Equal(expected.Replica.Snapshot(), actual.Replica.Snapshot());
     }
 

@@ -30,8 +30,9 @@ public sealed class FullDiskNameTests
 
         // 2. The record that names the state would need another segment.
         journal.AppendWithState(Fetched());
+        journal.Flush();
         while (journal.State == JournalState.Healthy && !kept.Task.IsCompleted)
-            await Task.Yield();
+            await Task.Delay(1, TestContext.Current.CancellationToken);
         Assert.Equal((JournalState.OutOfSpace, false), (journal.State, kept.Task.IsCompleted));
         Assert.Contains(SimulatedEngine.FileName, storage.List());
 

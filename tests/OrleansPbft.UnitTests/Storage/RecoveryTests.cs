@@ -28,7 +28,7 @@ public sealed class RecoveryTests
             var fresh = new bool[4];
             cluster.OnRecord = (i, record) =>
             {
-                journals[i].Append(record);
+                journals[i].AppendWithState(record);
                 fresh[i] = true;
             };
             cluster.OnStepped = i =>
@@ -37,11 +37,11 @@ public sealed class RecoveryTests
                     return;
                 fresh[i] = false;
                 journals[i].Flush();
-                JournalRecord[] read = [.. Disk.Open(storages[i].Copy(), options, i).Records];
+                var opened = Disk.Open(storages[i].Copy(), options, i);
                 compared++;
                 if (!storages[i].List().Contains("0000000001.segment", StringComparer.Ordinal))
                     dropped++;
-                switch (AssertSame(i, cluster, read))
+                switch (AssertSame(i, cluster, [.. opened.Records], opened.State))
                 {
                     case < 0:
                         behind++;
@@ -64,10 +64,10 @@ public sealed class RecoveryTests
     /// <summary>
     /// 1 if batches were executed again from a state before the window, -1 if nothing leads to the window.
     /// </summary>
-    private static int AssertSame(int self, TestCluster cluster, IReadOnlyList<JournalRecord> read)
+    private static int AssertSame(int self, TestCluster cluster, IReadOnlyList<JournalRecord> read, IStateStorage rows)
     {
         var expected = TestMember.From(self, cluster.Options, cluster.Records[self]);
-        var actual = TestMember.From(self, cluster.Options, read);
+        var actual = TestMember.From(self, cluster.Options, read, rows);
         var isBehind = actual.Replica.LastExecuted < expected.Replica.LastExecuted;
         if (isBehind)
             Assert.True(actual.Replica.LastExecuted < actual.Replica.StableCheckpoint);

@@ -108,7 +108,8 @@ public sealed class SpaceTests
 
             storage.MaxBytes = long.MaxValue;
             journal.Flush();
-            var actual = TestMember.From(0, cluster.Options, Disk.Reread(ref storage));
+            var opened = Disk.Open(storage.AfterKill());
+            var actual = TestMember.From(0, cluster.Options, opened.Records, opened.State);
             Assert.Equal(
                 TestMember.From(0, cluster.Options, cluster.Records[0]).Replica.Snapshot(),
                 actual.Replica.Snapshot()

@@ -184,7 +184,7 @@ public sealed class SessionTableTests
         for (var seed = 0; seed < 10; seed++)
         {
             var (random, service, now) = (new Random(seed), new RecordingService(), 0);
-            _state = new(Options, new(42), service);
+            _state = new(Options with { CheckpointInterval = 1 }, new(42), service);
             var copy = Restored();
             List<Request> sent = [];
             for (var step = 0; step < 300; step++)

@@ -20,7 +20,8 @@ public sealed class LedgerStateTests
     [InlineData(2)]
     public void Random_batches_give_the_ledger_of_the_model_wherever_a_replica_is_restored(int seed)
     {
-        var (random, steady, restored) = (new Random(seed), new LedgerUnderTest(Small), new LedgerUnderTest(Small));
+        var options = Small with { CheckpointInterval = 1 };
+        var (random, steady, restored) = (new Random(seed), new LedgerUnderTest(options), new LedgerUnderTest(options));
         var (model, statuses) = (steady.Model, new HashSet<OperationStatus>());
         var (erased, changes) = (new HashSet<long>(), new List<(long Index, string Key)>());
 
