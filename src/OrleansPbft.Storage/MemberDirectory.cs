@@ -61,7 +61,7 @@ internal sealed class MemberDirectory : IDisposable
     {
         (_storage, Name, Cluster, _options, _createKey, _lock) = (storage, name, cluster, options, createKey, held);
         _bootstrapMarker = new(storage);
-        State = new(storage.CreateEngine(cacheBytes: options.CacheBytes));
+        State = new(storage.CreateEngine());
     }
 
     /// <summary>The member's state. All epochs share it, so a handover copies nothing.</summary>

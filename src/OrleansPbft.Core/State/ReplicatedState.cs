@@ -17,7 +17,7 @@ internal delegate void OperationFailureHandler(ReadOnlySpan<byte> operation, Exc
 internal sealed class ReplicatedState
 {
     /// <summary>About how much memory the unchanged rows of one table may take by default.</summary>
-    public const long DefaultCacheBytes = 12 << 20;
+    public const long DefaultCacheBytes = 16 << 20;
 
     private readonly ProtocolOptions _options;
     private readonly IStateMachine[] _services;
@@ -243,7 +243,9 @@ internal sealed class ReplicatedState
             // The sequence numbers up to the next checkpoint are skipped, so that no batches are needed to get there.
             if (HasEnded)
                 LastExecuted = sequence.RoundUp(_options.CheckpointInterval);
-            var checkpoint = LastExecuted.Value % _options.CheckpointInterval == 0 ? ComputeSnapshot() : null;
+            var batchesLeft = LastExecuted.RoundUp(_options.CheckpointInterval).Value - LastExecuted.Value;
+            _buffer.PrepareCheckpoint(batchesLeft);
+            var checkpoint = batchesLeft == 0 ? ComputeSnapshot() : null;
             RequireState();
             if (checkpoint is not null)
                 _buffer.MoveTo(checkpoint);

@@ -5,6 +5,9 @@ namespace OrleansPbft.Core;
 /// <summary>A checkpoint and the changes to all its tables since. It makes the next checkpoint. Not thread-safe.</summary>
 internal sealed class StateBuffer
 {
+    /// <summary>How many waiting changes of a table one batch hashes, in a few milliseconds.</summary>
+    private const int HashedByBatch = 2048;
+
     /// <inheritdoc cref="TableBuffer(StateSnapshot, int, long, Action)"/>
     public StateBuffer(StateSnapshot checkpoint, long cacheBytes = 1 << 20, Action? onDamage = null)
     {
@@ -28,6 +31,13 @@ internal sealed class StateBuffer
                 weight += table.ChangedWeight;
             return weight;
         }
+    }
+
+    /// <summary>Hashes what the remaining batches could not, so that the checkpoint is no long pause.</summary>
+    public void PrepareCheckpoint(long batchesLeft)
+    {
+        foreach (var table in Tables)
+            table.HashUntil(batchesLeft * HashedByBatch);
     }
 
     /// <summary>Returns the checkpoint that would follow now. It stays in memory until it is saved.</summary>

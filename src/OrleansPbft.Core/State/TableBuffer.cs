@@ -15,12 +15,6 @@ internal sealed class TableBuffer
     /// <summary>About how much memory a cached row takes beside its bytes.</summary>
     private const int SlotBytes = 128;
 
-    /// <summary>
-    /// Changes wait to be hashed until the rows that they replace take this much memory. So a key that is written often
-    /// is hashed once, and a checkpoint is still left with little to do.
-    /// </summary>
-    private const int MaxUnhashedBytes = 6 << 20;
-
     private readonly byte _table;
     private readonly long _cacheBytes;
     private readonly Action? _onDamage;
@@ -34,7 +28,6 @@ internal sealed class TableBuffer
     private StateSnapshot _checkpoint;
     private StateRange[] _ranges;
     private long _cachedBytes;
-    private long _unhashedBytes;
 
     /// <param name="cacheBytes">About how much memory unchanged rows may take.</param>
     /// <param name="onDamage">Is told before a read throws, because whoever reads may catch that.</param>
@@ -90,39 +83,67 @@ internal sealed class TableBuffer
         var before = slot.Row;
         if (!isOfChangeSet && change.IsSameAs(before))
             return;
-        if (slot.IsChanged)
+        if (slot.Difference is { } difference)
         {
             ChangedWeight -= before.Encoded.Length + StateRange.RowWeight;
         }
         else
         {
-            (slot.IsChanged, slot.WasAbsent) = (true, before.IsRemoval);
+            difference = CollectionsMarshal.GetValueRefOrAddDefault(_differences, RangeOf(change.KeySpan), out _) ??= new();
+            (slot.Difference, slot.WasAbsent) = (difference, before.IsRemoval);
+            difference.Slots.Add(slot);
             _changed.Add(slot);
             _cachedBytes -= MemoryOf(before);
         }
 
-        if (slot.Hashed is null)
+        if (!slot.IsUnhashed)
         {
-            slot.Hashed = before;
+            if (!before.IsRemoval)
+                difference.Hash.Remove(_table, before.Encoded);
+            slot.IsUnhashed = true;
             _unhashed.Enqueue(slot);
-            _unhashedBytes += MemoryOf(before);
         }
 
+        difference.Count += change.Count - before.Count;
+        difference.Size += change.Size - before.Size;
         if (before.IsRemoval)
             _empty.Remove(change.KeySpan);
         slot.Row = change;
         (Count, Size) = (Count + change.Count - before.Count, Size + change.Size - before.Size);
         ChangedWeight += change.Encoded.Length + StateRange.RowWeight;
         _history.Update(change.Encoded);
-        HashUntil(MaxUnhashedBytes);
+    }
+
+    /// <summary>Hashes the oldest changes, until at most so many wait. A key that changes meanwhile is hashed once.</summary>
+    public void HashUntil(long unhashed)
+    {
+        while (_unhashed.Count > unhashed)
+        {
+            var slot = _unhashed.Dequeue();
+            slot.IsUnhashed = false;
+            if (!slot.Row.IsRemoval)
+                slot.Difference!.Hash.Add(_table, slot.Row.Encoded);
+        }
     }
 
     /// <summary>The changes since the checkpoint, in ascending order.</summary>
     public Row[] CollectChanges()
     {
-        Row[] rows = [.. _changed.Where(static one => !(one.WasAbsent && one.Row.IsRemoval)).Select(static one => one.Row)];
-        rows.AsSpan().Sort(static (left, right) => left.KeySpan.SequenceCompareTo(right.KeySpan));
-        return rows;
+        List<Row> rows = new(_changed.Count);
+        foreach (var (_, difference) in _differences.OrderBy(static one => one.Key))
+        {
+            // One range at a time, because that fits into the processor's cache.
+            var first = rows.Count;
+            foreach (var slot in difference.Slots)
+            {
+                if (!(slot.WasAbsent && slot.Row.IsRemoval))
+                    rows.Add(slot.Row);
+            }
+
+            CollectionsMarshal.AsSpan(rows)[first..].Sort(static (left, right) => left.KeySpan.SequenceCompareTo(right.KeySpan));
+        }
+
+        return [.. rows];
     }
 
     /// <summary>The ranges that a checkpoint would have now.</summary>
@@ -153,7 +174,7 @@ internal sealed class TableBuffer
         (_, Count, Size, Header) = checkpoint.Header.Tables[_table];
         foreach (var slot in _changed)
         {
-            slot.IsChanged = false;
+            slot.Difference = null;
             _cachedBytes += MemoryOf(slot.Row);
         }
 
@@ -221,26 +242,6 @@ internal sealed class TableBuffer
         return (isDescending ? view.Reverse() : view).Select(static slot => slot.Row).Where(row => keys.IsBelowEnd(row.KeySpan));
     }
 
-    private void HashUntil(long unhashedBytes)
-    {
-        while (_unhashedBytes > unhashedBytes)
-        {
-            var slot = _unhashed.Dequeue();
-            var (before, after) = (slot.Hashed!.Value, slot.Row);
-            (slot.Hashed, _unhashedBytes) = (null, _unhashedBytes - MemoryOf(before));
-            ref var difference = ref CollectionsMarshal.GetValueRefOrAddDefault(_differences, RangeOf(after.KeySpan), out _);
-            difference = new(
-                difference.Count + after.Count - before.Count,
-                difference.Size + after.Size - before.Size,
-                difference.Hash ?? new()
-            );
-            if (!before.IsRemoval)
-                difference.Hash.Remove(_table, before.Encoded);
-            if (!after.IsRemoval)
-                difference.Hash.Add(_table, after.Encoded);
-        }
-    }
-
     private int RangeOf(ReadOnlySpan<byte> key)
     {
         var (low, high) = (0, _ranges.Length - 1);
@@ -253,18 +254,28 @@ internal sealed class TableBuffer
         return low;
     }
 
-    /// <summary>What the hashed changes add to a range.</summary>
-    private readonly record struct Difference(long Count, long Size, LtHash Hash);
+    /// <summary>What the changes add to a range.</summary>
+    private sealed class Difference
+    {
+        public List<Slot> Slots { get; } = [];
+
+        public long Count { get; set; }
+
+        public long Size { get; set; }
+
+        /// <summary>It has all removals, but not yet the rows that are <see cref="Slot.IsUnhashed"/>.</summary>
+        public LtHash Hash { get; } = new();
+    }
 
     /// <summary>What is at one key: a row, or a removal if there is none.</summary>
     private sealed class Slot(Row row)
     {
         public Row Row { get; set; } = row;
 
-        /// <summary>What the hash of its range still has instead; null if that is up to date.</summary>
-        public Row? Hashed { get; set; }
+        /// <summary>That of its range if it has changed since the checkpoint, and else null.</summary>
+        public Difference? Difference { get; set; }
 
-        public bool IsChanged { get; set; }
+        public bool IsUnhashed { get; set; }
 
         /// <summary>True if the checkpoint has no row here. Only for a changed one.</summary>
         public bool WasAbsent { get; set; }

@@ -37,8 +37,12 @@ internal sealed class StateDonor(ReplicaContext context, ReplicatedState state) 
             Emit(Effect.Send(fetch.Sender, new Chunks(fetch.Sequence, Replica.IsDiverged ? [] : Collect(fetch, lease), Self)));
     }
 
-    /// <summary>Ends the peers' leases, because they may be on the state that was just replaced.</summary>
-    public void OnStateRestored() => Array.Clear(_leases);
+    /// <summary>Ends the peers' leases, because they may be on the state that was just replaced, and frees that.</summary>
+    public void OnStateRestored()
+    {
+        Array.Clear(_leases);
+        _retained = default;
+    }
 
     /// <summary>Ends the lease of a peer that has got beyond its state.</summary>
     public void OnCheckpoint(Checkpoint checkpoint)

@@ -55,7 +55,7 @@ internal sealed class MemberHost : LifecycleService, IMemberHost
 
     public ProtocolOptions Options => _options.Protocol;
 
-    public JournalOptions JournalOptions => _options.JournalOptions;
+    public JournalOptions JournalOptions { get; } = new();
 
     public string DeclareLostCommand =>
         (

@@ -118,7 +118,7 @@ internal sealed class LocalJournals(
     }
 
     private void Acquire(ClusterId cluster, ReplicaId replica) =>
-        _directories.Add(replica, Access(replica, () => JournalDirectory.Acquire(MediumOf(replica), cluster, replica, options.Value.JournalOptions)));
+        _directories.Add(replica, Access(replica, () => JournalDirectory.Acquire(MediumOf(replica), cluster, replica, new())));
 
     private RecoveredJournal Open(ReplicaId replica)
     {

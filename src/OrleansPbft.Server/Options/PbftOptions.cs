@@ -64,15 +64,10 @@ public sealed class PbftOptions
     public string JournalDirectory { get; set; } = "";
 
     /// <summary>
-    /// About how many MiB of its state each replica caches in memory, if it is durable. Replicas may differ in this.
+    /// About how many MiB of entries a replica caches for each service, such as the grains. Replicas may differ in this.
     /// </summary>
-    /// <value>96 by default; 1 or more.</value>
-    public int StateCacheMiB { get; set; } = 96;
-
-    /// <summary>The part of <see cref="StateCacheMiB"/> that the rows of one table may take. Few tables are large.</summary>
-    internal long RowCacheBytes => ((long)StateCacheMiB << 20) / 8;
-
-    internal JournalOptions JournalOptions => new() { CacheBytes = ((long)StateCacheMiB << 20) - (2 * RowCacheBytes) };
+    /// <value>16 by default; 1 or more.</value>
+    public int StateCacheMiB { get; set; } = 16;
 
     /// <summary>Traces and metrics.</summary>
     public TelemetryOptions Telemetry { get; set; } = new();

@@ -90,7 +90,7 @@ internal sealed class SiloNodes : IDisposable
             Observe = Observe,
             Log = _log,
             SessionKeys = new() { Lifetime = _options.SessionKeyLifetime },
-            StateCacheBytes = _options.RowCacheBytes,
+            StateCacheBytes = (long)_options.StateCacheMiB << 20,
             AllowsFaults = _options.FaultInjection.Enabled,
             VerifiesInParallel = true,
             Disk = _options.HasJournals ? new(_options.JournalDirectory) : null,

@@ -48,7 +48,7 @@ internal sealed class DirectoryStorage(string path) : IJournalStorage
 
     public IJournalStorage Subdirectory(string name) => new DirectoryStorage(PathOf(name));
 
-    public IStorageEngine CreateEngine(bool isReadOnly = false, long cacheBytes = RocksEngine.DefaultCacheBytes) => new RocksEngine(Name, isReadOnly, cacheBytes);
+    public IStorageEngine CreateEngine(bool isReadOnly = false) => new RocksEngine(Name, isReadOnly);
 
     /// <remarks>A subdirectory stays: it is the copy of a diverged replica's journal.</remarks>
     public void DeleteAll()

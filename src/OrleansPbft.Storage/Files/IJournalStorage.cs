@@ -43,8 +43,7 @@ internal interface IJournalStorage
     IJournalStorage Subdirectory(string name);
 
     /// <summary>Gets the engine for the rows in this directory. It opens its files at the first use.</summary>
-    /// <param name="cacheBytes">How much memory it may use to cache them.</param>
-    IStorageEngine CreateEngine(bool isReadOnly = false, long cacheBytes = RocksEngine.DefaultCacheBytes);
+    IStorageEngine CreateEngine(bool isReadOnly = false);
 
     /// <summary>Deletes all files, and the directory if nothing else is in it. A crash may leave a part.</summary>
     void DeleteAll()

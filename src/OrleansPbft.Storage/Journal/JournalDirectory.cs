@@ -39,7 +39,7 @@ internal sealed class JournalDirectory : IDisposable
         _replica = replica;
         _options = options;
         _lock = held;
-        (_state, _ownsState) = (sharedState ?? new(storage.CreateEngine(cacheBytes: options.CacheBytes)), sharedState is null);
+        (_state, _ownsState) = (sharedState ?? new(storage.CreateEngine()), sharedState is null);
     }
 
     /// <summary>

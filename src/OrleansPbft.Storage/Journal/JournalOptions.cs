@@ -22,9 +22,6 @@ internal sealed record JournalOptions
     /// <value>4 MiB by default; 0 or more.</value>
     public long MinSnapshotLogBytes { get; init; } = 4 << 20;
 
-    /// <summary>How much memory the engine may use to cache the state.</summary>
-    public long CacheBytes { get; init; } = RocksEngine.DefaultCacheBytes;
-
     /// <summary>
     /// For simulations. If true, snapshots are saved right after a flush, on its thread. Otherwise they are saved
     /// on the thread pool.

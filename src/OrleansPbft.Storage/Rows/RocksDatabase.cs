@@ -10,20 +10,19 @@ namespace OrleansPbft.Storage;
 /// <remarks>Thread-safe, until it is disposed of. Its members throw what <see cref="ExceptionOf"/> describes.</remarks>
 internal sealed class RocksDatabase : IDisposable
 {
-    // Indexes and filters are partitioned and in the cache, so memory does not grow with the state. The journal has
-    // the engine flush every few MiB, so level 0 collects many small files before it is compacted.
+    // The journal has the engine flush every few MiB, so level 0 collects several small files before it is compacted.
+    // Each open file keeps its whole index and filter in memory, which takes about 2 bytes for each row: a lookup asks
+    // every file of level 0, and is twice as slow if those come from the block cache. That cache only serves short scans.
     private const string Settings = """
         create_if_missing=true; max_open_files=256; max_file_opening_threads=1; info_log_level=WARN_LEVEL;
         keep_log_file_num=2; max_log_file_size=1048576; stats_dump_period_sec=0; stats_persist_period_sec=0;
         manifest_preallocation_size=65536; bytes_per_sync=1048576; compression=kNoCompression;
         write_buffer_size=16777216; max_write_buffer_number=2; target_file_size_base=67108864;
-        max_bytes_for_level_base=268435456; level0_file_num_compaction_trigger=16;
+        max_bytes_for_level_base=268435456; level0_file_num_compaction_trigger=8;
         level0_slowdown_writes_trigger=40; level0_stop_writes_trigger=60;
         memtable_whole_key_filtering=true; memtable_prefix_bloom_size_ratio=0.02;
         memtable_max_range_deletions=256; min_tombstones_for_range_conversion=256;
-        block_based_table_factory={filter_policy=bloomfilter:10:false; index_type=kTwoLevelIndexSearch;
-          partition_filters=true; cache_index_and_filter_blocks=true; pin_l0_filter_and_index_blocks_in_cache=true;
-          block_cache={capacity=CACHE; num_shard_bits=0}}
+        block_based_table_factory={filter_policy=bloomfilter:10:false; block_cache={capacity=8388608; num_shard_bits=0}}
         """;
 
     // It makes no directory, and opens a database of which files are missing: the others may have what is needed.
@@ -38,9 +37,9 @@ internal sealed class RocksDatabase : IDisposable
     private Thread? _compacting;
     private bool _needsCompaction;
 
-    public RocksDatabase(string path, bool isReadOnly, long cacheBytes)
+    public RocksDatabase(string path, bool isReadOnly)
     {
-        var settings = (isReadOnly ? ReadOnlySettings : Settings).Replace("CACHE", $"{cacheBytes}", StringComparison.Ordinal);
+        var settings = isReadOnly ? ReadOnlySettings : Settings;
         var (defaults, options) = (rocksdb_options_create(), rocksdb_options_create());
         try
         {

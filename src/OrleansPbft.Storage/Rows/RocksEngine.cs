@@ -10,14 +10,11 @@ namespace OrleansPbft.Storage;
 /// </remarks>
 /// <param name="parent">The directory that has that subdirectory.</param>
 /// <param name="isReadOnly">True to change nothing, and to take no lock.</param>
-/// <param name="cacheBytes">How much memory blocks, indexes and filters may take.</param>
-internal sealed class RocksEngine(string parent, bool isReadOnly, long cacheBytes = RocksEngine.DefaultCacheBytes)
+internal sealed class RocksEngine(string parent, bool isReadOnly)
     : IStorageEngine
 {
     /// <summary>The name of the subdirectory.</summary>
     public const string DirectoryName = "state";
-
-    public const long DefaultCacheBytes = 8 << 20;
 
     private const int RowsPerCopy = 256;
 
@@ -188,7 +185,7 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, long cacheByte
             throw new IOException($"{_path} is closed.");
         try
         {
-            _database ??= isReadOnly ? new(_path, isReadOnly, cacheBytes) : OpenForWriting();
+            _database ??= isReadOnly ? new(_path, isReadOnly) : OpenForWriting();
         }
         catch (InvalidDataException) when (!isReadOnly)
         {
@@ -213,7 +210,7 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, long cacheByte
         FileSync.FlushDirectory(parent);
         Delete(NewPath);
         Delete(OldPath);
-        return new(_path, isReadOnly: false, cacheBytes);
+        return new(_path, isReadOnly: false);
     }
 
     /// <summary>Snapshots can be read until the copy is complete. Writes wait, so the replica does not vote.</summary>
@@ -228,7 +225,7 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, long cacheByte
         new DirectoryStorage(NewPath).MakeDirectory();
         var source = _database ?? TryOpenDamaged();
         using (source == _database ? null : source)
-        using (var copy = new RocksDatabase(NewPath, isReadOnly: false, DefaultCacheBytes))
+        using (var copy = new RocksDatabase(NewPath, isReadOnly: false))
         {
             using var rows = source?.TakeSnapshot(static _ => { });
             if (rows is not null)
@@ -249,7 +246,7 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, long cacheByte
     {
         try
         {
-            return new(_path, isReadOnly: true, DefaultCacheBytes);
+            return new(_path, isReadOnly: true);
         }
         catch (InvalidDataException)
         {

@@ -27,6 +27,8 @@ internal sealed unsafe class RocksSnapshot : IEngineSnapshot
     {
         (_db, _onFailed, _snapshot) = (db, onFailed, rocksdb_create_snapshot(db));
         _getting = CreateOptions();
+        // Rows have their own cache, and the system has the files. Keeping a block costs more than reading it again.
+        rocksdb_readoptions_set_fill_cache(_getting, 0);
     }
 
     public bool IsDisposed => Volatile.Read(ref _isDisposed);

@@ -153,7 +153,7 @@ internal sealed class SimulatedStorage : IJournalStorage
     public IJournalStorage Subdirectory(string name) => new Nested(this, name + "/");
 
     /// <inheritdoc/>
-    public IStorageEngine CreateEngine(bool isReadOnly = false, long cacheBytes = 0) => Engine = new(this, isReadOnly);
+    public IStorageEngine CreateEngine(bool isReadOnly = false) => Engine = new(this, isReadOnly);
 
     /// <summary>The engine that was made last.</summary>
     public SimulatedEngine? Engine { get; private set; }
@@ -393,7 +393,7 @@ internal sealed class SimulatedStorage : IJournalStorage
 
         public IJournalStorage Subdirectory(string name) => disk.Subdirectory(prefix + name);
 
-        public IStorageEngine CreateEngine(bool isReadOnly = false, long cacheBytes = 0) => new SimulatedEngine(this, isReadOnly);
+        public IStorageEngine CreateEngine(bool isReadOnly = false) => new SimulatedEngine(this, isReadOnly);
 
         public IDisposable? TryLock(string name) => disk.TryLock(prefix + name);
     }

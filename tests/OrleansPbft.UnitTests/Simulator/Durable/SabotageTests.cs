@@ -120,7 +120,7 @@ public sealed class SabotageTests(ITestOutputHelper output)
 
         public IJournalStorage Subdirectory(string name) => medium.Subdirectory(name);
 
-        public IStorageEngine CreateEngine(bool isReadOnly = false, long cacheBytes = 0) => new SimulatedEngine(this);
+        public IStorageEngine CreateEngine(bool isReadOnly = false) => new SimulatedEngine(this);
 
         public IDisposable? TryLock(string name) => medium.TryLock(name);
 

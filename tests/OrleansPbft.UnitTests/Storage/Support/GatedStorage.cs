@@ -58,7 +58,7 @@ internal sealed class GatedStorage : IJournalStorage
 
     public IJournalStorage Subdirectory(string name) => _storage.Subdirectory(name);
 
-    public IStorageEngine CreateEngine(bool isReadOnly = false, long cacheBytes = 0) => _storage.CreateEngine(isReadOnly, cacheBytes);
+    public IStorageEngine CreateEngine(bool isReadOnly = false) => _storage.CreateEngine(isReadOnly);
 
     public IDisposable? TryLock(string name) => _storage.TryLock(name);
 
