@@ -19,15 +19,15 @@ public sealed partial class LayerTests
     {
         ["Core"] = (
             "",
-            "Primitives | . Agreement Checkpoints Clients Encoding Execution Messages Ordering Pacemaker Pages Quorums "
-                + "Requests State Synchronization"
+            "Primitives | . Agreement Checkpoints Clients Encoding Execution Messages Ordering Pacemaker Quorums "
+                + "Requests Rows State Synchronization"
         ),
         ["Security"] = ("Core", "Files | . | Keys | Signatures | SessionKeys | Envelopes"),
         ["Services"] = ("Core Security", ". | KeyValue | Clients | Ledger | Configuration"),
         ["Client"] = ("Core Security Services", ". Connections Grains Ledger Requests Telemetry | Configuration"),
         ["ReplicatedGrains"] = (Client, ". Calls Classes CompilerServices Execution Serialization Storage | Testing"),
         ["Admin"] = (Client, "Exporters | Documents | ."),
-        ["Storage"] = ("Core Security Services", "Backups | Files Journal Pages | . | Recovery"),
+        ["Storage"] = ("Core Security Services", "Backups | Files Journal Rows | . | Recovery"),
         ["Node"] = ($"{Client} Admin Storage", "Faults | EventLoop | Telemetry | . Epochs"),
         ["Server"] = (
             $"{Client} ReplicatedGrains Admin Storage Node",

@@ -136,7 +136,7 @@ public sealed class CollectionTests
             void Fill(int from, int count)
             {
                 Apply(service, nameof(IShelf.Fill), from, count);
-                state.ComputeDigest(); // it moves the changes into the pages, as the end of a batch does
+                state.ComputeDigest(); // it moves the changes into the buffer, as the end of a batch does
             }
         }
     }

@@ -76,7 +76,7 @@ internal sealed class CheckedObserver : Observer
     /// <summary>Tries restarts of replicas without restarting them.</summary>
     public ShadowChecker Shadows { get; }
 
-    /// <summary>Checks that no page is lost that is needed.</summary>
+    /// <summary>Checks that no row is lost that is needed.</summary>
     public StorageChecker Storage { get; }
 
     public bool IsHonest(ReplicaId replica) =>

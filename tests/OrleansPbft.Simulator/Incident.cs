@@ -113,12 +113,12 @@ internal sealed record PowerLost(
 /// <summary>Rows on the disk of a running replica rot. The replica still counts as correct.</summary>
 /// <param name="At">When it happens.</param>
 /// <param name="For">How long the replica is down afterwards; zero if it goes on.</param>
-/// <param name="Replica">The replica. It is the same one in a whole run, so that another correct one has each page.</param>
-/// <param name="PerMille">How many of a thousand pages.</param>
+/// <param name="Replica">The replica. It is the same one in a whole run, so that another correct one has each row.</param>
+/// <param name="PerMille">How many of a thousand rows.</param>
 internal sealed record RowsSpoiled(TimeSpan At, TimeSpan For, ReplicaId Replica, int PerMille) : Incident(At, For)
 {
     public override string ToString() =>
-        $"{PerMille}‰ of the pages of {Replica} spoiled{(For > TimeSpan.Zero ? ", and then down" : "")} {When}";
+        $"{PerMille}‰ of the rows of {Replica} spoiled{(For > TimeSpan.Zero ? ", and then down" : "")} {When}";
 }
 
 /// <summary>The next replica that reports a transfer or a repair as done crashes right after that.</summary>

@@ -369,7 +369,7 @@ internal sealed class SimulationRun : IDisposable
             }
 
             if (replica.Machine.IsStateDamaged)
-                throw new SimulationFailedException($"Liveness: {replica.Id} has not repaired its pages.");
+                throw new SimulationFailedException($"Liveness: {replica.Id} has not repaired its rows.");
 
             _observer.Digested(replica);
             _observer.Storage.CheckAtEnd(replica);

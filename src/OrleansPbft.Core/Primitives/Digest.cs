@@ -9,6 +9,9 @@ public readonly struct Digest : IEquatable<Digest>, IComparable<Digest>
     /// <summary>Length in bytes.</summary>
     internal const int Bytes = 32;
 
+    [ThreadStatic]
+    private static IncrementalHash? _hasher; // for short inputs, making one costs a third as much as hashing
+
     private readonly ulong _a;
     private readonly ulong _b;
     private readonly ulong _c;
@@ -34,7 +37,9 @@ public readonly struct Digest : IEquatable<Digest>, IComparable<Digest>
     internal static Digest Of(ReadOnlySpan<byte> data)
     {
         Span<byte> hash = stackalloc byte[Bytes];
-        SHA256.HashData(data, hash);
+        var hasher = _hasher ??= IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        hasher.AppendData(data);
+        hasher.GetHashAndReset(hash);
         return new(hash);
     }
 

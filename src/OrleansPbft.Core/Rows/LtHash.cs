@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Numerics;
 using System.Runtime.InteropServices;
 using Blake3;
@@ -49,9 +50,12 @@ internal sealed class LtHash
     {
         Span<byte> lanes = stackalloc byte[Bytes];
         var hasher = _hasher ??= Hasher.New();
+        var element = ArrayPool<byte>.Shared.Rent(1 + bytes.Length); // in one piece, a long one is hashed twice as fast
+        element[0] = table;
+        bytes.CopyTo(element.AsSpan(1));
         hasher.Reset();
-        hasher.Update(new ReadOnlySpan<byte>(in table));
-        hasher.Update(bytes);
+        hasher.Update(element.AsSpan(0, 1 + bytes.Length));
+        ArrayPool<byte>.Shared.Return(element);
         hasher.Finalize(lanes);
         Combine(lanes, isRemoval);
         HashedByThisThread = (HashedByThisThread.Elements + 1, HashedByThisThread.Bytes + 1 + bytes.Length);

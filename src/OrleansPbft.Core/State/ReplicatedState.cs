@@ -124,7 +124,7 @@ internal sealed class ReplicatedState
 
     /// <summary>
     /// Computes a digest of the state that is equal at all correct replicas. At a checkpoint it is the one that they
-    /// sign. It costs little.
+    /// sign. In between it only has a checksum of the changes, so it costs little.
     /// </summary>
     public Digest ComputeDigest()
     {
@@ -132,7 +132,7 @@ internal sealed class ReplicatedState
             Commit();
         if (IsAtCheckpoint)
             return Checkpoint.Digest;
-        var changes = _buffer.Tables.Select(static table => $"{table.ChangesDigest.ToHex()} {Convert.ToHexString(table.Header.AsSpan())}");
+        var changes = _buffer.Tables.Select(static table => $"{table.ChangesChecksum} {Convert.ToHexString(table.Header.AsSpan())}");
         return Digest.Of(Encoding.ASCII.GetBytes(FormattableString.Invariant($"{Checkpoint.Digest.ToHex()} {LastExecuted.Value} {LastTimestamp.Microseconds} {string.Join(' ', changes)}")));
     }
 

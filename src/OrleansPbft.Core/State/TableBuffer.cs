@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.InteropServices;
-using Blake3;
 
 namespace OrleansPbft.Core;
 
@@ -9,7 +8,6 @@ namespace OrleansPbft.Core;
 /// One table as the last batch has left it: a checkpoint's rows, the changes since, and a cache. Not thread-safe.
 /// </summary>
 /// <remarks>No result depends on what is cached, or on when a change is hashed.</remarks>
-[SuppressMessage("Design", "CA1001", Justification = "A hasher holds only managed memory, and nothing secret.")]
 internal sealed class TableBuffer
 {
     /// <summary>About how much memory a cached row takes beside its bytes.</summary>
@@ -24,7 +22,6 @@ internal sealed class TableBuffer
     private readonly Queue<Slot> _unhashed = [];
     private readonly Dictionary<int, Difference> _differences = []; // by the index of a range
     private readonly EmptyRanges _empty = new();
-    private readonly Hasher _history = Hasher.New();
     private StateSnapshot _checkpoint;
     private StateRange[] _ranges;
     private long _cachedBytes;
@@ -48,8 +45,8 @@ internal sealed class TableBuffer
 
     public bool IsChanged => _changed.Count > 0 || !Header.SequenceEqual(_checkpoint.Header.Tables[_table].Header);
 
-    /// <summary>A digest of all changes since the checkpoint, in the order in which they were made.</summary>
-    public Digest ChangesDigest => new(_history.Finalize().AsSpan());
+    /// <summary>A checksum of all changes since the checkpoint, in order. It shows accidents, and proves nothing.</summary>
+    public ulong ChangesChecksum { get; private set; }
 
     /// <inheritdoc cref="IRowReader.Get"/>
     public Row? Get(ReadOnlySpan<byte> key) => SlotOf(key).Row.Result;
@@ -111,7 +108,7 @@ internal sealed class TableBuffer
         slot.Row = change;
         (Count, Size) = (Count + change.Count - before.Count, Size + change.Size - before.Size);
         ChangedWeight += change.Encoded.Length + StateRange.RowWeight;
-        _history.Update(change.Encoded);
+        ChangesChecksum = (ChangesChecksum + Crc32C.Of(change.Encoded) + 1) * 0x9E3779B97F4A7C15;
     }
 
     /// <summary>Hashes the oldest changes, until at most so many wait. A key that changes meanwhile is hashed once.</summary>
@@ -181,8 +178,7 @@ internal sealed class TableBuffer
         _changed.Clear();
         _sorted.Clear();
         _differences.Clear();
-        _history.Reset();
-        ChangedWeight = 0;
+        (ChangedWeight, ChangesChecksum) = (0, 0);
         LimitCache();
     }
 

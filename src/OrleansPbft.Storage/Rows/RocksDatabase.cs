@@ -14,7 +14,7 @@ internal sealed class RocksDatabase : IDisposable
     // Each open file keeps its whole index and filter in memory, which takes about 2 bytes for each row: a lookup asks
     // every file of level 0, and is twice as slow if those come from the block cache. That cache only serves short scans.
     private const string Settings = """
-        create_if_missing=true; max_open_files=256; max_file_opening_threads=1; info_log_level=WARN_LEVEL;
+        max_open_files=256; max_file_opening_threads=1; info_log_level=WARN_LEVEL;
         keep_log_file_num=2; max_log_file_size=1048576; stats_dump_period_sec=0; stats_persist_period_sec=0;
         manifest_preallocation_size=65536; bytes_per_sync=1048576; compression=kNoCompression;
         write_buffer_size=16777216; max_write_buffer_number=2; target_file_size_base=67108864;
@@ -25,21 +25,23 @@ internal sealed class RocksDatabase : IDisposable
         block_based_table_factory={filter_policy=bloomfilter:10:false; block_cache={capacity=8388608; num_shard_bits=0}}
         """;
 
-    // It makes no directory, and opens a database of which files are missing: the others may have what is needed.
-    private const string ReadOnlySettings = Settings + "; create_if_missing=false; paranoid_checks=false";
-
     private static readonly nint Flushing = rocksdb_flushoptions_create();
     private static readonly nint Writing = WithoutLog();
 
     private readonly nint _db;
-    private readonly Lock _gate = new(); // guards the next three fields
+    private readonly Lock _gate = new(); // guards the next four fields
     private readonly List<RocksSnapshot> _snapshots = [];
+    private RocksSnapshot[]? _compactsAfter; // those that still have the deleted rows; null if nothing is due
     private Thread? _compacting;
     private bool _needsCompaction;
 
     public RocksDatabase(string path, bool isReadOnly)
     {
-        var settings = isReadOnly ? ReadOnlySettings : Settings;
+        // Read-only, it opens although files are missing. A new database would delete the files of one that has lost its list of them.
+        var settings =
+            isReadOnly ? $"{Settings}; paranoid_checks=false"
+            : Directory.EnumerateFiles(path, "*.sst").Any() ? Settings
+            : $"{Settings}; create_if_missing=true";
         var (defaults, options) = (rocksdb_options_create(), rocksdb_options_create());
         try
         {
@@ -72,19 +74,19 @@ internal sealed class RocksDatabase : IDisposable
         var text = Marshal.PtrToStringUTF8(error)!;
         rocksdb_free(error);
         var message = $"RocksDB says: {text.TrimEnd('.')}.";
-        string[] ofDamage = ["Corruption", "No such file", "Input/output error"];
+        string[] ofDamage = ["Corruption", "No such file", "does not exist", "Input/output error"];
         return ofDamage.Any(text.Contains) ? new InvalidDataException(message)
             : text.Contains("No space left on device", StringComparison.Ordinal) ? new StorageFullException(message)
             : new IOException(message);
     }
 
-    /// <inheritdoc cref="RocksSnapshot(nint, Action{Exception})"/>
+    /// <inheritdoc cref="RocksSnapshot(nint, Action{Exception}, Action)"/>
     public RocksSnapshot TakeSnapshot(Action<Exception> onFailed)
     {
         lock (_gate)
         {
             _snapshots.RemoveAll(static snapshot => snapshot.IsDisposed);
-            _snapshots.Add(new(_db, onFailed));
+            _snapshots.Add(new(_db, onFailed, CompactIfDue));
             return _snapshots[^1];
         }
     }
@@ -105,8 +107,11 @@ internal sealed class RocksDatabase : IDisposable
         rocksdb_write(_db, Writing, native, ref error);
         rocksdb_writebatch_destroy(native);
         ThrowIf(error);
-        if (batches.Any(static batch => batch.Compacts))
-            BeginCompaction();
+        if (!batches.Any(static batch => batch.Compacts))
+            return;
+        lock (_gate)
+            _compactsAfter = [.. _snapshots];
+        CompactIfDue();
     }
 
     public void Flush()
@@ -133,8 +138,8 @@ internal sealed class RocksDatabase : IDisposable
         Thread? compacting;
         lock (_gate)
         {
+            (compacting, _needsCompaction, _compactsAfter) = (_compacting, false, null);
             _snapshots.ForEach(static snapshot => snapshot.Dispose());
-            (compacting, _needsCompaction) = (_compacting, false);
         }
 
         if (compacting is not null)
@@ -174,12 +179,14 @@ internal sealed class RocksDatabase : IDisposable
             throw ExceptionOf(error);
     }
 
-    /// <summary>Rewrites all files. What a snapshot still needs then, RocksDB removes when that is released.</summary>
-    private void BeginCompaction()
+    /// <summary>Rewrites all files once no snapshot has the deleted rows. RocksDB would wait for another write.</summary>
+    private void CompactIfDue()
     {
         lock (_gate)
         {
-            _needsCompaction = true;
+            if (_compactsAfter?.All(static snapshot => snapshot.IsDisposed) != true)
+                return;
+            (_compactsAfter, _needsCompaction) = (null, true);
             if (_compacting is null)
                 (_compacting = new(Compact) { IsBackground = true, Name = "pbft compaction" }).UnsafeStart();
         }

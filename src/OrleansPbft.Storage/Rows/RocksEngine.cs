@@ -33,7 +33,7 @@ internal sealed class RocksEngine(string parent, bool isReadOnly)
 
     private string OldPath => _path + ".old";
 
-    /// <summary>What is left of a database that cannot be opened at all. It stays for the operator.</summary>
+    /// <summary>A database that could not be opened. Little of it may have been copied, so it stays for the operator.</summary>
     private string UnreadablePath => _path + ".damaged";
 
     /// <inheritdoc/>
@@ -235,9 +235,10 @@ internal sealed class RocksEngine(string parent, bool isReadOnly)
         }
 
         Interlocked.Increment(ref _damage); // before anybody can read the copy, in which rows are simply missing
+        var original = _database is null ? UnreadablePath : OldPath;
         Close();
-        Delete(source is null ? UnreadablePath : OldPath);
-        Directory.Move(_path, source is null ? UnreadablePath : OldPath);
+        Delete(original);
+        Directory.Move(_path, original);
         _database = OpenForWriting(); // completes the swap
         (_isDamaged, _hasFailed) = (false, 0);
     }

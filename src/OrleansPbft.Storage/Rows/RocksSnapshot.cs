@@ -20,12 +20,13 @@ internal sealed unsafe class RocksSnapshot : IEngineSnapshot
     private readonly nint _snapshot;
     private readonly nint _getting;
     private readonly Action<Exception> _onFailed;
+    private readonly Action _onDisposed;
     private bool _isDisposed;
 
     /// <param name="onFailed">Gets the <see cref="RocksDatabase.ExceptionOf"/> a read that has failed.</param>
-    public RocksSnapshot(nint db, Action<Exception> onFailed)
+    public RocksSnapshot(nint db, Action<Exception> onFailed, Action onDisposed)
     {
-        (_db, _onFailed, _snapshot) = (db, onFailed, rocksdb_create_snapshot(db));
+        (_db, _onFailed, _onDisposed, _snapshot) = (db, onFailed, onDisposed, rocksdb_create_snapshot(db));
         _getting = CreateOptions();
         // Rows have their own cache, and the system has the files. Keeping a block costs more than reading it again.
         rocksdb_readoptions_set_fill_cache(_getting, 0);
@@ -78,6 +79,8 @@ internal sealed unsafe class RocksSnapshot : IEngineSnapshot
             rocksdb_readoptions_destroy(_getting);
             rocksdb_release_snapshot(_db, _snapshot);
         }
+
+        _onDisposed();
     }
 
     private static Row RowOf(ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored) =>

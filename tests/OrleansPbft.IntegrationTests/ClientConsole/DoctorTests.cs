@@ -107,9 +107,9 @@ public sealed class DoctorTests
 
     [Theory]
     [InlineData(false, 0, null)]
-    [InlineData(true, 0, "Replica 3 has found damaged pages of its state, and is fetching them")]
-    [InlineData(false, 1, "Replica 3 had damaged pages of its state, and has repaired them.")]
-    public void Damaged_pages_are_reported_also_after_their_repair(bool isDamaged, long repairs, string? cause) =>
+    [InlineData(true, 0, "Replica 3 has found damage to its state, and is fetching those parts")]
+    [InlineData(false, 1, "Replica 3 had damage to its state, and has repaired it.")]
+    public void Damage_is_reported_also_after_its_repair(bool isDamaged, long repairs, string? cause) =>
         AssertWarning(
             ExamineHealth(health =>
                 health with

@@ -98,7 +98,12 @@ public sealed class OrderingTests
 
         var answers = new List<Task<AcceptedReply>>();
         for (byte i = 0; i < 32; i++)
+        {
             answers.AddRange(clients.Select(client => client.SubmitAsync([i])));
+            if (i % 4 == 3)
+                await answers[^1]; // or a few batches could take them all, and reach no checkpoint
+        }
+
         var accepted = await Task.WhenAll(answers);
 
         var statuses = await silo.Converge(silo.Cluster.Options.Cluster.All);

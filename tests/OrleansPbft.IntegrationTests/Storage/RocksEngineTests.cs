@@ -133,7 +133,7 @@ public sealed class RocksEngineTests : IDisposable
         var full = Size();
 
         engine.Write([new(0, [.. Rows[10..].Select(static row => Row.Removal(row.KeySpan))]) { Compacts = true }]);
-        await Task.Delay(200, TestContext.Current.CancellationToken); // either order must work
+        using var current = engine.TakeSnapshot();
         Assert.Equal(Rows.Length, snapshot.Scan(0, KeyRange.All).Count());
         snapshot.Dispose();
 
@@ -223,7 +223,7 @@ public sealed class RocksEngineTests : IDisposable
     [InlineData("CURRENT", "flipped")]
     [InlineData("CURRENT", "zeroed")]
     [InlineData("CURRENT", "deleted")]
-    public void A_database_that_cannot_be_opened_is_salvaged_and_marked(string name, string how)
+    public void A_database_that_cannot_be_opened_is_salvaged_and_marked_and_its_files_are_kept(string name, string how)
     {
         Save(Rows[..1000]);
         var oldest = Directory.GetFiles(State, "*.sst").Single();
@@ -236,14 +236,13 @@ public sealed class RocksEngineTests : IDisposable
         else
             File.WriteAllBytes(file, how == "zeroed" ? new byte[bytes.Length] : how == "cut" ? bytes[..^100] : bytes);
 
+        var files = Directory.GetFiles(State, "*.sst").Length;
+
         using var engine = Open();
 
         Assert.NotNull(engine.TakeSnapshot().Get(StateStore.MarkSpace, StateStore.SalvageKey));
         Assert.Equal(1, engine.Damage);
-        if (name == "*.sst")
-            Assert.InRange(Missing(engine).Length, 1000, 1000 + RowsPerRange);
-        else
-            Assert.True(Missing(engine).Length < Rows.Length || Directory.GetFiles(State + ".damaged", "*.sst").Length == 2);
+        Assert.Equal(files, Directory.GetFiles(State + ".damaged", "*.sst").Length);
     }
 
     /// <summary>Each case is what a crash leaves after one more step. The directory with all rows is named first.</summary>

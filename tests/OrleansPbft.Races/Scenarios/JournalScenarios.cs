@@ -137,8 +137,8 @@ internal static class JournalScenarios
 
     private static long[] Read(SimulatedStorage disk)
     {
-        using var pages = new BufferedStateStorage(disk.CreateEngine());
-        JournalRecord[] records = [.. JournalDirectory.ReadOnly(disk, pages)!.Value.Records];
+        using var rows = new BufferedStateStorage(disk.CreateEngine());
+        JournalRecord[] records = [.. JournalDirectory.ReadOnly(disk, rows)!.Value.Records];
         (records.FirstOrDefault().Subject as StateSnapshot)?.Verify();
         return [.. records.Select(static one => one.Sequence.Value)];
     }

@@ -1,3 +1,4 @@
+using OrleansPbft.Core;
 using OrleansPbft.Simulator.Storage;
 
 namespace OrleansPbft.Storage.Tests;

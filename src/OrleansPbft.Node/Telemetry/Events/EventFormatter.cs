@@ -69,9 +69,9 @@ internal static class EventFormatter
             EventKind.Resent => $"resent messages to replica {what.About}, which lacked them",
             EventKind.TransferStarted => $"fetches the state at n {what.Sequence} from its peers",
             EventKind.TransferCompleted => $"has fetched the state at n {what.Sequence}: {what.Amount} bytes",
-            EventKind.StateDamaged => $"cannot read a page of its state, and verifies all at n {what.Sequence}",
+            EventKind.StateDamaged => $"has found damage to its state, and verifies all ranges at n {what.Sequence}",
             EventKind.StateRepaired =>
-                $"has repaired its state at n {what.Sequence}, with {what.Amount} pages from its peers",
+                $"has repaired its state at n {what.Sequence}, with {what.Amount} chunks from its peers",
             EventKind.DonorDropped => $"no longer asks replica {what.About} for the state at n {what.Sequence}",
             EventKind.StateDiverged =>
                 $"has a different state at n {what.Sequence} than a quorum certified, and neither votes nor replies until it is repaired",

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using OrleansPbft.Core;
 
 namespace OrleansPbft.Storage;
 

@@ -6,7 +6,7 @@ public sealed class CrashAfterReportTests
     private static readonly TimeSpan Down = TimeSpan.FromMilliseconds(50);
 
     /// <summary>
-    /// The cluster is idle by then, so no later checkpoint saves the pages. A replica that restarts without its pages
+    /// The cluster is idle by then, so no later checkpoint saves the rows. A replica that restarts without its pages
     /// restores its state. One that goes on repairs them beside its state.
     /// </summary>
     [Theory]

@@ -35,7 +35,7 @@ internal static class Disk
         return [.. Open(storage, options, replica).Records];
     }
 
-    /// <summary>n of the saved state, after all its pages were verified; 0 if none is saved.</summary>
+    /// <summary>n of the saved state, after all its ranges were verified; 0 if none is saved.</summary>
     public static long SavedIn(IJournalStorage storage)
     {
         var report = new JournalInspector(storage).Inspect();

@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using System.Numerics;
 
-namespace OrleansPbft.Storage;
+namespace OrleansPbft.Core;
 
 /// <summary>
 /// CRC-32C (Castagnoli), as in iSCSI and ext4. Many processors have an instruction that takes eight bytes at a time.
