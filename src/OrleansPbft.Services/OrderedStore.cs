@@ -52,7 +52,8 @@ internal sealed class OrderedStore
     }
 
     /// <summary>The keys that the last transaction has written, some perhaps several times.</summary>
-    public IEnumerable<ReadOnlyMemory<byte>> ChangedKeys => _undo.Select(static change => change.Key).Where(static key => key.Span is not [HiddenMark, ..]);
+    public IEnumerable<ReadOnlyMemory<byte>> ChangedKeys =>
+        _undo.Select(static change => change.Key).Where(static key => key.Span is not [HiddenMark, ..]);
 
     public Row? Find(ReadOnlySpan<byte> key) => _table.Get(key) is { } row && HiddenPrefixOf(key) is null ? row : null;
 
@@ -82,7 +83,9 @@ internal sealed class OrderedStore
     {
         StateEntry.RequireFit(key, value);
         if (HiddenPrefixOf(key) is not null)
-            throw new InvalidOperationException("The prefix of this key is being deleted. New entries need another one.");
+            throw new InvalidOperationException(
+                "The prefix of this key is being deleted. New entries need another one."
+            );
         var entry = new Row(key, Revision + 1, value);
         Apply(entry);
         return entry;
@@ -90,7 +93,9 @@ internal sealed class OrderedStore
 
     /// <summary>Deletes an entry, and returns the version that it had; null if there is none.</summary>
     public long? Delete(ReadOnlySpan<byte> key) =>
-        key.Length > StateEntry.MaxKeyBytes || HiddenPrefixOf(key) is not null ? null : Apply(Row.Removal(key))?.Version;
+        key.Length > StateEntry.MaxKeyBytes || HiddenPrefixOf(key) is not null
+            ? null
+            : Apply(Row.Removal(key))?.Version;
 
     /// <summary>Hides all entries with a prefix at once, however many they are. <see cref="Purge"/> deletes them.</summary>
     /// <remarks>Until then they count in <see cref="Count"/> and <see cref="Size"/>, and the prefix cannot be written.</remarks>
@@ -121,7 +126,12 @@ internal sealed class OrderedStore
                 break;
             }
 
-            foreach (var row in _table.Scan(KeyRange.OfPrefix(mark.KeySpan[1..])).Append(mark).TakeWhile((_, i) => i == 0 || BytesVisited < limit))
+            foreach (
+                var row in _table
+                    .Scan(KeyRange.OfPrefix(mark.KeySpan[1..]))
+                    .Append(mark)
+                    .TakeWhile((_, i) => i == 0 || BytesVisited < limit)
+            )
                 _table.Make(Row.Removal(row.KeySpan));
         }
 
@@ -173,7 +183,10 @@ internal sealed class OrderedStore
         if (!_mayHaveHidden)
             return null;
         var visited = BytesVisited;
-        var before = _table.Scan(Marks.Below([HiddenMark, .. key, 0]), isDescending: true).Cast<Row?>().FirstOrDefault();
+        var before = _table
+            .Scan(Marks.Below([HiddenMark, .. key, 0]), isDescending: true)
+            .Cast<Row?>()
+            .FirstOrDefault();
         BytesVisited = visited;
         return before is { } mark && key.StartsWith(mark.KeySpan[1..]) ? KeyRange.OfPrefix(mark.KeySpan[1..]) : null;
     }

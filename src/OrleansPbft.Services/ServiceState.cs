@@ -112,7 +112,10 @@ internal sealed class ServiceState(OrderedStore store)
     }
 
     private IEnumerable<Row> Entries(string prefix, string from, bool isDescending = false) =>
-        store.Scan(KeyRange.OfPrefix(BytesOf(prefix)).AtLeast(BytesOf(prefix + from)).Below([OrderedStore.HiddenMark]), isDescending);
+        store.Scan(
+            KeyRange.OfPrefix(BytesOf(prefix)).AtLeast(BytesOf(prefix + from)).Below([OrderedStore.HiddenMark]),
+            isDescending
+        );
 
     private static byte[] BytesOf(string key)
     {
@@ -120,7 +123,8 @@ internal sealed class ServiceState(OrderedStore store)
         return Encoding.UTF8.GetBytes(key);
     }
 
-    private static byte[] PartKey(byte[] key, int part) => part == 0 ? key : [FurtherPart, .. key, (byte)(FirstPartByte + part)];
+    private static byte[] PartKey(byte[] key, int part) =>
+        part == 0 ? key : [FurtherPart, .. key, (byte)(FirstPartByte + part)];
 
     private ReadOnlyMemory<byte> JsonOf(Row first)
     {

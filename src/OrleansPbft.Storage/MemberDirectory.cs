@@ -88,7 +88,11 @@ internal sealed class MemberDirectory : IDisposable
     public static ClusterFile? ReadCluster(IJournalStorage storage) =>
         ReadCluster(storage, static text => ClusterFile.Parse(text));
 
-    private static ClusterFile? ReadCluster(IJournalStorage storage, Func<string, ClusterFile> parse, string file = ConfigFolder.Cluster)
+    private static ClusterFile? ReadCluster(
+        IJournalStorage storage,
+        Func<string, ClusterFile> parse,
+        string file = ConfigFolder.Cluster
+    )
     {
         try
         {
@@ -96,11 +100,7 @@ internal sealed class MemberDirectory : IDisposable
         }
         catch (InvalidDataException damaged)
         {
-            throw new JournalDamagedException(
-                $"{storage.Name}/{file}",
-                0,
-                damaged.Message.TrimEnd('.')
-            );
+            throw new JournalDamagedException($"{storage.Name}/{file}", 0, damaged.Message.TrimEnd('.'));
         }
     }
 

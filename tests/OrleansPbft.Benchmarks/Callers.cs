@@ -57,7 +57,12 @@ internal sealed class Callers(string tree, string target, string keyOrder, IEnum
     {
         var running = RunAsync(callers, work, keys, seconds, before);
         await Task.Delay(TimeSpan.FromSeconds(before));
-        var (time, switches, written, clock) = (ReadProcessorTime(), ReadSwitches(), ReadWrittenBytes(), Stopwatch.StartNew());
+        var (time, switches, written, clock) = (
+            ReadProcessorTime(),
+            ReadSwitches(),
+            ReadWrittenBytes(),
+            Stopwatch.StartNew()
+        );
         var measured = await running;
         var calls = measured.Rate * clock.Elapsed.TotalSeconds;
         return measured with
@@ -85,7 +90,12 @@ internal sealed class Callers(string tree, string target, string keyOrder, IEnum
 
     private double ReadWrittenBytes() =>
         servers.Average(static server =>
-            long.Parse(File.ReadLines($"/proc/{server.Id}/io").Single(static line => line.StartsWith("write_bytes:", StringComparison.Ordinal)).Split(':')[1], CultureInfo.InvariantCulture)
+            long.Parse(
+                File.ReadLines($"/proc/{server.Id}/io")
+                    .Single(static line => line.StartsWith("write_bytes:", StringComparison.Ordinal))
+                    .Split(':')[1],
+                CultureInfo.InvariantCulture
+            )
         );
 
     /// <summary>Reads the switches of both kinds by thread, because a thread's counts end with it.</summary>

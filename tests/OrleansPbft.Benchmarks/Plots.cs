@@ -47,7 +47,11 @@ internal static class Plots
     }
 
     /// <summary>Draws throughput against the number of keys, for OrleansPbft and another system.</summary>
-    public static void DrawThroughput(string path, IReadOnlyList<(long Keys, double Ours, double? Theirs)> points, string other)
+    public static void DrawThroughput(
+        string path,
+        IReadOnlyList<(long Keys, double Ours, double? Theirs)> points,
+        string other
+    )
     {
         using var plot = new Plot();
         plot.Title("Durable overwrites of random keys, by 1,024 callers");
@@ -56,7 +60,8 @@ internal static class Plots
         plot.Axes.Bottom.TickGenerator = LogarithmicTicks();
         var keys = points.Select(static one => Math.Log10(one.Keys / 1e3)).ToArray();
         var theirs = points.Select(static one => one.Theirs / 1000).OfType<double>().ToArray();
-        plot.Add.Scatter(keys, points.Select(static one => one.Ours / 1000).ToArray(), Blue).LegendText = "OrleansPbft, 4 replicas";
+        plot.Add.Scatter(keys, points.Select(static one => one.Ours / 1000).ToArray(), Blue).LegendText =
+            "OrleansPbft, 4 replicas";
         plot.Add.Scatter(keys[..theirs.Length], theirs, Orange).LegendText = $"{other}, 3 members";
         plot.Axes.SetLimitsY(0, 1.2 * points.Max(static one => one.Ours / 1000));
         plot.ShowLegend(Alignment.UpperRight);

@@ -28,10 +28,10 @@ if (args is ["storage", "etcd" or "compare" or "scale", .. var entries])
 {
     long[] sizes = [.. entries.Select(long.Parse)];
     await (
-        args[1] == "etcd" ? StorageReport.CompareWithEtcdAsync(sizes is [] ? [20_000, 200_000, 1_000_000, 3_000_000] : sizes)
-        : args[1] == "compare"
-            ? StorageReport.CompareAsync(sizes is [] ? [200_000, 3_000_000] : sizes)
-            : StorageReport.ScaleAsync(sizes is [] ? [1_000_000, 3_000_000, 10_000_000, 20_000_000] : sizes)
+        args[1] == "etcd"
+            ? StorageReport.CompareWithEtcdAsync(sizes is [] ? [20_000, 200_000, 1_000_000, 3_000_000] : sizes)
+        : args[1] == "compare" ? StorageReport.CompareAsync(sizes is [] ? [200_000, 3_000_000] : sizes)
+        : StorageReport.ScaleAsync(sizes is [] ? [1_000_000, 3_000_000, 10_000_000, 20_000_000] : sizes)
     );
     return 0;
 }

@@ -19,7 +19,9 @@ internal static class StorageReport
         using var federation = new MeasuredCluster(".", 4, 7600, "random");
         await etcd.StartAsync();
         await federation.StartAsync();
-        Console.WriteLine($"| keys | overwrites a second | {version} | ratio | p99, ms | etcd's | slowest, ms | etcd's | bytes that a replica writes for each | processor time of a replica for each, µs |");
+        Console.WriteLine(
+            $"| keys | overwrites a second | {version} | ratio | p99, ms | etcd's | slowest, ms | etcd's | bytes that a replica writes for each | processor time of a replica for each, µs |"
+        );
         Console.WriteLine("|---|---|---|---|---|---|---|---|---|---|");
         List<(long Keys, double Ours, double? Theirs)> points = [];
         foreach (var (from, keys) in sizes.Prepend(0).Zip(sizes))
@@ -40,7 +42,16 @@ internal static class StorageReport
             {
                 if (systems[turn % systems.Length] is not { } callers)
                     continue;
-                rounds[turn % systems.Length].Add(await callers.MeasureAsync(Callers, "put", (int)keys, from == 0 ? Seconds / 3 : Seconds, before: 1));
+                rounds[turn % systems.Length]
+                    .Add(
+                        await callers.MeasureAsync(
+                            Callers,
+                            "put",
+                            (int)keys,
+                            from == 0 ? Seconds / 3 : Seconds,
+                            before: 1
+                        )
+                    );
                 await callers.SettleAsync();
             }
 

@@ -105,7 +105,10 @@ internal sealed class BackupTarget : ITarget
         foreach (var (position, row) in (Row.DecodeAll(index) ?? []).Index())
         {
             end += row.Encoded.Length;
-            if (row is not { Version: not 0, Key.Length: > 0, Value.Length: >= Digest.Bytes } || !ranges.TryDequeue(out var rows))
+            if (
+                row is not { Version: not 0, Key.Length: > 0, Value.Length: >= Digest.Bytes }
+                || !ranges.TryDequeue(out var rows)
+            )
                 continue;
             chunks.Add(new(ChunkId.Range(position), rows));
             var hash = new LtHash();

@@ -38,7 +38,8 @@ internal sealed class TestStorage : IStateStorage
     }
 
     /// <summary>Changes or removes a row in all states, as if its checksum had been made afterwards.</summary>
-    public void Corrupt(byte space, Row row) => _readers.ForEach(reader => reader.Rows = reader.Rows.With([new(space, [row])]));
+    public void Corrupt(byte space, Row row) =>
+        _readers.ForEach(reader => reader.Rows = reader.Rows.With([new(space, [row])]));
 
     /// <summary>Makes reads of a row fail in all states, until it is written again.</summary>
     public void Rot(byte space, ReadOnlySpan<byte> key)

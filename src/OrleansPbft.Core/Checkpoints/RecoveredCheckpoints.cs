@@ -38,5 +38,6 @@ internal sealed record RecoveredCheckpoints(
             : new(stable, digests, saved);
     }
 
-    public bool Proves(StateSnapshot state) => Digests.TryGetValue(state.Sequence, out var digest) && digest == state.Digest;
+    public bool Proves(StateSnapshot state) =>
+        Digests.TryGetValue(state.Sequence, out var digest) && digest == state.Digest;
 }

@@ -61,7 +61,12 @@ internal static class ChunkEncoding
             ids.Add(id);
         }
 
-        if (!reader.TryReadNumber(0, out var since) || since > sequence.Value || !TryReadOffset(ref reader, out var offset) || reader.Remaining > 0)
+        if (
+            !reader.TryReadNumber(0, out var since)
+            || since > sequence.Value
+            || !TryReadOffset(ref reader, out var offset)
+            || reader.Remaining > 0
+        )
             return RejectReason.Malformed;
         fetch = new(sequence, ids.MoveToImmutable(), frame.Replica) { Since = new(since), Offset = offset };
         return RejectReason.None;
@@ -79,7 +84,12 @@ internal static class ChunkEncoding
         var items = ImmutableArray.CreateBuilder<Chunk>((int)count);
         for (var i = 0; i < count; i++)
         {
-            if (!ChunkId.TryRead(ref reader, out var id) || !seen.Add(id) || !TryReadOffset(ref reader, out var offset) || !reader.TryReadLength(out var length))
+            if (
+                !ChunkId.TryRead(ref reader, out var id)
+                || !seen.Add(id)
+                || !TryReadOffset(ref reader, out var offset)
+                || !reader.TryReadLength(out var length)
+            )
                 return RejectReason.Malformed;
             if (length > Chunks.MaxBytes)
                 return RejectReason.TooLarge;

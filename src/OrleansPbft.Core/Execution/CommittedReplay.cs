@@ -50,7 +50,12 @@ internal sealed class CommittedReplay
     /// </exception>
     public void Add(in JournalRecord record)
     {
-        if (_isSkipped || _state.IsLost || record.Sequence <= _state.LastExecuted || record.Sequence > _checkpoints.Stable.Sequence)
+        if (
+            _isSkipped
+            || _state.IsLost
+            || record.Sequence <= _state.LastExecuted
+            || record.Sequence > _checkpoints.Stable.Sequence
+        )
             return;
         if (record.Kind == JournalRecordKind.Committed)
             _committed[record.Sequence] = record.Digest;

@@ -34,7 +34,11 @@ internal readonly record struct ChunkId(ChunkKind Kind, long Number)
     public static bool TryRead(ref WireReader reader, out ChunkId id)
     {
         id = default;
-        if (!reader.TryReadByte(out var kind) || kind > (byte)ChunkKind.Range || !reader.TryReadNumber(0, out var number))
+        if (
+            !reader.TryReadByte(out var kind)
+            || kind > (byte)ChunkKind.Range
+            || !reader.TryReadNumber(0, out var number)
+        )
             return false;
         id = new((ChunkKind)kind, number);
         return id.Kind != ChunkKind.Index || number == 0;

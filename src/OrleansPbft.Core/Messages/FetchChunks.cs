@@ -6,7 +6,8 @@ namespace OrleansPbft.Core;
 /// ⟨FETCH-CHUNKS, n, id*, since, offset, i⟩: replica i is fetching the state at checkpoint n and asks for these chunks.
 /// </summary>
 /// <param name="Ids">At most <see cref="MaxIds"/>, each once. With none it only renews the lease, and has no answer.</param>
-internal sealed record FetchChunks(SequenceNumber Sequence, ImmutableArray<ChunkId> Ids, ReplicaId Sender) : IPeerMessage
+internal sealed record FetchChunks(SequenceNumber Sequence, ImmutableArray<ChunkId> Ids, ReplicaId Sender)
+    : IPeerMessage
 {
     /// <summary>The most chunks asked for at a time.</summary>
     public const int MaxIds = 256;

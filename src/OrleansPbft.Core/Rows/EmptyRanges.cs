@@ -17,7 +17,8 @@ internal sealed class EmptyRanges
     {
         if (!isDescending)
         {
-            return LastUpTo(keys.From) is >= 0 and var at && _ranges[at].Keys is var empty && empty.IsBelowEnd(keys.From)
+            return
+                LastUpTo(keys.From) is >= 0 and var at && _ranges[at].Keys is var empty && empty.IsBelowEnd(keys.From)
                 ? (empty.To is null ? keys.Below(keys.From) : keys.AtLeast(empty.To))
                 : keys;
         }

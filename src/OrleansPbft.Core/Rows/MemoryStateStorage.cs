@@ -35,7 +35,8 @@ internal sealed class MemoryRows(ImmutableDictionary<byte, ImmutableSortedSet<Ro
     public IEnumerable<Row> Scan(byte space, KeyRange keys, bool isDescending = false) =>
         keys.Select(RowsOf(space), RowsOf(space).IndexOf, isDescending);
 
-    public MemoryRows With(IEnumerable<WriteBatch> batches) => batches.Aggregate(this, static (rows, one) => rows.With(one));
+    public MemoryRows With(IEnumerable<WriteBatch> batches) =>
+        batches.Aggregate(this, static (rows, one) => rows.With(one));
 
     private MemoryRows With(WriteBatch batch)
     {

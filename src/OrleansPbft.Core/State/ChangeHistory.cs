@@ -43,7 +43,11 @@ internal sealed class ChangeHistory(IStateStorage storage, long minBytes)
     public ReadOnlyMemory<byte> ReadChanges(long sequence, int offset, int maxBytes)
     {
         List<byte> bytes = [];
-        for (var (piece, skipped) = Math.DivRem(offset, PieceBytes); bytes.Count < maxBytes; (piece, skipped) = (piece + 1, 0))
+        for (
+            var (piece, skipped) = Math.DivRem(offset, PieceBytes);
+            bytes.Count < maxBytes;
+            (piece, skipped) = (piece + 1, 0)
+        )
         {
             if (storage.Current.Get(ChangeSpace, KeyOf(sequence, piece)) is not { } row || row.Value.Length <= skipped)
                 break;
@@ -55,7 +59,12 @@ internal sealed class ChangeHistory(IStateStorage storage, long minBytes)
 
     /// <summary>Returns the writes that add a checkpoint, and remove the oldest ones beyond the limits.</summary>
     /// <param name="pending">The writes that will come before them.</param>
-    public List<WriteBatch> Add(SequenceNumber sequence, StateHeader header, ChangeSet changes, IReadOnlyList<WriteBatch> pending)
+    public List<WriteBatch> Add(
+        SequenceNumber sequence,
+        StateHeader header,
+        ChangeSet changes,
+        IReadOnlyList<WriteBatch> pending
+    )
     {
         Bytes += BytesOf(header);
         List<Row> headers = [],
@@ -63,7 +72,9 @@ internal sealed class ChangeHistory(IStateStorage storage, long minBytes)
         try
         {
             var rows = new RowOverlay(pending, storage.Current);
-            foreach (var row in rows.Scan(HeaderSpace, new(StateStore.KeyOf(_oldest), StateStore.KeyOf(sequence.Value))))
+            foreach (
+                var row in rows.Scan(HeaderSpace, new(StateStore.KeyOf(_oldest), StateStore.KeyOf(sequence.Value)))
+            )
             {
                 _oldest = BinaryPrimitives.ReadInt64BigEndian(row.KeySpan);
                 if (StateHeader.TryRead(row.Value, out var old) && Keeps(new(_oldest), old, header))
@@ -105,7 +116,8 @@ internal sealed class ChangeHistory(IStateStorage storage, long minBytes)
 
     private static long BytesOf(StateHeader header) => header.EncodedBytes + (long)header.Changes.Bytes;
 
-    private static byte[] KeyOf(long sequence, int piece) => [.. StateStore.KeyOf(sequence), .. StateStore.KeyOf(piece)];
+    private static byte[] KeyOf(long sequence, int piece) =>
+        [.. StateStore.KeyOf(sequence), .. StateStore.KeyOf(piece)];
 
     private bool Keeps(SequenceNumber sequence, StateHeader oldest, StateHeader newest) =>
         sequence > NeededAfter

@@ -15,7 +15,11 @@ internal sealed class RangeBalancer(long limit, IRowReader rows)
     public List<StateRange> Balance(IReadOnlyList<StateRange> ranges, long growth)
     {
         HashSet<StateRange> splitting = new(ReferenceEqualityComparer.Instance);
-        foreach (var range in ranges.Where(one => one.Weight > limit && one.Count > 1).OrderByDescending(static one => one.Weight))
+        foreach (
+            var range in ranges
+                .Where(one => one.Weight > limit && one.Count > 1)
+                .OrderByDescending(static one => one.Weight)
+        )
         {
             if (growth <= 0 && range.Weight <= 2 * limit)
                 break;
@@ -26,7 +30,10 @@ internal sealed class RangeBalancer(long limit, IRowReader rows)
         List<StateRange> result = [];
         foreach (var range in ranges.SelectMany(one => splitting.Contains(one) ? Split(one) : [one]))
         {
-            if (result is [.., var last] && (last.Count == 0 || range.Count == 0 || last.Weight + range.Weight <= limit / 4))
+            if (
+                result is [.., var last]
+                && (last.Count == 0 || range.Count == 0 || last.Weight + range.Weight <= limit / 4)
+            )
                 result[^1] = Merge(last, range);
             else
                 result.Add(range);
@@ -39,7 +46,16 @@ internal sealed class RangeBalancer(long limit, IRowReader rows)
     {
         var hash = new LtHash(left.Hash!.Encoded);
         hash.Add(right.Hash!);
-        return StateRange.Of(left.Table, left.Keys with { To = right.Keys.To }, left.Count + right.Count, left.Size + right.Size, hash);
+        return StateRange.Of(
+            left.Table,
+            left.Keys with
+            {
+                To = right.Keys.To,
+            },
+            left.Count + right.Count,
+            left.Size + right.Size,
+            hash
+        );
     }
 
     /// <summary>The shortest key that is above one row and not above the next.</summary>
@@ -56,8 +72,7 @@ internal sealed class RangeBalancer(long limit, IRowReader rows)
         for (var (end, to) = (all.Count, range.Keys.To); end > 0; to = parts[^1].Keys.From)
         {
             var (start, size) = (end, 0L);
-            do
-                size += all[--start].Size;
+            do size += all[--start].Size;
             while (start > 0 && size + all[start - 1].Size / 2 + ((end - start) * (long)StateRange.RowWeight) <= share);
 
             var hash = start == 0 ? rest : new();

@@ -41,7 +41,13 @@ internal sealed class ReplicatedState
     /// <param name="services">
     /// The services, in the same order at every replica. <see cref="ServiceAddress"/> says how operations find theirs.
     /// </param>
-    public ReplicatedState(ProtocolOptions options, ClusterId cluster, IStateStorage storage, long cacheBytes, params IStateMachine[] services)
+    public ReplicatedState(
+        ProtocolOptions options,
+        ClusterId cluster,
+        IStateStorage storage,
+        long cacheBytes,
+        params IStateMachine[] services
+    )
     {
         if (services.Length is 0 or > ServiceAddress.MaxServices)
             throw new ArgumentException($"A cluster has 1 to {ServiceAddress.MaxServices} services.", nameof(services));
@@ -65,7 +71,11 @@ internal sealed class ReplicatedState
         _sessions = new(options);
         // That service has the configuration in the state itself, whose digest must be the same in the next epoch.
         Configuration = _configuration is null ? DigestOf(options, cluster) : Digest.Zero;
-        (Store, _cacheBytes, _repairedDamage) = (new(storage, options.MinHistoryBytes), cacheBytes, storage.RepairedDamage);
+        (Store, _cacheBytes, _repairedDamage) = (
+            new(storage, options.MinHistoryBytes),
+            cacheBytes,
+            storage.RepairedDamage
+        );
         _buffer = Open(StateSnapshot.Empty(["", .. services.Select(static service => service.Name)], storage));
         Commit(); // for what a service has from its start
         _buffer.MoveTo(Initial = ComputeSnapshot());
@@ -132,8 +142,16 @@ internal sealed class ReplicatedState
             Commit();
         if (IsAtCheckpoint)
             return Checkpoint.Digest;
-        var changes = _buffer.Tables.Select(static table => $"{table.ChangesChecksum} {Convert.ToHexString(table.Header.AsSpan())}");
-        return Digest.Of(Encoding.ASCII.GetBytes(FormattableString.Invariant($"{Checkpoint.Digest.ToHex()} {LastExecuted.Value} {LastTimestamp.Microseconds} {string.Join(' ', changes)}")));
+        var changes = _buffer.Tables.Select(static table =>
+            $"{table.ChangesChecksum} {Convert.ToHexString(table.Header.AsSpan())}"
+        );
+        return Digest.Of(
+            Encoding.ASCII.GetBytes(
+                FormattableString.Invariant(
+                    $"{Checkpoint.Digest.ToHex()} {LastExecuted.Value} {LastTimestamp.Microseconds} {string.Join(' ', changes)}"
+                )
+            )
+        );
     }
 
     /// <summary>Returns the state as it is now, also between two checkpoints. Nothing is written.</summary>
@@ -151,7 +169,10 @@ internal sealed class ReplicatedState
     public bool Restore(StateSnapshot snapshot)
     {
         var header = snapshot.Header;
-        if (header.ComputeDigest(Configuration, snapshot.Sequence) != snapshot.Digest || !header.HasTablesOf(Initial.Header))
+        if (
+            header.ComputeDigest(Configuration, snapshot.Sequence) != snapshot.Digest
+            || !header.HasTablesOf(Initial.Header)
+        )
             return false;
         if (snapshot.Storage != Store.Storage)
         {

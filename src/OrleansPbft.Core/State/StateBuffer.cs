@@ -46,21 +46,33 @@ internal sealed class StateBuffer
     public StateSnapshot TakeSnapshot(SequenceNumber sequence, Instant time, in Digest configuration, int rangeBytes)
     {
         var changes = new ChangeSet([
-            .. Tables.Select(static (table, i) => new WriteBatch((byte)i, table.CollectChanges())).Where(static one => one.Rows.Length > 0),
+            .. Tables
+                .Select(static (table, i) => new WriteBatch((byte)i, table.CollectChanges()))
+                .Where(static one => one.Rows.Length > 0),
         ]);
         var rows = new RowOverlay(changes.Tables, Checkpoint.Rows);
         var balancer = new RangeBalancer(rangeBytes, rows);
         ImmutableArray<StateRange> ranges = [.. Tables.SelectMany(table => table.ComputeRanges(balancer))];
         var header = new StateHeader(
             time,
-            [.. Checkpoint.Header.Tables.Zip(Tables, static (named, table) => new StateHeader.Table(named.Name, table.Count, table.Size, table.Header))]
+            [
+                .. Checkpoint.Header.Tables.Zip(Tables, static (named, table) =>
+                    new StateHeader.Table(named.Name, table.Count, table.Size, table.Header)
+                ),
+            ]
         )
         {
             Previous = Checkpoint.Id,
             Changes = changes.Describe(),
             Index = ContentDescriptor.Of(StateRange.EncodeIndex(ranges)),
         };
-        return new(new(sequence, header.ComputeDigest(configuration, sequence)), header, ranges, rows, Checkpoint.Storage)
+        return new(
+            new(sequence, header.ComputeDigest(configuration, sequence)),
+            header,
+            ranges,
+            rows,
+            Checkpoint.Storage
+        )
         {
             Unsaved = (Checkpoint, changes),
         };

@@ -18,7 +18,8 @@ internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<St
         MaxNameBytes = 64;
 
     private const long MaxTableSize = long.MaxValue / MaxTables; // so that the sizes of all tables can be added
-    private const int MinBytes = (2 * sizeof(long)) + Digest.Bytes + (2 * ContentDescriptor.EncodedBytes) + sizeof(byte);
+    private const int MinBytes =
+        (2 * sizeof(long)) + Digest.Bytes + (2 * ContentDescriptor.EncodedBytes) + sizeof(byte);
     private const int MinTableBytes = sizeof(byte) + (2 * sizeof(long)) + sizeof(ushort);
 
     /// <summary>What the header says of one table.</summary>
@@ -37,7 +38,8 @@ internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<St
     public long Bytes => Tables.Sum(static table => table.Size);
 
     public int EncodedBytes =>
-        MinBytes + Tables.Sum(static table => MinTableBytes + Encoding.UTF8.GetByteCount(table.Name) + table.Header.Length);
+        MinBytes
+        + Tables.Sum(static table => MinTableBytes + Encoding.UTF8.GetByteCount(table.Name) + table.Header.Length);
 
     private static ReadOnlySpan<byte> Domain => "OrleansPbft/3 state\0"u8;
 

@@ -109,14 +109,24 @@ internal sealed record StateRange(byte Table, KeyRange Keys, long Count, long Si
         return hash.Checksum == Checksum ? this with { Hash = hash } : null;
     }
 
-    public override string ToString() => $"range {Convert.ToHexStringLower(Keys.From.AsSpan(..Math.Min(16, Keys.From.Length)))}… of table {Table}";
+    public override string ToString() =>
+        $"range {Convert.ToHexStringLower(Keys.From.AsSpan(..Math.Min(16, Keys.From.Length)))}… of table {Table}";
 
     /// <summary>A state from a file need not be certified, so its index may be anything.</summary>
     private static bool Covers(ImmutableArray<StateRange> index, StateHeader header) =>
-        index.All(static range => !range.Keys.IsEmpty && range is { Count: >= 0 and <= MaxSize, Size: >= 0 and <= MaxSize })
+        index.All(static range =>
+            !range.Keys.IsEmpty && range is { Count: >= 0 and <= MaxSize, Size: >= 0 and <= MaxSize }
+        )
         && index.Select(static range => range.Table).SequenceEqual(index.Select(static range => range.Table).Order())
         && index
             .GroupBy(static range => (int)range.Table)
-            .Select(static table => (table.Key, table.First().Keys.From.Length, table.Sum(static one => one.Count), table.Sum(static one => one.Size)))
+            .Select(static table =>
+                (
+                    table.Key,
+                    table.First().Keys.From.Length,
+                    table.Sum(static one => one.Count),
+                    table.Sum(static one => one.Size)
+                )
+            )
             .SequenceEqual(header.Tables.Select(static (table, i) => (i, 0, table.Count, table.Size)));
 }

@@ -13,7 +13,11 @@ internal sealed class StateReader : IDisposable
     public StateReader(IEnumerable<Chunk> chunks)
     {
         _chunks = chunks.GetEnumerator();
-        if (!_chunks.MoveNext() || _chunks.Current.Id.Kind != ChunkKind.Header || !StateHeader.TryRead(_chunks.Current.Bytes, out var header))
+        if (
+            !_chunks.MoveNext()
+            || _chunks.Current.Id.Kind != ChunkKind.Header
+            || !StateHeader.TryRead(_chunks.Current.Bytes, out var header)
+        )
             throw Invalid("The state does not begin with its header.");
         Header = header;
     }
@@ -44,7 +48,8 @@ internal sealed class StateReader : IDisposable
         _chunks.MoveNext() && _chunks.Current.Id == id ? Row.DecodeAll(_chunks.Current.Bytes.Span) : null;
 
     private ImmutableArray<StateRange> ReadIndex() =>
-        StateRange.ReadIndex(ReadRows(ChunkId.Index), Header) is { } index && _chunks.Current.Bytes.Length == Header.Index.Bytes
+        StateRange.ReadIndex(ReadRows(ChunkId.Index), Header) is { } index
+        && _chunks.Current.Bytes.Length == Header.Index.Bytes
             ? index
             : throw Invalid("The index of the state is missing, or does not have its digest.");
 
@@ -53,7 +58,10 @@ internal sealed class StateReader : IDisposable
         foreach (var (number, range) in index.Index())
         {
             var rows = range.Count == 0 ? [] : ReadRows(ChunkId.Range(number));
-            yield return (range.Verify(rows) ?? throw Invalid($"The {range} is missing, or does not have its digest."), rows!);
+            yield return (
+                range.Verify(rows) ?? throw Invalid($"The {range} is missing, or does not have its digest."),
+                rows!
+            );
         }
 
         if (_chunks.MoveNext())

@@ -47,13 +47,23 @@ internal sealed class StateSnapshot(
     public StateSnapshot Without(params int[] tables) =>
         new(
             default,
-            new(header.Timestamp, [.. header.Tables.Select((one, i) => tables.Contains(i) ? new(one.Name, 0, 0, []) : one)]),
+            new(
+                header.Timestamp,
+                [.. header.Tables.Select((one, i) => tables.Contains(i) ? new(one.Name, 0, 0, []) : one)]
+            ),
             [
                 .. ranges
                     .Where(one => !tables.Contains(one.Table) || one.Keys.To is null)
                     .Select(one => tables.Contains(one.Table) ? StateRange.Empty(one.Table) : one),
             ],
-            new([.. tables.Where(static table => table >= 0).Select(static table => new WriteBatch((byte)table, [], KeyRange.All))], rows),
+            new(
+                [
+                    .. tables
+                        .Where(static table => table >= 0)
+                        .Select(static table => new WriteBatch((byte)table, [], KeyRange.All)),
+                ],
+                rows
+            ),
             storage
         );
 
@@ -102,7 +112,9 @@ internal sealed class StateSnapshot(
             [
                 .. Except(other)
                     .Concat(other.Except(this))
-                    .Select(static one => Encoding.UTF8.GetString(one.KeySpan[..Math.Min(MaxNameBytes, one.Key.Length)]))
+                    .Select(static one =>
+                        Encoding.UTF8.GetString(one.KeySpan[..Math.Min(MaxNameBytes, one.Key.Length)])
+                    )
                     .Distinct()
                     .Take(MaxNamed + 1),
             ];
@@ -121,6 +133,8 @@ internal sealed class StateSnapshot(
         var shared = other.Ranges.Select(static range => range.Checksum).ToHashSet();
         return ranges
             .Where(range => range.Table > 0 && !shared.Contains(range.Checksum))
-            .SelectMany(range => rows.Scan(range.Table, range.Keys).Where(row => !row.IsSameAs(other.Rows.Get(range.Table, row.KeySpan))));
+            .SelectMany(range =>
+                rows.Scan(range.Table, range.Keys).Where(row => !row.IsSameAs(other.Rows.Get(range.Table, row.KeySpan)))
+            );
     }
 }

@@ -79,7 +79,10 @@ internal sealed class StateStore
                 return;
             (Id, Header) = (new(new(stored.Version), new(stored.Value.Span[..Digest.Bytes])), header);
             Ranges = StateRange.ReadIndex([.. rows.Scan(IndexSpace, KeyRange.All)], header);
-            if (rows.Get(MarkSpace, VerifiedKey)?.Version == _salvage && Ranges?.All(static one => one.Hash is not null) == true)
+            if (
+                rows.Get(MarkSpace, VerifiedKey)?.Version == _salvage
+                && Ranges?.All(static one => one.Hash is not null) == true
+            )
                 State = UnverifiedState;
         }
         catch (DamagedStateException)
@@ -103,7 +106,9 @@ internal sealed class StateStore
             return true;
 
         var isVerified = isFirstState || State is not null;
-        List<WriteBatch> batches = isFirstState ? [.. Clear(state.Header.Tables.Length), Mark(VerifiedKey, _salvage)] : [];
+        List<WriteBatch> batches = isFirstState
+            ? [.. Clear(state.Header.Tables.Length), Mark(VerifiedKey, _salvage)]
+            : [];
         foreach (var next in unsaved)
         {
             batches.AddRange(next.Unsaved!.Value.Changes.Tables);
@@ -151,7 +156,10 @@ internal sealed class StateStore
     /// <param name="ranges">All ranges, as <see cref="StateRange.Verify"/> has returned them.</param>
     public StateSnapshot Finish(ImmutableArray<StateRange> ranges)
     {
-        Invariant.Require(ranges.All(static range => range.Hash is not null), "a transfer ends only when it has every range");
+        Invariant.Require(
+            ranges.All(static range => range.Hash is not null),
+            "a transfer ends only when it has every range"
+        );
         Ranges = ranges;
         Storage.Write(IndexOf(ranges), Mark(VerifiedKey, _salvage));
         return State = UnverifiedState!;
@@ -196,7 +204,11 @@ internal sealed class StateStore
     private static Row[] ChangesOf(ImmutableArray<StateRange> before, ImmutableArray<StateRange> after)
     {
         SortedSet<Row> rows = new(Row.ByKey); // of two with one key, it keeps the first
-        rows.UnionWith(after.Except<StateRange>(before, ReferenceEqualityComparer.Instance).Select(static one => one.ToRow(withHash: true)));
+        rows.UnionWith(
+            after
+                .Except<StateRange>(before, ReferenceEqualityComparer.Instance)
+                .Select(static one => one.ToRow(withHash: true))
+        );
         foreach (var gone in before.Except<StateRange>(after, ReferenceEqualityComparer.Instance))
             rows.Add(Row.Removal([gone.Table, .. gone.Keys.From]));
         return [.. rows];
@@ -205,16 +217,33 @@ internal sealed class StateStore
     private WriteBatch[] Clear(int tables) =>
         _isUnused
             ? []
-            : [.. Enumerable.Range(0, tables).Append(IndexSpace).Select(static space => new WriteBatch((byte)space, [], KeyRange.All)), .. History.Clear()];
+            :
+            [
+                .. Enumerable
+                    .Range(0, tables)
+                    .Append(IndexSpace)
+                    .Select(static space => new WriteBatch((byte)space, [], KeyRange.All)),
+                .. History.Clear(),
+            ];
 
-    private void Write(CheckpointId id, StateHeader header, ImmutableArray<StateRange>? ranges, List<WriteBatch> batches)
+    private void Write(
+        CheckpointId id,
+        StateHeader header,
+        ImmutableArray<StateRange>? ranges,
+        List<WriteBatch> batches
+    )
     {
         Span<byte> digest = stackalloc byte[Digest.Bytes];
         id.Digest.CopyTo(digest);
         var bytes = header.Bytes + History.Bytes;
         var hasShrunk = _peakBytes - bytes >= Math.Max(MinShrinkBytes, _peakBytes / 4);
         _peakBytes = hasShrunk ? bytes : Math.Max(_peakBytes, bytes);
-        batches.Add(Mark(CheckpointKey, id.Sequence.Value, [.. digest, .. header.Encode()]) with { Compacts = hasShrunk });
+        batches.Add(
+            Mark(CheckpointKey, id.Sequence.Value, [.. digest, .. header.Encode()]) with
+            {
+                Compacts = hasShrunk,
+            }
+        );
         Storage.Write(batches);
         (Id, Header, Ranges, _isUnused) = (id, header, ranges, false);
     }

@@ -47,7 +47,8 @@ public sealed class StateTable
     public IEnumerable<StateEntry> Entries => Scan(KeyRange.All).Select(StateEntry.Of);
 
     /// <summary>A digest of the header and all entries, to compare small tables in tests.</summary>
-    internal Digest Root => Digest.Of([(byte)Header.Length, .. Header, .. Row.EncodeAll([.. Fork().Scan(KeyRange.All)])]);
+    internal Digest Root =>
+        Digest.Of([(byte)Header.Length, .. Header, .. Row.EncodeAll([.. Fork().Scan(KeyRange.All)])]);
 
     /// <summary>
     /// The bytes of all rows that were read, and <see cref="Work.SeekBytes"/> for each search. It is equal at every
@@ -113,7 +114,8 @@ public sealed class StateTable
     internal Row? Make(Row change)
     {
         var committed = _committed?.Get(change.KeySpan);
-        var before = _changes.TryGetValue(change, out var earlier) && _changes.Remove(change) ? earlier.Result : committed;
+        var before =
+            _changes.TryGetValue(change, out var earlier) && _changes.Remove(change) ? earlier.Result : committed;
         if (change.IsRemoval ? committed is not null : !change.IsSameAs(committed))
             _changes.Add(change);
         LongCount += change.Count - (before?.Count ?? 0);
@@ -128,18 +130,24 @@ public sealed class StateTable
         // No row has a longer key, so the bounds need no more than tells them from any row.
         keys = new(Cut(keys.From), keys.To is null ? null : Cut(keys.To));
         var changes = _changes.ToImmutable();
-        return Row.Merge(keys.Select(changes, changes.IndexOf, isDescending), _committed?.Scan(keys, isDescending) ?? [], isDescending)
+        return Row.Merge(
+                keys.Select(changes, changes.IndexOf, isDescending),
+                _committed?.Scan(keys, isDescending) ?? [],
+                isDescending
+            )
             .Select(row =>
             {
                 BytesVisited += row.Size + StateRange.RowWeight;
                 return row;
             });
 
-        static byte[] Cut(byte[] key) => key.Length > StateEntry.MaxKeyBytes ? key[..(StateEntry.MaxKeyBytes + 1)] : key;
+        static byte[] Cut(byte[] key) =>
+            key.Length > StateEntry.MaxKeyBytes ? key[..(StateEntry.MaxKeyBytes + 1)] : key;
     }
 
     /// <summary>True if a buffer has the same header and entries.</summary>
-    internal bool HasContentOf(TableBuffer buffer) => Header.SequenceEqual(buffer.Header.AsSpan()) && !ChangesTo(buffer).Any();
+    internal bool HasContentOf(TableBuffer buffer) =>
+        Header.SequenceEqual(buffer.Header.AsSpan()) && !ChangesTo(buffer).Any();
 
     /// <summary>Gives a buffer its content, and goes on from there.</summary>
     /// <inheritdoc cref="IRowReader.Get"/>

@@ -59,7 +59,11 @@ internal sealed class TableBuffer
         using var rows = (
             narrow.IsEmpty
                 ? []
-                : Row.Merge(ChangesIn(narrow, isDescending), _checkpoint.Rows.Scan(_table, narrow, isDescending), isDescending)
+                : Row.Merge(
+                    ChangesIn(narrow, isDescending),
+                    _checkpoint.Rows.Scan(_table, narrow, isDescending),
+                    isDescending
+                )
         ).GetEnumerator();
         var hasRow = MoveNext(rows);
         _empty.Add(
@@ -86,7 +90,8 @@ internal sealed class TableBuffer
         }
         else
         {
-            difference = CollectionsMarshal.GetValueRefOrAddDefault(_differences, RangeOf(change.KeySpan), out _) ??= new();
+            difference = CollectionsMarshal.GetValueRefOrAddDefault(_differences, RangeOf(change.KeySpan), out _) ??=
+                new();
             (slot.Difference, slot.WasAbsent) = (difference, before.IsRemoval);
             difference.Slots.Add(slot);
             _changed.Add(slot);
@@ -137,7 +142,9 @@ internal sealed class TableBuffer
                     rows.Add(slot.Row);
             }
 
-            CollectionsMarshal.AsSpan(rows)[first..].Sort(static (left, right) => left.KeySpan.SequenceCompareTo(right.KeySpan));
+            CollectionsMarshal
+                .AsSpan(rows)[first..]
+                .Sort(static (left, right) => left.KeySpan.SequenceCompareTo(right.KeySpan));
         }
 
         return [.. rows];
@@ -231,11 +238,16 @@ internal sealed class TableBuffer
     {
         while (_sorted.Count < _changed.Count)
             _sorted.Add(_changed[_sorted.Count]);
-        var (first, last) = (new Slot(Row.Removal(keys.From)), keys.To is null ? _sorted.Max : new(Row.Removal(keys.To)));
+        var (first, last) = (
+            new Slot(Row.Removal(keys.From)),
+            keys.To is null ? _sorted.Max : new(Row.Removal(keys.To))
+        );
         if (last is null || SlotComparer.Instance.Compare(first, last) > 0)
             return [];
         var view = _sorted.GetViewBetween(first, last);
-        return (isDescending ? view.Reverse() : view).Select(static slot => slot.Row).Where(row => keys.IsBelowEnd(row.KeySpan));
+        return (isDescending ? view.Reverse() : view)
+            .Select(static slot => slot.Row)
+            .Where(row => keys.IsBelowEnd(row.KeySpan));
     }
 
     private int RangeOf(ReadOnlySpan<byte> key)

@@ -34,7 +34,12 @@ internal sealed class StateDonor(ReplicaContext context, ReplicatedState state) 
         if (lease.State is null && !Replica.IsDiverged && LowWatermark > fetch.Sequence)
             Emit(Effect.Send(fetch.Sender, new StableCheckpoint(Replica.Stable, Self)));
         if (!fetch.Ids.IsEmpty)
-            Emit(Effect.Send(fetch.Sender, new Chunks(fetch.Sequence, Replica.IsDiverged ? [] : Collect(fetch, lease), Self)));
+            Emit(
+                Effect.Send(
+                    fetch.Sender,
+                    new Chunks(fetch.Sequence, Replica.IsDiverged ? [] : Collect(fetch, lease), Self)
+                )
+            );
     }
 
     /// <summary>Ends the peers' leases, because they may be on the state that was just replaced, and frees that.</summary>
@@ -60,7 +65,14 @@ internal sealed class StateDonor(ReplicaContext context, ReplicatedState state) 
         for (var i = 0; i < _leases.Length; i++)
             _leases[i] = _leases[i]?.Until > Now ? _leases[i] : null;
         UpdateHistory();
-        StateSnapshot?[] needed = [state.Checkpoint, Store.State, .. Replica.KeptStates, .. LeasedByHost, .. _leases.Select(static one => one?.State)];
+        StateSnapshot?[] needed =
+        [
+            state.Checkpoint,
+            Store.State,
+            .. Replica.KeptStates,
+            .. LeasedByHost,
+            .. _leases.Select(static one => one?.State),
+        ];
         Store.Storage.Retain(needed.OfType<StateSnapshot>().Select(static one => one.Rows));
     }
 
@@ -128,14 +140,19 @@ internal sealed class StateDonor(ReplicaContext context, ReplicatedState state) 
         if (id.Kind == ChunkKind.Changes)
             return Store.History.ReadChanges(id.Number, offset, minBytes);
         if (lease.LastRead.Id != id || lease.LastRead.Bytes is null)
-            lease.LastRead = (id, lease.State is { } leased ? Load(id, leased, peer, lease.IsVerified && !state.IsLost) : null);
+            lease.LastRead = (
+                id,
+                lease.State is { } leased ? Load(id, leased, peer, lease.IsVerified && !state.IsLost) : null
+            );
         return lease.LastRead.Bytes?.Length > offset ? lease.LastRead.Bytes.AsMemory(offset) : default;
     }
 
     private byte[]? Load(ChunkId id, StateSnapshot leased, ReplicaId peer, bool isVerified)
     {
-        var range = id.Kind == ChunkKind.Range && id.Number < leased.Ranges.Length ? leased.Ranges[(int)id.Number] : null;
-        var answers = (int)Math.Min((range?.Size ?? leased.Header.Index.Bytes) / Chunks.MaxBytes, StateTransfer.MaxRequests);
+        var range =
+            id.Kind == ChunkKind.Range && id.Number < leased.Ranges.Length ? leased.Ranges[(int)id.Number] : null;
+        var answers = (int)
+            Math.Min((range?.Size ?? leased.Header.Index.Bytes) / Chunks.MaxBytes, StateTransfer.MaxRequests);
         if ((range is null && id != ChunkId.Index) || !_read.TryUse(peer, Now, answers))
             return null;
         if (range is null)

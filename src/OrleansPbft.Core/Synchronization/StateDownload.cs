@@ -60,7 +60,8 @@ internal sealed class StateDownload
     public bool NeedsHistory => HasHeader && _phase is ChunkKind.Header or ChunkKind.Changes;
 
     /// <summary>The checkpoint after which it may need that history.</summary>
-    public SequenceNumber Since => _phase <= ChunkKind.Changes && _stored?.Sequence < Sequence ? _stored.Value.Sequence : Sequence;
+    public SequenceNumber Since =>
+        _phase <= ChunkKind.Changes && _stored?.Sequence < Sequence ? _stored.Value.Sequence : Sequence;
 
     /// <summary>True if <see cref="Walk"/> has something to do.</summary>
     public bool CanWalk =>
@@ -153,7 +154,10 @@ internal sealed class StateDownload
 
     private bool TryTakeHeader(CheckpointId id, ReadOnlyMemory<byte> bytes)
     {
-        if (!StateHeader.TryRead(bytes, out var header) || header.ComputeDigest(_local.Configuration, id.Sequence) != id.Digest)
+        if (
+            !StateHeader.TryRead(bytes, out var header)
+            || header.ComputeDigest(_local.Configuration, id.Sequence) != id.Digest
+        )
             return false;
         _header ??= header;
         _links.Add(new(id, header));
@@ -249,8 +253,17 @@ internal sealed class StateDownload
             return false;
 
         // A range that the verified rows have already need not be read.
-        var known = (_store.State?.Ranges ?? []).Where(static one => one.Count > 0).ToDictionary(static one => one.Checksum);
-        BeginRanges([.. ranges.Select(one => known.GetValueOrDefault(one.Checksum) is { } same && same.Keys == one.Keys ? same : one)], trustsHashes: true);
+        var known = (_store.State?.Ranges ?? [])
+            .Where(static one => one.Count > 0)
+            .ToDictionary(static one => one.Checksum);
+        BeginRanges(
+            [
+                .. ranges.Select(one =>
+                    known.GetValueOrDefault(one.Checksum) is { } same && same.Keys == one.Keys ? same : one
+                ),
+            ],
+            trustsHashes: true
+        );
         return true;
     }
 

@@ -87,7 +87,9 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
             return;
         if (_download is null || Storage.Damage != _damage)
             Start();
-        else if (_download.IsOvertaken || (_download.Sequence != LowWatermark && (_isUnavailable || !_download.HasHeader)))
+        else if (
+            _download.IsOvertaken || (_download.Sequence != LowWatermark && (_isUnavailable || !_download.HasHeader))
+        )
             Begin();
         if (LowWatermark == SequenceNumber.Zero)
         {
@@ -130,7 +132,12 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
         Invariant.Require(donor is not null, "CHUNKS come only from peers");
         if (donor.Unanswered > 0)
             donor.Unanswered--;
-        if (_download is not { } download || chunks.Sequence != download.Sequence || download.IsOvertaken || donor.IsFaulty)
+        if (
+            _download is not { } download
+            || chunks.Sequence != download.Sequence
+            || download.IsOvertaken
+            || donor.IsFaulty
+        )
         {
             Ignore(IgnoreReason.NotWanted, chunks.Sender);
             return;
@@ -141,7 +148,9 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
         var wasUseful = false;
         foreach (var chunk in chunks.Items)
         {
-            var outcome = donor.Assemble(chunk, download) is { } whole ? download.Offer(chunk.Id, whole) : ChunkOutcome.NotWanted;
+            var outcome = donor.Assemble(chunk, download) is { } whole
+                ? download.Offer(chunk.Id, whole)
+                : ChunkOutcome.NotWanted;
             // Another donor may have been quicker.
             wasUseful |= outcome == ChunkOutcome.Accepted || requested.Contains(chunk.Id);
             if (outcome != ChunkOutcome.Bad)
@@ -153,7 +162,12 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
 
         // A donor that sends only chunks that were not requested counts as one that lacks the state.
         donor.LacksState = !wasUseful && (chunks.Items.IsEmpty || requested.Any(download.Wants));
-        if (donor.IsUsable && donor.Partial is { } partial && requested.Contains(partial.Id) && download.Wants(partial.Id))
+        if (
+            donor.IsUsable
+            && donor.Partial is { } partial
+            && requested.Contains(partial.Id)
+            && download.Wants(partial.Id)
+        )
             donor.Due = Instant.Never; // it is asked for the rest
         else
             Release(donor);
@@ -190,7 +204,11 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
         if (_download is null || (state.IsLost && !_isRepair))
         {
             _isRepair = state.IsLost;
-            Report(_isRepair ? ProtocolEventKind.StateDamaged : ProtocolEventKind.TransferStarted, LowWatermark, Replica.Stable.Digest);
+            Report(
+                _isRepair ? ProtocolEventKind.StateDamaged : ProtocolEventKind.TransferStarted,
+                LowWatermark,
+                Replica.Stable.Digest
+            );
         }
 
         if (_isRepair || Replica.IsDiverged)
@@ -278,7 +296,12 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
             _nextDonor = index + 1;
             ImmutableArray<ChunkId> ids = [.. part.Ids.Where(_download!.Wants).OrderBy(id => id != donor.Partial?.Id)];
             var offset = donor.Partial?.Id == ids[0] ? donor.Partial.Length : 0;
-            Emit(Effect.Send(donor.Id, new FetchChunks(_download.Sequence, ids, Self) { Since = _download.Since, Offset = offset }));
+            Emit(
+                Effect.Send(
+                    donor.Id,
+                    new FetchChunks(_download.Sequence, ids, Self) { Since = _download.Since, Offset = offset }
+                )
+            );
         }
     }
 
@@ -289,7 +312,11 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     private Part? NextPart()
     {
         var ids = ImmutableArray.CreateBuilder<ChunkId>();
-        for (var bytes = 0L; ids.Count < FetchChunks.MaxIds && bytes < Options.ChunkBytes && _download!.TryNextWanted(out var id); bytes += _download.BytesOf(id))
+        for (
+            var bytes = 0L;
+            ids.Count < FetchChunks.MaxIds && bytes < Options.ChunkBytes && _download!.TryNextWanted(out var id);
+            bytes += _download.BytesOf(id)
+        )
             ids.Add(id);
         if (ids.Count > 0)
             return new(ids.ToImmutable());

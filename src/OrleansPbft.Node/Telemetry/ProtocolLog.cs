@@ -129,7 +129,12 @@ internal static partial class ProtocolLog
         LogLevel.Warning,
         "{Replica} has repaired its state at {Sequence}, with {Chunks} chunks from the others"
     )]
-    private static partial void StateRepaired(this ILogger log, ReplicaId replica, SequenceNumber sequence, long chunks);
+    private static partial void StateRepaired(
+        this ILogger log,
+        ReplicaId replica,
+        SequenceNumber sequence,
+        long chunks
+    );
 
     [LoggerMessage(2007, LogLevel.Debug, "{Replica} no longer asks {Donor} for the state at {Sequence}")]
     private static partial void DonorDropped(

@@ -12,7 +12,12 @@ namespace OrleansPbft.Server;
 /// How many batches it lacks that the cluster had executed when the backup was asked for; null if the cluster did not
 /// answer.
 /// </param>
-internal sealed record Backup(IEnumerable<ReadOnlyMemory<byte>> Pieces, ReplicaHost Replica, StateLease Lease, long? Missing);
+internal sealed record Backup(
+    IEnumerable<ReadOnlyMemory<byte>> Pieces,
+    ReplicaHost Replica,
+    StateLease Lease,
+    long? Missing
+);
 
 /// <summary>
 /// Makes backups of the state of a member's replica, and measures them against the cluster (ADR 0050).

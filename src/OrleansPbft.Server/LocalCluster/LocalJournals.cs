@@ -118,7 +118,10 @@ internal sealed class LocalJournals(
     }
 
     private void Acquire(ClusterId cluster, ReplicaId replica) =>
-        _directories.Add(replica, Access(replica, () => JournalDirectory.Acquire(MediumOf(replica), cluster, replica, new())));
+        _directories.Add(
+            replica,
+            Access(replica, () => JournalDirectory.Acquire(MediumOf(replica), cluster, replica, new()))
+        );
 
     private RecoveredJournal Open(ReplicaId replica)
     {

@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Options;
 using OrleansPbft.Core;
-using OrleansPbft.Storage;
 using OrleansPbft.Server;
+using OrleansPbft.Storage;
 
 namespace OrleansPbft;
 

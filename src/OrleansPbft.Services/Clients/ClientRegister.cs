@@ -69,7 +69,10 @@ internal sealed class ClientRegister : IStateMachine, IClientList
             .. clients.Select(static one => new ListedEntry($"{one.Client}", one.Name, MayChange: true)),
         ];
         var staying = permanent.Select(static one => one.Client).ToHashSet(StringComparer.Ordinal);
-        var leaving = _store.Scan(KeyRange.All).Select(Read).Where(one => !staying.Contains(one.MayChange ? one.Client : one.By));
+        var leaving = _store
+            .Scan(KeyRange.All)
+            .Select(Read)
+            .Where(one => !staying.Contains(one.MayChange ? one.Client : one.By));
         foreach (var one in leaving.ToArray())
             _store.Delete(Encoding.UTF8.GetBytes(one.Client));
         foreach (var one in permanent.Where(one => Find(one.Client) != one))

@@ -205,11 +205,7 @@ internal sealed class JournalDirectory : IDisposable
         var layout = JournalLayout.Read(storage);
         if (layout.Segments is not [var first, ..])
             return null;
-        return (
-            first.Cluster,
-            first.Replica,
-            new RecoveredRecords(storage, layout, store, first.Cluster)
-        );
+        return (first.Cluster, first.Replica, new RecoveredRecords(storage, layout, store, first.Cluster));
     }
 
     /// <summary>

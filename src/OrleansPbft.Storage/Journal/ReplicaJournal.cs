@@ -82,7 +82,10 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
     {
         if (record.Kind == JournalRecordKind.None)
             throw new ArgumentException("The record records nothing.", nameof(record));
-        Invariant.Require(record.Subject is not StateSnapshot state || state.Storage == _rows, "a journal saves the state of its own storage");
+        Invariant.Require(
+            record.Subject is not StateSnapshot state || state.Storage == _rows,
+            "a journal saves the state of its own storage"
+        );
         var message = _codec.MessageOf(record, out var bodyBytes);
         // Each view proposes all batches since the stable checkpoint again, without signatures of their own.
         var isReference = message is PrePrepare { Envelope.IsEmpty: true } && _snapshots.HasBatch(record);
@@ -145,7 +148,11 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
             {
                 if (HasEnded)
                     return Refusal();
-                if (_appending.Count == 0 && _state == JournalState.Healthy && (!writesRows || (_rows.IsEmpty && !_hasFetchedState)))
+                if (
+                    _appending.Count == 0
+                    && _state == JournalState.Healthy
+                    && (!writesRows || (_rows.IsEmpty && !_hasFetchedState))
+                )
                     return null;
                 _flushesAsked++;
             }

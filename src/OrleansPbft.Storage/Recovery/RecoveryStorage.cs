@@ -27,11 +27,20 @@ internal sealed class RecoveryStorage : IDisposable
         IRowReader[] sources = [state.Rows, .. _storages.Select(static storage => storage.Current)];
         // A backup was verified when it was copied.
         var isOwn = _own.Contains(state.Storage);
-        return isOwn ? state : new StateStore(Create()).Import(state.Id, state.Header, state.Ranges, state.Ranges.Select(Find));
+        return isOwn
+            ? state
+            : new StateStore(Create()).Import(state.Id, state.Header, state.Ranges, state.Ranges.Select(Find));
 
         (StateRange, List<Row>) Find(StateRange range)
         {
-            foreach (var rows in range.Count == 0 ? [[]] : sources.Select(range.TryRead))
+            foreach (
+                var rows in range.Count == 0
+                    ?
+                    [
+                        [],
+                    ]
+                    : sources.Select(range.TryRead)
+            )
             {
                 if (range.Verify(rows) is { } verified)
                     return (verified, rows!);

@@ -145,7 +145,11 @@ internal sealed class StateRecovery
                 throw new InvalidDataException($"Its journal of epoch {epoch} is of another cluster. Leave it out.");
             LogOf(configuration).Add(path, replica, records);
             var end = epoch < cluster.Current.Epoch ? cluster.UpTo(epoch + 1).Start.Sequence : (SequenceNumber?)null;
-            if (stored is not null && stored.Sequence >= cluster.UpTo(epoch).Start.Sequence && !(stored.Sequence >= end))
+            if (
+                stored is not null
+                && stored.Sequence >= cluster.UpTo(epoch).Start.Sequence
+                && !(stored.Sequence >= end)
+            )
                 LogOf(configuration).AddState(path, replica, stored);
             if (!_journals.TryAdd((epoch, replica), path))
                 _report.Add(

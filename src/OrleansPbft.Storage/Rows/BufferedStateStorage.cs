@@ -77,11 +77,11 @@ internal sealed class BufferedStateStorage(IStorageEngine engine) : IStateStorag
     public void Discard()
     {
         lock (_writing)
-        lock (_gate)
-        {
-            _queue.Clear();
-            (_current, _written) = (null, _queued);
-        }
+            lock (_gate)
+            {
+                _queue.Clear();
+                (_current, _written) = (null, _queued);
+            }
     }
 
     public void Retain(IEnumerable<IRowReader> readers)

@@ -50,7 +50,9 @@ internal sealed class RocksDatabase : IDisposable
             ThrowIf(error);
             // Deletions free room only when they meet their rows, so files that have many are compacted early.
             rocksdb_options_add_compact_on_deletion_collector_factory(options, 65_536, 49_152);
-            _db = isReadOnly ? rocksdb_open_for_read_only(options, path, 0, ref error) : rocksdb_open(options, path, ref error);
+            _db = isReadOnly
+                ? rocksdb_open_for_read_only(options, path, 0, ref error)
+                : rocksdb_open(options, path, ref error);
             ThrowIf(error);
         }
         finally

@@ -10,8 +10,7 @@ namespace OrleansPbft.Storage;
 /// </remarks>
 /// <param name="parent">The directory that has that subdirectory.</param>
 /// <param name="isReadOnly">True to change nothing, and to take no lock.</param>
-internal sealed class RocksEngine(string parent, bool isReadOnly)
-    : IStorageEngine
+internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngine
 {
     /// <summary>The name of the subdirectory.</summary>
     public const string DirectoryName = "state";
@@ -111,7 +110,12 @@ internal sealed class RocksEngine(string parent, bool isReadOnly)
             .ToLookup(static row => row.KeySpan[0], static row => row.KeySpan[1..].ToArray());
         for (byte space = 0; space < byte.MaxValue; space++)
         {
-            byte[]?[] bounds = [[], .. starts[space], null];
+            byte[]?[] bounds =
+            [
+                [],
+                .. starts[space],
+                null,
+            ];
             foreach (var (first, end) in bounds.Zip(bounds.Skip(1)))
             {
                 foreach (var rows in ReadSound(from, space, new(first!, end)).Chunk(RowsPerCopy))
@@ -128,7 +132,10 @@ internal sealed class RocksEngine(string parent, bool isReadOnly)
     }
 
     private IOException Unusable(InvalidDataException damaged) =>
-        new($"{damaged.Message} If the other replicas work, rename {_path}: the replica then fetches its state.", damaged);
+        new(
+            $"{damaged.Message} If the other replicas work, rename {_path}: the replica then fetches its state.",
+            damaged
+        );
 
     private void Change(Action<RocksDatabase> change)
     {
@@ -221,7 +228,9 @@ internal sealed class RocksEngine(string parent, bool isReadOnly)
         Delete(NewPath);
         var size = new DirectoryInfo(_path).GetFiles().Sum(static file => file.Exists ? file.Length : 0);
         if (new DriveInfo(_path).AvailableFreeSpace < size)
-            throw new StorageFullException($"{_path} is damaged, and {size >> 20} MiB are needed to copy what is sound.");
+            throw new StorageFullException(
+                $"{_path} is damaged, and {size >> 20} MiB are needed to copy what is sound."
+            );
         new DirectoryStorage(NewPath).MakeDirectory();
         var source = _database ?? TryOpenDamaged();
         using (source == _database ? null : source)
@@ -279,7 +288,8 @@ internal sealed class RocksEngine(string parent, bool isReadOnly)
     {
         public Row? Get(byte space, ReadOnlySpan<byte> key) => throw new DamagedStateException(cause.Message, cause);
 
-        public IEnumerable<Row> Scan(byte space, KeyRange keys, bool isDescending = false) => throw new DamagedStateException(cause.Message, cause);
+        public IEnumerable<Row> Scan(byte space, KeyRange keys, bool isDescending = false) =>
+            throw new DamagedStateException(cause.Message, cause);
 
         public void Dispose() { }
     }

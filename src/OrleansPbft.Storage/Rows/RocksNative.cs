@@ -105,7 +105,13 @@ internal static unsafe partial class RocksNative
     public static partial void rocksdb_writebatch_delete(nint batch, ReadOnlySpan<byte> key, nuint keyLength);
 
     [LibraryImport(Library)]
-    public static partial void rocksdb_writebatch_delete_range(nint batch, ReadOnlySpan<byte> from, nuint fromLength, ReadOnlySpan<byte> to, nuint toLength);
+    public static partial void rocksdb_writebatch_delete_range(
+        nint batch,
+        ReadOnlySpan<byte> from,
+        nuint fromLength,
+        ReadOnlySpan<byte> to,
+        nuint toLength
+    );
 
     [LibraryImport(Library)]
     public static partial void rocksdb_writebatch_destroy(nint batch);

@@ -65,7 +65,9 @@ internal sealed unsafe class RocksSnapshot : IEngineSnapshot
             if (failure is not null)
                 throw failure;
             if (hasMore = isCut)
-                keys = isDescending ? keys.Below(rows[^1].Key.ToArray()) : keys.AtLeast(KeyRange.After(rows[^1].KeySpan));
+                keys = isDescending
+                    ? keys.Below(rows[^1].Key.ToArray())
+                    : keys.AtLeast(KeyRange.After(rows[^1].KeySpan));
         }
     }
 
@@ -89,7 +91,13 @@ internal sealed unsafe class RocksSnapshot : IEngineSnapshot
             : new(key, 0, stored); // another program's, which no range will verify
 
     /// <returns>Whether there may be more, or why there is no more although the keys go on.</returns>
-    private (bool IsCut, DamagedStateException? Failure) Read(byte space, KeyRange keys, bool isDescending, int limit, List<Row> rows)
+    private (bool IsCut, DamagedStateException? Failure) Read(
+        byte space,
+        KeyRange keys,
+        bool isDescending,
+        int limit,
+        List<Row> rows
+    )
     {
         var (from, to) = RocksDatabase.BoundsOf(space, keys);
         lock (_gate)
@@ -97,7 +105,10 @@ internal sealed unsafe class RocksSnapshot : IEngineSnapshot
             RequireOpen();
             var (options, bytes) = (CreateOptions(), 0);
             nint error = 0;
-            fixed (byte* lower = from, upper = to)
+            fixed (
+                byte* lower = from,
+                    upper = to
+            )
             {
                 rocksdb_readoptions_set_fill_cache(options, limit <= MaxCachedRows ? (byte)1 : (byte)0);
                 rocksdb_readoptions_set_iterate_lower_bound(options, lower, (nuint)from.Length);

@@ -96,7 +96,12 @@ public sealed class RecoverCommandTests : IDisposable
             [.. services, new ConfigurationService(current, clients: null)]
         );
         var sequence = new SequenceNumber(current.Options.CheckpointInterval);
-        var state = new StateBuffer(empty.Initial).TakeSnapshot(sequence, new(time.ToUnixTimeMilliseconds() * 1000), Digest.Zero, current.Options.RangeBytes);
+        var state = new StateBuffer(empty.Initial).TakeSnapshot(
+            sequence,
+            new(time.ToUnixTimeMilliseconds() * 1000),
+            Digest.Zero,
+            current.Options.RangeBytes
+        );
         File.WriteAllBytes(
             PathOf("backup.pbft"),
             [

@@ -54,7 +54,16 @@ public sealed class BackupTests : IAsyncDisposable
         var backup = (await source.TakeAsync(Cancelled))!;
         using var lease = backup.Lease;
 
-        var isWhole = await source.TryWriteAsync(backup with { Pieces = backup.Pieces.Select<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>>(static _ => throw new DamagedStateException()) }, Stream.Null, Cancelled);
+        var isWhole = await source.TryWriteAsync(
+            backup with
+            {
+                Pieces = backup.Pieces.Select<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>>(static _ =>
+                    throw new DamagedStateException()
+                ),
+            },
+            Stream.Null,
+            Cancelled
+        );
 
         Assert.False(isWhole);
         await RunAsync("put", "deed", "bob").Says();

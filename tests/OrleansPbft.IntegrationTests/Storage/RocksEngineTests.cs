@@ -30,18 +30,31 @@ public sealed class RocksEngineTests : IDisposable
             [
                 new(
                     (byte)random.Next(2),
-                    [.. Enumerable.Range(first, random.Next(800)).Select(i => kind == 0 ? Row.Removal(KeyOf(i)) : new(KeyOf(i), step, [1]))],
+                    [
+                        .. Enumerable
+                            .Range(first, random.Next(800))
+                            .Select(i => kind == 0 ? Row.Removal(KeyOf(i)) : new(KeyOf(i), step, [1])),
+                    ],
                     kind == 1 ? AnyKeys() : null
-                ) { Compacts = step % 25 == 24 },
+                )
+                {
+                    Compacts = step % 25 == 24,
+                },
             ];
             engine.Write(batches);
             snapshots.Add((engine.TakeSnapshot(), model = model.With(batches)));
             if (step % 16 == 15)
                 engine.Flush();
-            foreach (var (real, expected) in (IEnumerable<(IRowReader, IRowReader)>)[snapshots[^1], snapshots[random.Next(snapshots.Count)]])
+            foreach (
+                var (real, expected) in (IEnumerable<(IRowReader, IRowReader)>)
+                    [snapshots[^1], snapshots[random.Next(snapshots.Count)]]
+            )
             {
                 var (space, keys, isDescending) = ((byte)random.Next(2), AnyKeys(), random.Next(2) == 0);
-                Assert.Equal(Row.EncodeAll([.. expected.Scan(space, keys, isDescending)]), Row.EncodeAll([.. real.Scan(space, keys, isDescending)]));
+                Assert.Equal(
+                    Row.EncodeAll([.. expected.Scan(space, keys, isDescending)]),
+                    Row.EncodeAll([.. real.Scan(space, keys, isDescending)])
+                );
                 Assert.Equal(expected.Get(space, keys.From)?.Version, real.Get(space, keys.From)?.Version);
             }
         }
@@ -49,7 +62,10 @@ public sealed class RocksEngineTests : IDisposable
         KeyRange AnyKeys()
         {
             var first = random.Next(2500);
-            return new(random.Next(4) == 0 ? [] : KeyOf(first), random.Next(4) == 0 ? null : KeyOf(first + 1 + random.Next(1500)));
+            return new(
+                random.Next(4) == 0 ? [] : KeyOf(first),
+                random.Next(4) == 0 ? null : KeyOf(first + 1 + random.Next(1500))
+            );
         }
     }
 
@@ -137,11 +153,15 @@ public sealed class RocksEngineTests : IDisposable
         Assert.Equal(Rows.Length, snapshot.Scan(0, KeyRange.All).Count());
         snapshot.Dispose();
 
-        await Task.Run(async () =>
-        {
-            while (Size() > full / 10)
-                await Task.Delay(10);
-        }, TestContext.Current.CancellationToken).InTime();
+        await Task.Run(
+                async () =>
+                {
+                    while (Size() > full / 10)
+                        await Task.Delay(10);
+                },
+                TestContext.Current.CancellationToken
+            )
+            .InTime();
 
         long Size() => new DirectoryInfo(State).GetFiles("*.sst").Sum(static file => file.Exists ? file.Length : 0);
     }
@@ -167,7 +187,10 @@ public sealed class RocksEngineTests : IDisposable
     [InlineData(1, 2490)]
     [InlineData(1, 1210, 1220, 1350, 2410)]
     [InlineData(4096, 1250)]
-    public void The_write_after_a_failed_read_salvages_all_but_the_rest_of_each_bad_range(int bytes, params int[] damaged)
+    public void The_write_after_a_failed_read_salvages_all_but_the_rest_of_each_bad_range(
+        int bytes,
+        params int[] damaged
+    )
     {
         Save(Rows);
         Array.ForEach(damaged, row => Damage(row, bytes));
@@ -179,7 +202,10 @@ public sealed class RocksEngineTests : IDisposable
         engine.Write([new(1, [MakeRow(1)])]);
 
         var after = engine.TakeSnapshot();
-        Assert.Equal(damaged.Select(static row => row / RowsPerRange).Distinct(), Missing(engine).Select(static row => row / RowsPerRange).Distinct());
+        Assert.Equal(
+            damaged.Select(static row => row / RowsPerRange).Distinct(),
+            Missing(engine).Select(static row => row / RowsPerRange).Distinct()
+        );
         Assert.Equal(Rows.Length - Missing(engine).Length, after.Scan(0, KeyRange.All).Count());
         Assert.Equal((2, 2), (after.Scan(1, KeyRange.All).Count(), engine.Damage)); // also what was not flushed
         Assert.NotNull(after.Get(StateStore.MarkSpace, StateStore.SalvageKey));
@@ -234,7 +260,12 @@ public sealed class RocksEngineTests : IDisposable
         if (how == "deleted")
             File.Delete(file);
         else
-            File.WriteAllBytes(file, how == "zeroed" ? new byte[bytes.Length] : how == "cut" ? bytes[..^100] : bytes);
+            File.WriteAllBytes(
+                file,
+                how == "zeroed" ? new byte[bytes.Length]
+                    : how == "cut" ? bytes[..^100]
+                    : bytes
+            );
 
         var files = Directory.GetFiles(State, "*.sst").Length;
 
@@ -308,7 +339,13 @@ public sealed class RocksEngineTests : IDisposable
     private void Save(Row[] rows)
     {
         using var engine = Open();
-        engine.Write([new(0, rows), new(StateStore.IndexSpace, [.. Rows.Chunk(RowsPerRange).Select(static range => new Row([0, .. range[0].KeySpan], 0, []))])]);
+        engine.Write([
+            new(0, rows),
+            new(
+                StateStore.IndexSpace,
+                [.. Rows.Chunk(RowsPerRange).Select(static range => new Row([0, .. range[0].KeySpan], 0, []))]
+            ),
+        ]);
         engine.Flush();
     }
 

@@ -123,7 +123,9 @@ internal static class JournalScenarios
         );
 
     private static void AppendFetched(ReplicaJournal journal) =>
-        journal.AppendWithState(new(JournalRecordKind.StateFetched, default, Fetched.Sequence, Fetched.Digest, Fetched));
+        journal.AppendWithState(
+            new(JournalRecordKind.StateFetched, default, Fetched.Sequence, Fetched.Digest, Fetched)
+        );
 
     private static void Save(ReplicaJournal journal, Action<long> confirm, params long[] sequences)
     {

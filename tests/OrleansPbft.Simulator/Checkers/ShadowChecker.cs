@@ -60,7 +60,11 @@ internal sealed class ShadowChecker(
     {
         var disk = replica.Disk.ReadAfterCrash();
         var isWhole = storage.CheckSaved(replica, disk);
-        var shadow = new Replica(replica.Id, options, new(options, cluster, disk.Storage, cacheBytes: 0, new KeyValueStore()));
+        var shadow = new Replica(
+            replica.Id,
+            options,
+            new(options, cluster, disk.Storage, cacheBytes: 0, new KeyValueStore())
+        );
         shadow.Recover(disk.Records);
         var outbox = new Outbox();
         shadow.Start(now, outbox);

@@ -38,21 +38,38 @@ internal sealed class StorageChecker(ProtocolOptions options, SimulationReport r
     {
         var checkpoints = RecoveredCheckpoints.Read(disk.Records, default);
         var store = new StateStore(disk.Storage);
-        var (id, state) = replica.Disk is JournalDisk ? (store.Id, store.State) : (checkpoints.Saved?.Id, checkpoints.Saved);
+        var (id, state) =
+            replica.Disk is JournalDisk ? (store.Id, store.State) : (checkpoints.Saved?.Id, checkpoints.Saved);
         var isSpoiled = !IsWhole(replica, state) || (replica.WasSpoiled && state is null);
-        var promised = disk.Records
-            .Where(static (one, i) => one.Subject is StateSnapshot || (i == 0 && one.Kind == JournalRecordKind.StableState))
+        var promised = disk
+            .Records.Where(
+                static (one, i) => one.Subject is StateSnapshot || (i == 0 && one.Kind == JournalRecordKind.StableState)
+            )
             .Select(static one => one.Sequence)
             .Append(_reported.GetValueOrDefault(replica.Id))
             .Max();
         if (!isSpoiled && (id?.Sequence ?? SequenceNumber.Zero) < promised)
-            throw new SimulationFailedException($"Storage: {replica.Id} has saved or reported the state at {promised}, but its disk has that at {id?.Sequence}.");
+            throw new SimulationFailedException(
+                $"Storage: {replica.Id} has saved or reported the state at {promised}, but its disk has that at {id?.Sequence}."
+            );
         if (id?.Sequence > checkpoints.Stable.Sequence)
-            throw new SimulationFailedException($"Storage: {replica.Id} has stored the state at {id.Value.Sequence} before its certificate.");
+            throw new SimulationFailedException(
+                $"Storage: {replica.Id} has stored the state at {id.Value.Sequence} before its certificate."
+            );
         var isFetching = replica.Machine.TransferProgress is not null || _transfers.GetValueOrDefault(replica.Id) > 0;
-        if (isReported && !isFetching && state is null && promised > SequenceNumber.Zero && !replica.State.IsLost && disk.Storage.Damage == 0)
-            throw new SimulationFailedException($"Storage: {replica.Id} has reported the state at {promised}, but its rows are unverified.");
-        return !isSpoiled && (id is null || (state is not null && (checkpoints.Proves(state) || state.Id == checkpoints.Saved?.Id)));
+        if (
+            isReported
+            && !isFetching
+            && state is null
+            && promised > SequenceNumber.Zero
+            && !replica.State.IsLost
+            && disk.Storage.Damage == 0
+        )
+            throw new SimulationFailedException(
+                $"Storage: {replica.Id} has reported the state at {promised}, but its rows are unverified."
+            );
+        return !isSpoiled
+            && (id is null || (state is not null && (checkpoints.Proves(state) || state.Id == checkpoints.Saved?.Id)));
     }
 
     /// <summary>Checks both states at the end of a run, and that the engine keeps no more old ones than are needed.</summary>
@@ -61,7 +78,11 @@ internal sealed class StorageChecker(ProtocolOptions options, SimulationReport r
         IsWhole(replica, replica.Machine.StableState);
         CheckSaved(replica, replica.Disk.ReadAfterCrash());
         var limit = SpareSnapshots + options.Cluster.Replicas + (options.LogWindow / options.CheckpointInterval);
-        if (replica.Disk is JournalDisk { Storage.Engine.Snapshots: var kept } && kept > limit && replica.Machine.TransferProgress is null)
+        if (
+            replica.Disk is JournalDisk { Storage.Engine.Snapshots: var kept }
+            && kept > limit
+            && replica.Machine.TransferProgress is null
+        )
             throw new SimulationFailedException($"Storage: the engine of {replica.Id} keeps {kept} snapshots.");
     }
 
@@ -72,8 +93,13 @@ internal sealed class StorageChecker(ProtocolOptions options, SimulationReport r
         {
             foreach (var range in state?.Ranges ?? [])
             {
-                if (range.Verify([.. state!.Rows.Scan(range.Table, range.Keys)]) is null && !(replica.State.IsLost && state.Storage == replica.State.Store.Storage))
-                    throw new SimulationFailedException($"Storage: {replica.Id} has wrong rows in the {range} of {state}.");
+                if (
+                    range.Verify([.. state!.Rows.Scan(range.Table, range.Keys)]) is null
+                    && !(replica.State.IsLost && state.Storage == replica.State.Store.Storage)
+                )
+                    throw new SimulationFailedException(
+                        $"Storage: {replica.Id} has wrong rows in the {range} of {state}."
+                    );
                 report.Count(range.Keys.From.Length > 0 ? Occurrence.SplitRangesVerified : Occurrence.RangesVerified);
             }
 

@@ -11,8 +11,15 @@ internal static class JournalExtensions
         if (record.Subject is StateSnapshot state && state.Storage != journal.Rows)
         {
             var copy = state.CopyTo(new MemoryStateStorage()).Rows;
-            byte[] spaces = [.. state.Header.Tables.Select(static (_, i) => (byte)i), StateStore.IndexSpace, StateStore.MarkSpace];
-            journal.Rows.Write([.. spaces.Select(space => new WriteBatch(space, [.. copy.Scan(space, KeyRange.All)], KeyRange.All))]);
+            byte[] spaces =
+            [
+                .. state.Header.Tables.Select(static (_, i) => (byte)i),
+                StateStore.IndexSpace,
+                StateStore.MarkSpace,
+            ];
+            journal.Rows.Write([
+                .. spaces.Select(space => new WriteBatch(space, [.. copy.Scan(space, KeyRange.All)], KeyRange.All)),
+            ]);
             record = record with { Subject = new StateStore(journal.Rows).State };
         }
 

@@ -80,7 +80,13 @@ internal sealed class SimulatedEngine(IJournalStorage directory, bool isReadOnly
         lock (_gate)
         {
             var rows = Rows;
-            chosen = [.. _spaces.Select(space => new WriteBatch(space, [.. rows.Scan(space, KeyRange.All).Where(row => isChosen(space, row))]))];
+            chosen =
+            [
+                .. _spaces.Select(space => new WriteBatch(
+                    space,
+                    [.. rows.Scan(space, KeyRange.All).Where(row => isChosen(space, row))]
+                )),
+            ];
             _bad = _bad.With(chosen);
         }
 
@@ -118,7 +124,15 @@ internal sealed class SimulatedEngine(IJournalStorage directory, bool isReadOnly
             var rows = Rows;
             if (!_isDamaged)
                 return;
-            _rows = WithSalvageMark(rows.With(_spaces.Select(space => new WriteBatch(space, [.. _bad.Scan(space, KeyRange.All).Select(static row => Row.Removal(row.KeySpan))]))), rows);
+            _rows = WithSalvageMark(
+                rows.With(
+                    _spaces.Select(space => new WriteBatch(
+                        space,
+                        [.. _bad.Scan(space, KeyRange.All).Select(static row => Row.Removal(row.KeySpan))]
+                    ))
+                ),
+                rows
+            );
         }
     }
 
@@ -143,7 +157,10 @@ internal sealed class SimulatedEngine(IJournalStorage directory, bool isReadOnly
                 {
                     var (head, checksum) = (new byte[HeadBytes], ChecksumOf(space, row));
                     head[0] = space;
-                    BinaryPrimitives.WriteUInt32LittleEndian(head.AsSpan(1), _bad.Get(space, row.KeySpan) is null ? checksum : ~checksum);
+                    BinaryPrimitives.WriteUInt32LittleEndian(
+                        head.AsSpan(1),
+                        _bad.Get(space, row.KeySpan) is null ? checksum : ~checksum
+                    );
                     bytes.Write(head);
                     bytes.Write(row.Encoded);
                 }
@@ -167,7 +184,9 @@ internal sealed class SimulatedEngine(IJournalStorage directory, bool isReadOnly
             var head = bytes[..Math.Min(HeadBytes, bytes.Length)];
             bytes = bytes[head.Length..];
             isWhole = Row.TryRead(ref bytes, out var row);
-            var difference = isWhole ? ChecksumOf(head[0], row) ^ BinaryPrimitives.ReadUInt32LittleEndian(head[1..]) : 1;
+            var difference = isWhole
+                ? ChecksumOf(head[0], row) ^ BinaryPrimitives.ReadUInt32LittleEndian(head[1..])
+                : 1;
             if (isWhole = difference is 0 or uint.MaxValue)
                 rows.Add((head[0], row));
             if (difference == uint.MaxValue)
@@ -175,7 +194,12 @@ internal sealed class SimulatedEngine(IJournalStorage directory, bool isReadOnly
         }
 
         _spaces = [.. rows.Select(static one => one.Space)];
-        var loaded = MemoryRows.Empty.With(rows.GroupBy(static one => one.Space, static (space, all) => new WriteBatch(space, [.. all.Select(static one => one.Row)])));
+        var loaded = MemoryRows.Empty.With(
+            rows.GroupBy(
+                static one => one.Space,
+                static (space, all) => new WriteBatch(space, [.. all.Select(static one => one.Row)])
+            )
+        );
         return isWhole || isReadOnly ? loaded : WithSalvageMark(loaded, loaded);
     }
 
@@ -192,9 +216,13 @@ internal sealed class SimulatedEngine(IJournalStorage directory, bool isReadOnly
     {
         private bool _isDisposed;
 
-        private MemoryRows Kept => _isDisposed || salvages != engine._salvages ? throw new DamagedStateException("The snapshot has ended.") : rows;
+        private MemoryRows Kept =>
+            _isDisposed || salvages != engine._salvages
+                ? throw new DamagedStateException("The snapshot has ended.")
+                : rows;
 
-        public Row? Get(byte space, ReadOnlySpan<byte> key) => Kept.Get(space, key) is { } row ? Checked(space, row) : null;
+        public Row? Get(byte space, ReadOnlySpan<byte> key) =>
+            Kept.Get(space, key) is { } row ? Checked(space, row) : null;
 
         public IEnumerable<Row> Scan(byte space, KeyRange keys, bool isDescending = false) =>
             Kept.Scan(space, keys, isDescending).Select(row => Checked(space, row));
@@ -205,6 +233,7 @@ internal sealed class SimulatedEngine(IJournalStorage directory, bool isReadOnly
             _isDisposed = true;
         }
 
-        private Row Checked(byte space, Row row) => engine._bad.Get(space, row.KeySpan) is null ? row : throw engine.Fail();
+        private Row Checked(byte space, Row row) =>
+            engine._bad.Get(space, row.KeySpan) is null ? row : throw engine.Fail();
     }
 }

@@ -78,7 +78,11 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
         // For each replica. Each row is hashed as it was and as it is, and is stored again in the change set.
         Assert.Equal(
             (Rows: 1152, Bytes: 138_368, Stored: 142_537),
-            ((LtHash.HashedByThisThread.Elements - hashed.Elements) / 4, (LtHash.HashedByThisThread.Bytes - hashed.Bytes) / 4, (Total(static disk => disk.Engine!.WrittenBytes) - stored) / 4)
+            (
+                (LtHash.HashedByThisThread.Elements - hashed.Elements) / 4,
+                (LtHash.HashedByThisThread.Bytes - hashed.Bytes) / 4,
+                (Total(static disk => disk.Engine!.WrittenBytes) - stored) / 4
+            )
         );
     }
 

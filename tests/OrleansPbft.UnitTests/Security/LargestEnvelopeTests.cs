@@ -48,7 +48,9 @@ public sealed class LargestEnvelopeTests : IDisposable
     [Fact]
     public void The_largest_chunks_are_accepted()
     {
-        var chunks = Enumerable.Range(0, FetchChunks.MaxIds).Select(static i => new Chunk(ChunkId.Range(i), new byte[Chunks.MaxBytes / FetchChunks.MaxIds]));
+        var chunks = Enumerable
+            .Range(0, FetchChunks.MaxIds)
+            .Select(static i => new Chunk(ChunkId.Range(i), new byte[Chunks.MaxBytes / FetchChunks.MaxIds]));
         var message = new Chunks(new(128), [.. chunks], R1);
 
         var opened = Open(Options, _cluster.Signer(R1).Sign(message)).Chunks;

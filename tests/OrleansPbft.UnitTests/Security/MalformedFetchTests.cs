@@ -131,7 +131,11 @@ public sealed class MalformedFetchTests : IDisposable
         Expect(RejectReason.Malformed, MessageKind.FetchChunks, Fetch(128, [4, .. id[1..]]));
         Expect(RejectReason.Malformed, MessageKind.FetchChunks, Fetch(128, [(byte)ChunkKind.Index, .. id[1..]]));
         Expect(RejectReason.Malformed, MessageKind.FetchChunks, [.. Fetch(128, id)[..^1], 0x80]);
-        Expect(RejectReason.Malformed, MessageKind.FetchChunks, Forge.Body(new FetchChunks(new(128), [], R0) { Since = new(129) }.WriteBody));
+        Expect(
+            RejectReason.Malformed,
+            MessageKind.FetchChunks,
+            Forge.Body(new FetchChunks(new(128), [], R0) { Since = new(129) }.WriteBody)
+        );
         Expect(RejectReason.Malformed, MessageKind.Chunks, [.. Answer(128, (id, 0))[..^5], 0x80, 0, 0, 0, 0]);
     }
 

@@ -247,7 +247,10 @@ public sealed class OrderedStoreTests
         _store.DeletePrefix("queue/"u8);
 
         Assert.Equal(["queue before 2001", "queue0 after 2002"], Content(_store));
-        Assert.Equal(["after", "before"], _store.Scan(KeyRange.All, isDescending: true).Select(static row => Text(row)));
+        Assert.Equal(
+            ["after", "before"],
+            _store.Scan(KeyRange.All, isDescending: true).Select(static row => Text(row))
+        );
         Assert.Equal((null, null), (_store.Find("queue/2"u8), Delete(_store, "queue/15")));
         Assert.InRange(_store.BytesVisited, 1, 20 * Work.SeekBytes);
         Assert.Throws<InvalidOperationException>(() => Put(_store, "queue/new", "v"));

@@ -213,7 +213,13 @@ public sealed class CheckerTests
     public void Proof_fails_when_a_replica_could_not_rebuild_what_it_said()
     {
         var accounts = new ViewChangeVotesChecker(_report);
-        var checker = new ShadowChecker(new() { Cluster = new(4) }, default, accounts, new(new() { Cluster = new(4) }, _report), _report);
+        var checker = new ShadowChecker(
+            new() { Cluster = new(4) },
+            default,
+            accounts,
+            new(new() { Cluster = new(4) }, _report),
+            _report
+        );
         checker.Vouched(R1, new(8), "a CHECKPOINT");
         checker.Vouched(R1, new(7), "an answer");
 

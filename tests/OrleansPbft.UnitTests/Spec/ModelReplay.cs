@@ -229,7 +229,13 @@ internal sealed class ModelReplay
             var chunks = _states[asked.Fetch.Sequence.Value].Chunks;
             Step(
                 member,
-                Input.Of(new Chunks(asked.Fetch.Sequence, [.. asked.Fetch.Ids.Where(chunks.ContainsKey).Select(id => chunks[id])], asked.Donor))
+                Input.Of(
+                    new Chunks(
+                        asked.Fetch.Sequence,
+                        [.. asked.Fetch.Ids.Where(chunks.ContainsKey).Select(id => chunks[id])],
+                        asked.Donor
+                    )
+                )
             );
         }
     }

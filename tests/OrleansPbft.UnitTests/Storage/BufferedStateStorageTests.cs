@@ -13,7 +13,9 @@ public sealed class BufferedStateStorageTests
     {
         using var storage = new BufferedStateStorage(_disk.CreateEngine());
         _disk.MaxBytes = 1000;
-        storage.Write(new WriteBatch(0, [.. Enumerable.Range(1, 4).Select(static i => new Row([(byte)i], i, new byte[10_000]))]));
+        storage.Write(
+            new WriteBatch(0, [.. Enumerable.Range(1, 4).Select(static i => new Row([(byte)i], i, new byte[10_000]))])
+        );
         Assert.Throws<StorageFullException>(storage.WriteOut);
         storage.Write(new WriteBatch(0, [new([2], 20, []), Row.Removal([4])], new([1], [3])));
         Assert.Throws<StorageFullException>(storage.WriteOut);
@@ -59,5 +61,6 @@ public sealed class BufferedStateStorageTests
         Assert.Empty(Versions(storage.Current));
     }
 
-    private static long[] Versions(IRowReader rows) => [.. rows.Scan(0, KeyRange.All).Select(static row => row.Version)];
+    private static long[] Versions(IRowReader rows) =>
+        [.. rows.Scan(0, KeyRange.All).Select(static row => row.Version)];
 }

@@ -154,7 +154,9 @@ public sealed class CrashTests
     /// </summary>
     private static int RequirePrefix(JournalRecord[] read, int confirmed, string when)
     {
-        var snapshot = read is [{ Kind: JournalRecordKind.StableState } state, ..] ? state.Sequence : SequenceNumber.Zero;
+        var snapshot = read is [{ Kind: JournalRecordKind.StableState } state, ..]
+            ? state.Sequence
+            : SequenceNumber.Zero;
         var (certified, after) = (
             read.LastOrDefault(static one => one.Kind == JournalRecordKind.Certificate),
             read.Skip(snapshot > SequenceNumber.Zero ? 1 : 0)

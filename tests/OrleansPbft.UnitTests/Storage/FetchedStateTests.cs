@@ -149,7 +149,9 @@ public sealed class FetchedStateTests
             var opened = Disk.Open(storage.AfterCrash(new((ulong)crashAt), CrashOutcome.Lost), options);
 
             Assert.InRange(
-                TestMember.From(0, new TestCluster(replicas: 1).Options, opened.Records, opened.State).Replica.LastExecuted.Value,
+                TestMember
+                    .From(0, new TestCluster(replicas: 1).Options, opened.Records, opened.State)
+                    .Replica.LastExecuted.Value,
                 confirmed,
                 15
             );

@@ -36,7 +36,15 @@ public sealed class FormatPageTests
         var stored = Example.Value.CreateEngine().TakeSnapshot();
         string[] rows =
         [
-            .. Enumerable.Range(0, 256).SelectMany(space => stored.Scan((byte)space, KeyRange.All).Select(row => $"{space:x2} {Convert.ToHexStringLower(row.KeySpan)} {row.Version} {row.Value.Length}")),
+            .. Enumerable
+                .Range(0, 256)
+                .SelectMany(space =>
+                    stored
+                        .Scan((byte)space, KeyRange.All)
+                        .Select(row =>
+                            $"{space:x2} {Convert.ToHexStringLower(row.KeySpan)} {row.Version} {row.Value.Length}"
+                        )
+                ),
         ];
 
         Assert.True(

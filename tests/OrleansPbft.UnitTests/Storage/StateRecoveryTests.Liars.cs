@@ -48,7 +48,11 @@ public sealed partial class StateRecoveryTests
     public void A_forged_state_under_a_certified_digest_is_not_used()
     {
         var forged = ForgedState(4);
-        var liar = Journal("d", [Stable(4)], saved: new(_states[4].Id, forged.Header, forged.Ranges, forged.Rows, new MemoryStateStorage()));
+        var liar = Journal(
+            "d",
+            [Stable(4)],
+            saved: new(_states[4].Id, forged.Header, forged.Ranges, forged.Rows, new MemoryStateStorage())
+        );
 
         AssertRefused("A state counts only with its certificate", () => Run([liar]));
     }

@@ -168,9 +168,7 @@ internal sealed class JournalInspector
                         : null
                 ),
             Leftovers = layout.Leftovers,
-            Snapshot = layout.Snapshot is { } snapshot
-                ? new(snapshot.Sequence, snapshot.Digest)
-                : null,
+            Snapshot = layout.Snapshot is { } snapshot ? new(snapshot.Sequence, snapshot.Digest) : null,
         };
     }
 

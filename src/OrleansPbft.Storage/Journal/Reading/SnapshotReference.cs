@@ -5,11 +5,7 @@ namespace OrleansPbft.Storage;
 /// <summary>A Snapshot record: the engine has made the state at n durable, or a later one. So records up to n can go.</summary>
 /// <remarks>Encoded: n (i64) ‖ digest (32 bytes) ‖ oldest needed segment (i64).</remarks>
 /// <param name="OldestSegment">All segments from this one on are needed. Those before it may be deleted.</param>
-internal readonly record struct SnapshotReference(
-    SequenceNumber Sequence,
-    Digest Digest,
-    long OldestSegment = 0
-)
+internal readonly record struct SnapshotReference(SequenceNumber Sequence, Digest Digest, long OldestSegment = 0)
 {
     public const int Bytes = (2 * sizeof(long)) + OrleansPbft.Digest.Bytes;
 
@@ -37,5 +33,6 @@ internal readonly record struct SnapshotReference(
     }
 
     /// <summary>That state; null if the store has another one, or none.</summary>
-    public StateSnapshot? In(StateStore store) => store.State?.Id == new CheckpointId(Sequence, Digest) ? store.State : null;
+    public StateSnapshot? In(StateStore store) =>
+        store.State?.Id == new CheckpointId(Sequence, Digest) ? store.State : null;
 }

@@ -186,7 +186,12 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
 
     private void BeginNext()
     {
-        if (_current is not null || _next is null || _next.Writes > storage.Written || _stopping.IsCancellationRequested)
+        if (
+            _current is not null
+            || _next is null
+            || _next.Writes > storage.Written
+            || _stopping.IsCancellationRequested
+        )
             return;
         (_current, _next, _isWritten) = (_next, null, false);
         if (!options.Inline)

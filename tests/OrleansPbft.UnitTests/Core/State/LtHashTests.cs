@@ -7,9 +7,24 @@ public sealed class LtHashTests
 {
     /// <summary>The vectors of Solana's implementation (anza-xyz/agave, lattice-hash/src/lt_hash.rs).</summary>
     [Theory]
-    [InlineData("hello", "8fea 3d16 86b3 9282 445e c591 8de5 b34b", "9924", "4f9c1ab89ccd5ed0b6eb21936f99e598cf854b6db6c6773d0b51294618576455")]
-    [InlineData("world!", "56dc 1d98 5420 810d 936f 1011 a2ff 6681", "171f", "ab35b90ab3313097572b8d0d2b987901900778bc73f8d6dce5d2af86d7e712f5")]
-    [InlineData(null, "0000 0000 0000 0000 0000 0000 0000 0000", "0000", "be2a8de3dcf46c94ce85cdc8e07ac308f4d8a95490d956c38d780fd610db0813")]
+    [InlineData(
+        "hello",
+        "8fea 3d16 86b3 9282 445e c591 8de5 b34b",
+        "9924",
+        "4f9c1ab89ccd5ed0b6eb21936f99e598cf854b6db6c6773d0b51294618576455"
+    )]
+    [InlineData(
+        "world!",
+        "56dc 1d98 5420 810d 936f 1011 a2ff 6681",
+        "171f",
+        "ab35b90ab3313097572b8d0d2b987901900778bc73f8d6dce5d2af86d7e712f5"
+    )]
+    [InlineData(
+        null,
+        "0000 0000 0000 0000 0000 0000 0000 0000",
+        "0000",
+        "be2a8de3dcf46c94ce85cdc8e07ac308f4d8a95490d956c38d780fd610db0813"
+    )]
     public void It_gives_the_published_values(string? element, string firstLanes, string lastLane, string checksum)
     {
         var hash = element is null ? new() : Of(element);

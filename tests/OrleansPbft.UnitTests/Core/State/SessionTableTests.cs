@@ -129,7 +129,16 @@ public sealed class SessionTableTests
     [Fact]
     public void When_results_exceed_those_of_512_full_sessions_the_oldest_large_ones_are_dropped()
     {
-        _state = new(Options with { MaxSessions = 4096, MaxSessionReplyBytes = 2048, CheckpointInterval = 1 }, new(42), _service);
+        _state = new(
+            Options with
+            {
+                MaxSessions = 4096,
+                MaxSessionReplyBytes = 2048,
+                CheckpointInterval = 1,
+            },
+            new(42),
+            _service
+        );
         var small = Ask(expiry: 99);
         Request[] large =
         [

@@ -68,7 +68,16 @@ public sealed class StateChunkTests
     public void An_index_with_its_own_digest_is_refused_unless_it_covers_each_table_once()
     {
         var ranges = _donor.Ranges;
-        StateRange[][] wrong = [[], [.. ranges[1..]], [.. ranges[..^1]], [.. ranges.Reverse()], [.. ranges, ranges[^1]], [.. ranges[..^2], ranges[^1], ranges[^2]], [.. ranges, StateRange.Empty(2)]];
+        StateRange[][] wrong =
+        [
+            [],
+            [.. ranges[1..]],
+            [.. ranges[..^1]],
+            [.. ranges.Reverse()],
+            [.. ranges, ranges[^1]],
+            [.. ranges[..^2], ranges[^1], ranges[^2]],
+            [.. ranges, StateRange.Empty(2)],
+        ];
 
         Assert.True(IsRead([.. ranges]));
         Assert.DoesNotContain(wrong, IsRead);
@@ -76,7 +85,14 @@ public sealed class StateChunkTests
         bool IsRead(StateRange[] index)
         {
             var bytes = StateRange.EncodeIndex(index);
-            return StateRange.ReadIndex(Row.DecodeAll(bytes), _donor.Header with { Index = ContentDescriptor.Of(bytes) }) is not null;
+            return StateRange.ReadIndex(
+                Row.DecodeAll(bytes),
+                _donor.Header with
+                {
+                    Index = ContentDescriptor.Of(bytes),
+                }
+            )
+                is not null;
         }
     }
 
@@ -151,7 +167,12 @@ public sealed class StateChunkTests
         static byte[] Range(byte table, params byte[][] rows)
         {
             var hashes = rows.Select(row => Blake([table, .. row], 2048)).ToArray();
-            byte[] sum = [.. Enumerable.Range(0, 1024).SelectMany(i => I64(hashes.Sum(hash => hash[2 * i] + (256 * hash[(2 * i) + 1])))[..2])];
+            byte[] sum =
+            [
+                .. Enumerable
+                    .Range(0, 1024)
+                    .SelectMany(i => I64(hashes.Sum(hash => hash[2 * i] + (256 * hash[(2 * i) + 1])))[..2]),
+            ];
             return Entry([table], rows.Length, [.. I64(rows.Sum(static row => row.Length)), .. Blake(sum)]);
         }
 
@@ -189,7 +210,9 @@ public sealed class StateChunkTests
             while (download.NextWanted() is { } id)
             {
                 var written = receiver.Storage.Written.Count;
-                Assert.All(attacks(_donor.Read(id)!), attack => Assert.Equal(ChunkOutcome.Bad, download.Offer(id, attack)));
+                Assert.All(attacks(_donor.Read(id)!), attack =>
+                    Assert.Equal(ChunkOutcome.Bad, download.Offer(id, attack))
+                );
                 Assert.Equal(written, receiver.Storage.Written.Count);
                 Assert.Equal(ChunkOutcome.Accepted, download.Offer(id, _donor.Read(id)));
                 kinds.Add(id.Kind);

@@ -17,7 +17,10 @@ public sealed class StateReaderTests
 
         var built = Build(chunks, snapshot)!;
 
-        Assert.Equal((snapshot.Sequence, snapshot.Digest, snapshot.Header.Bytes), (built.Sequence, built.Digest, built.Header.Bytes));
+        Assert.Equal(
+            (snapshot.Sequence, snapshot.Digest, snapshot.Header.Bytes),
+            (built.Sequence, built.Digest, built.Header.Bytes)
+        );
         Assert.Equal(chunks.Select(Describe), built.ReadAll().Select(Describe));
         var again = new StateUnderTest();
         Assert.True(again.State.Restore(built));

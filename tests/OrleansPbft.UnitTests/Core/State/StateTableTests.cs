@@ -15,7 +15,8 @@ public sealed class StateTableTests
     private readonly StateStore _store;
     private readonly StateBuffer _buffer;
 
-    public StateTableTests() => (_store, _buffer) = (new(_storage), new(StateSnapshot.Empty([""], _storage), cacheBytes: 4096));
+    public StateTableTests() =>
+        (_store, _buffer) = (new(_storage), new(StateSnapshot.Empty([""], _storage), cacheBytes: 4096));
 
     /// <summary>It grows, shrinks and grows again. Rows are in the batch, the buffer, unsaved checkpoints and the storage.</summary>
     [Theory]
@@ -31,10 +32,22 @@ public sealed class StateTableTests
             else
                 Set(Key(), new string('v', random.Next(40) == 0 ? 2 * RangeBytes : random.Next(200)));
 
-            var (from, to, isDescending) = (random.Next(4) == 0 ? "" : Key(), random.Next(3) == 0 ? null : Key(), random.Next(2) == 0);
-            var expected = _model.Where(one => string.CompareOrdinal(one.Key, from) >= 0 && (to is null || string.CompareOrdinal(one.Key, to) < 0));
-            Assert.Equal(_model.GetValueOrDefault(from), _table.Get(Make.Bytes(from)) is { } found ? Text(found.Value) : null);
-            Assert.Equal((isDescending ? expected.Reverse() : expected).Take(3), Content(_table, from, to, isDescending).Take(3));
+            var (from, to, isDescending) = (
+                random.Next(4) == 0 ? "" : Key(),
+                random.Next(3) == 0 ? null : Key(),
+                random.Next(2) == 0
+            );
+            var expected = _model.Where(one =>
+                string.CompareOrdinal(one.Key, from) >= 0 && (to is null || string.CompareOrdinal(one.Key, to) < 0)
+            );
+            Assert.Equal(
+                _model.GetValueOrDefault(from),
+                _table.Get(Make.Bytes(from)) is { } found ? Text(found.Value) : null
+            );
+            Assert.Equal(
+                (isDescending ? expected.Reverse() : expected).Take(3),
+                Content(_table, from, to, isDescending).Take(3)
+            );
             if (random.Next(batchSize) > 0)
                 continue;
             Commit();
@@ -89,7 +102,10 @@ public sealed class StateTableTests
     public void The_longest_keys_and_the_largest_entries_are_stored()
     {
         for (var i = 0; i < 32; i++)
-            Set($"{i:d2}".PadLeft(StateEntry.MaxKeyBytes), new('v', i % 8 == 0 ? StateEntry.MaxBytes - StateEntry.MaxKeyBytes : 0));
+            Set(
+                $"{i:d2}".PadLeft(StateEntry.MaxKeyBytes),
+                new('v', i % 8 == 0 ? StateEntry.MaxBytes - StateEntry.MaxKeyBytes : 0)
+            );
 
         Assert.Equal(32, Checkpoint().Ranges.Length);
         Assert.Throws<ArgumentException>(() => _table.Set(new byte[StateEntry.MaxKeyBytes + 1], []));
@@ -195,7 +211,14 @@ public sealed class StateTableTests
         {
             var random = new Random(seed);
             var usual = Create();
-            StateUnderTest[] others = [Create(), Create(cacheBytes: 0), Create(cacheBytes: 20_000), Create(service: new RefillingStore()), Create()];
+            StateUnderTest[] others =
+            [
+                Create(),
+                Create(cacheBytes: 0),
+                Create(cacheBytes: 20_000),
+                Create(service: new RefillingStore()),
+                Create(),
+            ];
             others[^1].Saves = false;
             foreach (var batch in StateUnderTest.Load(random, 100, keys: 200))
             {
@@ -209,8 +232,11 @@ public sealed class StateTableTests
             }
         }
 
-        static StateUnderTest Create(IStateMachine? service = null, long cacheBytes = 1 << 20, TestStorage? storage = null) =>
-            new(service, RangeBytes, cacheBytes, storage, checkpointInterval: 4);
+        static StateUnderTest Create(
+            IStateMachine? service = null,
+            long cacheBytes = 1 << 20,
+            TestStorage? storage = null
+        ) => new(service, RangeBytes, cacheBytes, storage, checkpointInterval: 4);
     }
 
     /// <summary>So the time to start does not depend on the size of the state.</summary>
@@ -224,7 +250,10 @@ public sealed class StateTableTests
 
         Assert.True(again.State.Restore(again.State.Store.State!));
 
-        Assert.Equal((state.Digest, state.State.Checkpoint.Header.Tables[0].Count), (again.Digest, state.Storage.Reads));
+        Assert.Equal(
+            (state.Digest, state.State.Checkpoint.Header.Tables[0].Count),
+            (again.Digest, state.Storage.Reads)
+        );
     }
 
     [Fact]
@@ -253,8 +282,15 @@ public sealed class StateTableTests
 
     private static string Text(ReadOnlyMemory<byte> bytes) => Encoding.UTF8.GetString(bytes.Span);
 
-    private static IEnumerable<KeyValuePair<string, string>> Content(StateTable table, string from = "", string? to = null, bool isDescending = false) =>
-        table.Scan(new(Make.Bytes(from), to is null ? null : Make.Bytes(to)), isDescending).Select(static one => KeyValuePair.Create(Text(one.Key), Text(one.Value)));
+    private static IEnumerable<KeyValuePair<string, string>> Content(
+        StateTable table,
+        string from = "",
+        string? to = null,
+        bool isDescending = false
+    ) =>
+        table
+            .Scan(new(Make.Bytes(from), to is null ? null : Make.Bytes(to)), isDescending)
+            .Select(static one => KeyValuePair.Create(Text(one.Key), Text(one.Value)));
 
     private string[] Fill(int count)
     {
@@ -285,7 +321,9 @@ public sealed class StateTableTests
         read.Verify();
         Assert.Equal(_model, Content(read.OpenTables()[0]));
         Assert.Equal((_model.Count, _table.Size), (_table.Count, read.Ranges.Sum(static range => range.Size)));
-        Assert.All(read.Ranges, static range => Assert.True(range.Weight <= 2 * RangeBytes || range.Count == 1, $"{range} weighs {range.Weight}"));
+        Assert.All(read.Ranges, static range =>
+            Assert.True(range.Weight <= 2 * RangeBytes || range.Count == 1, $"{range} weighs {range.Weight}")
+        );
         return state;
     }
 

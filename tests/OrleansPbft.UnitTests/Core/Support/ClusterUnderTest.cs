@@ -143,7 +143,16 @@ internal sealed class ClusterUnderTest : InMemoryCluster
     public void Restart(int index, int? records = null)
     {
         // A storage that survives has the state. Otherwise it is copied from the record.
-        Start(index, [.. Members[index].Journal.Take(records ?? int.MaxValue).Select(one => one.Subject is StateSnapshot && _createStorage is not null ? one with { Subject = null } : one)]);
+        Start(
+            index,
+            [
+                .. Members[index]
+                    .Journal.Take(records ?? int.MaxValue)
+                    .Select(one =>
+                        one.Subject is StateSnapshot && _createStorage is not null ? one with { Subject = null } : one
+                    ),
+            ]
+        );
         Settle();
     }
 

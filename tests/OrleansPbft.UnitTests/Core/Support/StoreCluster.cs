@@ -12,7 +12,12 @@ internal sealed class StoreCluster
 
     /// <param name="createStore">Makes a replica's store.</param>
     /// <param name="cacheBytes">The size of each cache. Without one, every row is read from the disk.</param>
-    public StoreCluster(Func<IStateMachine>? createStore = null, long cacheBytes = 0, int logWindow = 8, int rangeBytes = 2048) =>
+    public StoreCluster(
+        Func<IStateMachine>? createStore = null,
+        long cacheBytes = 0,
+        int logWindow = 8,
+        int rangeBytes = 2048
+    ) =>
         Replicas = new(
             configure: options =>
                 options with

@@ -4,7 +4,8 @@ namespace OrleansPbft.Core.Tests;
 internal static class Transfer
 {
     /// <summary>Starts to download what <paramref name="snapshot"/> holds.</summary>
-    public static StateDownload To(this StateSnapshot snapshot, StateUnderTest receiver) => new(snapshot.Id, receiver.State);
+    public static StateDownload To(this StateSnapshot snapshot, StateUnderTest receiver) =>
+        new(snapshot.Id, receiver.State);
 
     /// <summary>Reads a whole chunk as a donor does; null if it is not there.</summary>
     public static byte[]? Read(this StateSnapshot donor, ChunkId id)

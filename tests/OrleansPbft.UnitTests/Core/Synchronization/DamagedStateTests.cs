@@ -50,7 +50,12 @@ public sealed class DamagedStateTests
 
         Assert.Equal(1, cluster.AwaitRepair(3));
         cluster.Replicas.Submit(request);
-        Assert.Single(Enumerable.Range(0, 4).SelectMany(cluster.Replicas.RepliesOf).DistinctBy(static reply => reply.Results.Length));
+        Assert.Single(
+            Enumerable
+                .Range(0, 4)
+                .SelectMany(cluster.Replicas.RepliesOf)
+                .DistinctBy(static reply => reply.Results.Length)
+        );
         cluster.AssertAllEqual();
     }
 
@@ -100,7 +105,11 @@ public sealed class DamagedStateTests
 
         cluster.Replicas.Restart(3);
 
-        Assert.True(cluster.Replicas.Pass(TimeSpan.FromSeconds(5), () => cluster.Replicas.Events(3, ProtocolEventKind.TransferCompleted).Any()));
+        Assert.True(
+            cluster.Replicas.Pass(TimeSpan.FromSeconds(5), () =>
+                cluster.Replicas.Events(3, ProtocolEventKind.TransferCompleted).Any()
+            )
+        );
         Assert.DoesNotContain(cluster.Disks[3].Written, static batch => batch is { Space: Table, Rows: [_, ..] });
         cluster.AssertAllEqual();
     }
@@ -165,10 +174,14 @@ public sealed class DamagedStateTests
         foreach (var row in cluster.StableAt(3).Rows.Scan(Table, KeyRange.All).ToArray())
         {
             cluster.Replicas.Forget();
-            cluster.Disks[3].Corrupt(
-                Table,
-                how == "removed" ? Row.Removal(row.KeySpan) : new(how == "added" ? [.. row.KeySpan, 0] : row.KeySpan, row.Version + 1, row.Value.Span)
-            );
+            cluster
+                .Disks[3]
+                .Corrupt(
+                    Table,
+                    how == "removed"
+                        ? Row.Removal(row.KeySpan)
+                        : new(how == "added" ? [.. row.KeySpan, 0] : row.KeySpan, row.Version + 1, row.Value.Span)
+                );
 
             Assert.Equal(1, cluster.AwaitRepair(3));
             cluster.StableAt(3).Verify();
@@ -220,7 +233,11 @@ public sealed class DamagedStateTests
         cluster.Overwrite(times: 100, keys: 10);
 
         Assert.NotEqual(0, cluster.AwaitRepair(3));
-        Assert.True(replicas.Pass(TimeSpan.FromSeconds(30), () => replicas[3].Replica.LastExecuted == replicas[0].Replica.LastExecuted));
+        Assert.True(
+            replicas.Pass(TimeSpan.FromSeconds(30), () =>
+                replicas[3].Replica.LastExecuted == replicas[0].Replica.LastExecuted
+            )
+        );
         cluster.AssertAllEqual();
     }
 

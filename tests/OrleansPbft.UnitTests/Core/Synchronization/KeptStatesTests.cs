@@ -44,7 +44,10 @@ public sealed class KeptStatesTests
         {
             Assert.True(IsServed());
             if (getsBeyond)
-                replicas.Give(0, Input.Of(new Checkpoint(_cluster.StableAt(0).Sequence, _cluster.StableAt(0).Digest, new(3))));
+                replicas.Give(
+                    0,
+                    Input.Of(new Checkpoint(_cluster.StableAt(0).Sequence, _cluster.StableAt(0).Digest, new(3)))
+                );
             else
                 replicas.PassUnrecorded(seconds: 301, step: TimeSpan.FromMilliseconds(500));
         });
@@ -67,14 +70,22 @@ public sealed class KeptStatesTests
         var (replicas, random) = (cluster.Replicas, new Random(1));
         replicas.Cut.Add(3);
         for (var i = 0; i < 20; i++)
-            cluster.Submit([.. Enumerable.Range(0, Many / 100 / 20).Select(_ => StoreCluster.Put(random.Next(Many), 100))]);
+            cluster.Submit([
+                .. Enumerable.Range(0, Many / 100 / 20).Select(_ => StoreCluster.Put(random.Next(Many), 100)),
+            ]);
         replicas.Cut.Clear();
         var before = LtHash.HashedByThisThread.Elements;
 
         cluster.Submit(StoreCluster.Put(0));
-        Assert.True(replicas.Pass(TimeSpan.FromSeconds(5), () => replicas.Events(3, ProtocolEventKind.TransferCompleted).Any()));
+        Assert.True(
+            replicas.Pass(TimeSpan.FromSeconds(5), () => replicas.Events(3, ProtocolEventKind.TransferCompleted).Any())
+        );
 
-        var sent = replicas.Log.Where(static one => one.Effect.Kind == EffectKind.Send).Select(static one => one.Effect.Message).OfType<Chunks>().Sum(static one => one.BodyBytes);
+        var sent = replicas
+            .Log.Where(static one => one.Effect.Kind == EffectKind.Send)
+            .Select(static one => one.Effect.Message)
+            .OfType<Chunks>()
+            .Sum(static one => one.BodyBytes);
         Assert.InRange(sent, cluster.StableAt(0).Header.Bytes / 100, cluster.StableAt(0).Header.Bytes / 20);
         Assert.InRange(LtHash.HashedByThisThread.Elements - before, 200, Many / 2); // with the scrubbers
         replicas.Pass(TimeSpan.FromSeconds(2));
@@ -108,7 +119,12 @@ public sealed class KeptStatesTests
         {
             Assert.True(writes < 1000, replicas.ToString());
             cluster.Overwrite(times: 1, Many);
-            if (isKilled || replicas[3].Replica.TransferProgress is not var (done, total) || total < 100 * Many || done < total / 2)
+            if (
+                isKilled
+                || replicas[3].Replica.TransferProgress is not var (done, total)
+                || total < 100 * Many
+                || done < total / 2
+            )
                 continue;
             isKilled = true;
             replicas.Restart(3);
@@ -116,7 +132,10 @@ public sealed class KeptStatesTests
 
         cluster.AssertAllEqual();
         Assert.True(isKilled);
-        var fetched = cluster.Disks[3].Written.Where(static batch => batch.Space == StoreCluster.Table).Sum(static batch => batch.Rows.Length);
+        var fetched = cluster
+            .Disks[3]
+            .Written.Where(static batch => batch.Space == StoreCluster.Table)
+            .Sum(static batch => batch.Rows.Length);
         Assert.InRange(fetched, Many, Many * 5 / 4);
         Assert.Contains(replicas.Log, static one => one is { Of: 3, Effect.Kind: EffectKind.Accuse });
     }

@@ -96,7 +96,11 @@ public sealed class StateTransferTests
     public void A_replica_that_is_behind_applies_the_change_sets_and_reads_only_their_rows()
     {
         var (donor, receiver) = (Filled(2000), Filled(2000));
-        donor.Execute([StateUnderTest.Count(21, 1, 2), Tests.Make.Batch(Tests.Make.Noon), StateUnderTest.Count(22, 1, 3)]);
+        donor.Execute([
+            StateUnderTest.Count(21, 1, 2),
+            Tests.Make.Batch(Tests.Make.Noon),
+            StateUnderTest.Count(22, 1, 3),
+        ]);
         var snapshot = donor.State.TakeSnapshot();
         receiver.Storage.Reads = 0;
 
@@ -105,7 +109,10 @@ public sealed class StateTransferTests
         Assert.Equal(3 + 2, download.ChunksTaken); // the empty change set is not fetched
         Assert.InRange(receiver.Storage.Reads, 6, 100); // with a range that is split
         Assert.Equal(snapshot.Id, download.Result!.Id);
-        Assert.Equal(snapshot.Read(ChunkId.Changes(snapshot.Sequence)), download.Result.Read(ChunkId.Changes(snapshot.Sequence)));
+        Assert.Equal(
+            snapshot.Read(ChunkId.Changes(snapshot.Sequence)),
+            download.Result.Read(ChunkId.Changes(snapshot.Sequence))
+        );
         Assert.Equal(0, snapshot.To(receiver).Fetch(snapshot).ChunksTaken);
     }
 
@@ -147,13 +154,28 @@ public sealed class StateTransferTests
         for (var kills = 0; ; kills++)
         {
             Assert.InRange(kills, 0, 8);
-            var (snapshot, receiver) = (donor.State.TakeSnapshot(), new StateUnderTest(rangeBytes: RangeBytes, storage: storage));
+            var (snapshot, receiver) = (
+                donor.State.TakeSnapshot(),
+                new StateUnderTest(rangeBytes: RangeBytes, storage: storage)
+            );
             Assert.Null(receiver.State.Store.State);
             var download = snapshot.To(receiver).Fetch(snapshot, chunks: 10);
             bytes += download.BytesTaken;
             if (download.Result is not null)
                 break;
-            donor.Execute(Tests.Make.Batch(Tests.Make.Noon, StateUnderTest.Write(11 + kills, [.. Enumerable.Range(0, 40).Select(i => KeyValueOperation.Put(StateUnderTest.Key(25 * i), new byte[16]))])));
+            donor.Execute(
+                Tests.Make.Batch(
+                    Tests.Make.Noon,
+                    StateUnderTest.Write(
+                        11 + kills,
+                        [
+                            .. Enumerable
+                                .Range(0, 40)
+                                .Select(i => KeyValueOperation.Put(StateUnderTest.Key(25 * i), new byte[16])),
+                        ]
+                    )
+                )
+            );
         }
 
         Assert.InRange(bytes, donor.State.Size, 2 * donor.State.Size);
@@ -221,7 +243,10 @@ public sealed class StateTransferTests
             case Receiver.Corrupted:
                 receiver.Execute(before);
                 foreach (var row in receiver.Storage.Current.Scan(1, KeyRange.All).Where(_ => random.Next(10) == 0))
-                    receiver.Storage.Corrupt(1, random.Next(2) == 0 ? Row.Removal(row.KeySpan) : new(row.KeySpan, 0, []));
+                    receiver.Storage.Corrupt(
+                        1,
+                        random.Next(2) == 0 ? Row.Removal(row.KeySpan) : new(row.KeySpan, 0, [])
+                    );
                 receiver.State.Store.Invalidate();
                 break;
         }

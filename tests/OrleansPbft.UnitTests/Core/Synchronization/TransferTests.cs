@@ -440,7 +440,9 @@ public sealed class TransferTests
 
     internal static IEnumerable<(int To, FetchChunks Fetch)> Fetches(ReplicaUnderTest replica) =>
         replica
-            .Effects.Where(static e => e is { Kind: EffectKind.Send, IsVote: false, Message: FetchChunks { Ids.IsEmpty: false } })
+            .Effects.Where(static e =>
+                e is { Kind: EffectKind.Send, IsVote: false, Message: FetchChunks { Ids.IsEmpty: false } }
+            )
             .Select(static e => (e.To.Index, (FetchChunks)e.Message));
 
     internal static Chunks Answer(ReplicaUnderTest donor, FetchChunks fetch)

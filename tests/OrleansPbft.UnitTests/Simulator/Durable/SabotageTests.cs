@@ -11,7 +11,15 @@ namespace OrleansPbft.Simulator.Tests.Durable;
 /// </summary>
 public sealed class SabotageTests(ITestOutputHelper output)
 {
-    private static readonly string[] Promises = ["Proof", "Double vote", "Vote account", "Agreement", "Accusation", "Storage"];
+    private static readonly string[] Promises =
+    [
+        "Proof",
+        "Double vote",
+        "Vote account",
+        "Agreement",
+        "Accusation",
+        "Storage",
+    ];
 
     /// <summary>A record that was reported as durable before its flush is missing after the crash.</summary>
     [Fact]

@@ -14,7 +14,13 @@ internal sealed class TestMember
         IStateStorage? storage = null
     )
     {
-        State = new(options, Make.Cluster, storage ?? new MemoryStateStorage(), ReplicatedState.DefaultCacheBytes, new KeyValueStore());
+        State = new(
+            options,
+            Make.Cluster,
+            storage ?? new MemoryStateStorage(),
+            ReplicatedState.DefaultCacheBytes,
+            new KeyValueStore()
+        );
         Replica = new(new(self), options, State);
         Leader = new(new(self), options);
         if (records is not null)
@@ -29,6 +35,10 @@ internal sealed class TestMember
     public Leader Leader { get; }
 
     /// <summary>Starts a replica from records, to inspect it.</summary>
-    public static TestMember From(int self, ProtocolOptions options, IEnumerable<JournalRecord> records, IStateStorage? storage = null) =>
-        new(self, options, records, new(), Make.Noon, storage);
+    public static TestMember From(
+        int self,
+        ProtocolOptions options,
+        IEnumerable<JournalRecord> records,
+        IStateStorage? storage = null
+    ) => new(self, options, records, new(), Make.Noon, storage);
 }
