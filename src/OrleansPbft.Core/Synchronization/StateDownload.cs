@@ -236,6 +236,7 @@ internal sealed class StateDownload
             foreach (var row in rows)
             {
                 buffer.Tables[table].Apply(row, isOfChangeSet: true);
+                buffer.Tables[table].HashUntil(0);
                 yield return 1;
             }
         }
