@@ -80,7 +80,7 @@ internal static class StatusView
         {
             if (replica.Health!.Storage is { TransferredBytes: { } present, TransferBytes: { } total and > 0 })
                 yield return FormattableString.Invariant(
-                    $"Replica {replica.Id} has {present >> 20:N0} of {total >> 20:N0} MiB of the state that it fetches."
+                    $"Replica {replica.Id} has {present >> 20:N0} of {Math.Max(1, total >> 20):N0} MiB of the state that it fetches."
                 );
         }
     }

@@ -84,7 +84,7 @@ internal enum ProtocolEventKind : byte
     /// </summary>
     Deferred,
 
-    /// <summary>The storage is damaged. This replica verifies all ranges of the state at n.</summary>
+    /// <summary>This replica verifies all ranges at n. <see cref="ProtocolEvent.Detail"/> says what is damaged.</summary>
     StateDamaged,
 
     /// <summary>All ranges of the state at n are there again, and saved.</summary>

@@ -24,6 +24,9 @@ internal interface IStateStorage
     /// <summary>A number that grows whenever damage is found, whoever was reading.</summary>
     long Damage { get; }
 
+    /// <summary>What the disk has last reported of damage, for the operator; null if it has reported none.</summary>
+    string? DamageReport => null;
+
     /// <summary>What <see cref="Damage"/> was when the last repair began that has ended.</summary>
     long RepairedDamage { get; set; }
 

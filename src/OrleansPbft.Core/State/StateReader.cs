@@ -2,6 +2,8 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
+#pragma warning disable RS0030 // of System.IO it uses only the exception
+
 /// <summary>Reads the chunks of <see cref="StateSnapshot.ReadAll"/>, and verifies each before its use.</summary>
 /// <remarks>It keeps the index and one range, so the state can be larger than memory.</remarks>
 internal sealed class StateReader : IDisposable
@@ -40,9 +42,7 @@ internal sealed class StateReader : IDisposable
 
     public void Dispose() => _chunks.Dispose();
 
-#pragma warning disable RS0030 // it performs no input or output
     private static System.IO.InvalidDataException Invalid(string problem) => new(problem);
-#pragma warning restore RS0030
 
     private List<Row>? ReadRows(ChunkId id) =>
         _chunks.MoveNext() && _chunks.Current.Id == id ? Row.DecodeAll(_chunks.Current.Bytes.Span) : null;

@@ -147,7 +147,7 @@ public sealed class StateTable
 
     /// <summary>True if a buffer has the same header and entries.</summary>
     internal bool HasContentOf(TableBuffer buffer) =>
-        Header.SequenceEqual(buffer.Header.AsSpan()) && !ChangesTo(buffer).Any();
+        Header.SequenceEqual(buffer.Header.AsSpan()) && ChangesTo(buffer).Count == 0;
 
     /// <summary>Gives a buffer its content, and goes on from there.</summary>
     /// <inheritdoc cref="IRowReader.Get"/>
@@ -163,7 +163,7 @@ public sealed class StateTable
         Become(buffer);
     }
 
-    private IEnumerable<Row> ChangesTo(TableBuffer buffer)
+    private ImmutableSortedSet<Row>.Builder ChangesTo(TableBuffer buffer)
     {
         if (_committed == buffer)
             return _changes;

@@ -204,11 +204,11 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
         if (_download is null || (state.IsLost && !_isRepair))
         {
             _isRepair = state.IsLost;
-            Report(
-                _isRepair ? ProtocolEventKind.StateDamaged : ProtocolEventKind.TransferStarted,
-                LowWatermark,
-                Replica.Stable.Digest
-            );
+            var cause = Storage.DamageReport ?? "Rows differ from the agreed ones, although their files are sound.";
+            if (_isRepair)
+                Emit(Effect.Report(ProtocolEventKind.StateDamaged, Replica.View, LowWatermark, cause));
+            else
+                Report(ProtocolEventKind.TransferStarted, LowWatermark, Replica.Stable.Digest);
         }
 
         if (_isRepair || Replica.IsDiverged)

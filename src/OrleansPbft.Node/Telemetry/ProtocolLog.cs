@@ -21,7 +21,7 @@ internal static partial class ProtocolLog
                 log.TransferCompleted(replica, what.Sequence, what.FetchedBytes);
                 break;
             case ProtocolEventKind.StateDamaged:
-                log.StateDamaged(replica, what.Sequence);
+                log.StateDamaged(replica, what.Sequence, what.Detail);
                 break;
             case ProtocolEventKind.StateRepaired:
                 log.StateRepaired(replica, what.Sequence, what.FetchedChunks);
@@ -120,9 +120,14 @@ internal static partial class ProtocolLog
     [LoggerMessage(
         2023,
         LogLevel.Error,
-        "{Replica} has found damage to its state. It verifies all ranges at {Sequence}, and fetches what it lacks. Check this machine's disk"
+        "{Replica} has found damage to its state. It verifies all ranges at {Sequence}, and fetches what it lacks. Check this machine's disk and memory. {Cause}"
     )]
-    private static partial void StateDamaged(this ILogger log, ReplicaId replica, SequenceNumber sequence);
+    private static partial void StateDamaged(
+        this ILogger log,
+        ReplicaId replica,
+        SequenceNumber sequence,
+        string? cause
+    );
 
     [LoggerMessage(
         2024,

@@ -1,7 +1,5 @@
 using Microsoft.Extensions.Options;
-using OrleansPbft.Core;
 using OrleansPbft.Server;
-using OrleansPbft.Storage;
 
 namespace OrleansPbft;
 

@@ -31,6 +31,8 @@ internal sealed class BufferedStateStorage(IStorageEngine engine) : IStateStorag
 
     public long Damage => engine.Damage + Volatile.Read(ref _reportedDamage);
 
+    public string? DamageReport => engine.DamageReport;
+
     public long RepairedDamage { get; set; }
 
     /// <summary>How many writes were ever queued.</summary>

@@ -13,6 +13,9 @@ internal interface IStorageEngine : IDisposable
     /// <inheritdoc cref="IStateStorage.Damage"/>
     long Damage { get; }
 
+    /// <inheritdoc cref="IStateStorage.DamageReport"/>
+    string? DamageReport => null;
+
     /// <summary>Keeps what was written so far readable, until the result is disposed of.</summary>
     /// <inheritdoc cref="Write"/>
     IEngineSnapshot TakeSnapshot();

@@ -28,6 +28,9 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
     /// <inheritdoc/>
     public long Damage => Volatile.Read(ref _damage);
 
+    /// <inheritdoc/>
+    public string? DamageReport { get; private set; }
+
     private string NewPath => _path + ".new";
 
     private string OldPath => _path + ".old";
@@ -124,9 +127,17 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
         }
     }
 
+    private void NoteDamage(Exception cause)
+    {
+        DamageReport =
+            cause is InvalidDataException ? $"{cause.Message} What is sound is copied to new files." : cause.Message;
+        if (cause is InvalidDataException)
+            _isDamaged = true;
+    }
+
     private void OnReadFailed(Exception cause)
     {
-        _isDamaged |= cause is InvalidDataException;
+        NoteDamage(cause);
         if (Interlocked.Exchange(ref _hasFailed, 1) == 0)
             Interlocked.Increment(ref _damage);
     }
@@ -145,9 +156,9 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
             {
                 Attempt();
             }
-            catch (InvalidDataException)
+            catch (InvalidDataException damaged)
             {
-                _isDamaged = true; // a compaction has met a bad block
+                NoteDamage(damaged); // a compaction has met a bad block
                 Attempt();
             }
         }
@@ -194,9 +205,9 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
         {
             _database ??= isReadOnly ? new(_path, isReadOnly) : OpenForWriting();
         }
-        catch (InvalidDataException) when (!isReadOnly)
+        catch (InvalidDataException damaged) when (!isReadOnly)
         {
-            _isDamaged = true;
+            NoteDamage(damaged);
             Salvage();
         }
         catch (Exception failure) when (failure.GetBaseException() is DllNotFoundException missing)

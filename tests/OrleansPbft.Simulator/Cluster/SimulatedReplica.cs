@@ -5,7 +5,6 @@ using OrleansPbft.Node;
 using OrleansPbft.Security;
 using OrleansPbft.Simulator.Network;
 using OrleansPbft.Simulator.Storage;
-using OrleansPbft.Storage;
 
 namespace OrleansPbft.Simulator.Cluster;
 

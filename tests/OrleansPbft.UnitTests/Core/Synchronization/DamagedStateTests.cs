@@ -210,10 +210,12 @@ public sealed class DamagedStateTests
         for (var i = 0; i < 4; i++)
         {
             cluster.Disks[i].Corrupt(Table, new(Make.Bytes(Key(i * 19)), 99, new byte[20]));
+            if (i < 3) // one range is sound at only one of them
+                cluster.Disks[i].Corrupt(Table, new(Make.Bytes(Key(28)), 99, new byte[20]));
             cluster.Disks[i].ReportDamage();
         }
 
-        Assert.All(Enumerable.Range(0, 4), i => Assert.Equal(1, cluster.AwaitRepair(i)));
+        Assert.All(Enumerable.Range(0, 4), i => Assert.InRange(cluster.AwaitRepair(i), 1, 2));
 
         cluster.Submit(Put(0));
         cluster.AssertAllEqual();
