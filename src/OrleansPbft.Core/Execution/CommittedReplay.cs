@@ -23,6 +23,14 @@ internal sealed class CommittedReplay
     public CommittedReplay(ReplicatedState state, RecoveredCheckpoints checkpoints)
     {
         (_state, _checkpoints) = (state, checkpoints);
+        // A failed read may have ended an earlier replay. If no peer has got further, only these rows can go on.
+        if (
+            !state.IsLost
+            && state.Store is { State: null, UnverifiedState: { } rows }
+            && rows.Sequence < checkpoints.Stable.Sequence
+            && checkpoints.Proves(rows)
+        )
+            state.Store.VerifyAgain();
         // The storage is written without the journal, so it may be further than the journal's snapshot.
         var saved = state.Store.State is { } stored && checkpoints.Proves(stored) ? stored : checkpoints.Saved;
         // What a transfer has stored is worth more than what the first batches of a cluster lead to.

@@ -1,33 +1,58 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Remembers where scans of a table have found no row, so that the next ones begin behind that.</summary>
+/// <summary>Remembers where scans of a table have found no row, so that the next ones skip that.</summary>
 /// <remarks>
-/// A storage steps over deleted rows one by one until it has compacted them, and a queue is read where it was deleted.
-/// This is a cache: it changes no result. Not thread-safe.
+/// A scan steps over deleted rows one by one until they are compacted, and that cannot be charged, because it differs
+/// between replicas. This is a cache: it changes no result. Not thread-safe.
 /// </remarks>
 internal sealed class EmptyRanges
 {
-    private const int MaxCount = 1024;
+    /// <summary>Stepping over fewer removals is about as cheap as a search.</summary>
+    public const int MinRemovals = 32;
 
-    private readonly List<(KeyRange Keys, long UsedAt)> _ranges = []; // ascending, and none touches another
-    private long _uses;
+    private const int MaxCount = 4096;
 
-    /// <summary>Leaves out the keys at which a scan begins, if they are known to have no row.</summary>
-    public KeyRange Narrow(KeyRange keys, bool isDescending)
+    private readonly List<(KeyRange Keys, long Priority)> _ranges = []; // ascending, and none touches another
+    private long _additions;
+
+    /// <summary>Cuts out the first range that a scan would meet.</summary>
+    /// <returns>The keys that the scan meets before it, and those that it meets after it.</returns>
+    public (KeyRange Before, KeyRange After) Split(KeyRange keys, bool isDescending)
     {
-        if (!isDescending)
-        {
-            return
-                LastUpTo(keys.From) is >= 0 and var at && _ranges[at].Keys is var empty && empty.IsBelowEnd(keys.From)
-                ? (empty.To is null ? keys.Below(keys.From) : keys.AtLeast(empty.To))
-                : keys;
-        }
-
-        var last = keys.To is null ? _ranges.Count - 1 : LastUpTo(keys.To);
-        return last >= 0 && Reaches(_ranges[last].Keys, keys.To) ? keys.Below(_ranges[last].Keys.From) : keys;
+        var at =
+            !isDescending ? LastUpTo(keys.From)
+            : keys.To is null ? _ranges.Count - 1
+            : LastUpTo(keys.To);
+        if (!isDescending && (at < 0 || !_ranges[at].Keys.IsBelowEnd(keys.From)))
+            at++;
+        else if (isDescending && at >= 0 && !keys.IsBelowEnd(_ranges[at].Keys.From))
+            at--;
+        if (at < 0 || at == _ranges.Count)
+            return (keys, KeyRange.None);
+        var (from, to) = _ranges[at].Keys;
+        var (lower, upper) = (keys.Below(from), to is null ? KeyRange.None : keys.AtLeast(to));
+        return isDescending ? (upper, lower) : (lower, upper);
     }
 
-    public void Add(KeyRange keys)
+    /// <param name="removals">How many it had. It outlasts that many other additions, so evicting it costs as much.</param>
+    public void Add(KeyRange keys, int removals) => Insert(keys, ++_additions + removals);
+
+    /// <summary>Notes that there is a row at a key now.</summary>
+    public void Remove(ReadOnlySpan<byte> key)
+    {
+        if (LastUpTo(key) is not (>= 0 and var at) || !_ranges[at].Keys.IsBelowEnd(key))
+            return;
+        var (keys, priority) = _ranges[at];
+        _ranges.RemoveAt(at);
+        Insert(keys.Below(key.ToArray()), priority);
+        Insert(keys.AtLeast(KeyRange.After(key)), priority);
+    }
+
+    /// <param name="key">Null for the end of all keys.</param>
+    private static bool Reaches(KeyRange keys, byte[]? key) =>
+        keys.To is null || (key is not null && key.SequenceCompareTo(keys.To) <= 0);
+
+    private void Insert(KeyRange keys, long priority)
     {
         if (keys.IsEmpty)
             return;
@@ -37,26 +62,17 @@ internal sealed class EmptyRanges
         else
             at++;
         for (; at < _ranges.Count && Reaches(keys, _ranges[at].Keys.From); _ranges.RemoveAt(at))
+        {
             keys = Reaches(keys, _ranges[at].Keys.To) ? keys : keys with { To = _ranges[at].Keys.To };
-        _ranges.Insert(at, (keys, ++_uses));
-        if (_ranges.Count > MaxCount)
-            _ranges.RemoveAll(one => one.UsedAt <= _uses - (MaxCount / 2));
-    }
+            priority = Math.Max(priority, _ranges[at].Priority);
+        }
 
-    /// <summary>Notes that there is a row at a key now.</summary>
-    public void Remove(ReadOnlySpan<byte> key)
-    {
-        if (LastUpTo(key) is not (>= 0 and var at) || !_ranges[at].Keys.IsBelowEnd(key))
+        _ranges.Insert(at, (keys, priority));
+        if (_ranges.Count <= MaxCount)
             return;
-        var keys = _ranges[at].Keys;
-        _ranges.RemoveAt(at);
-        Add(keys.Below(key.ToArray()));
-        Add(keys.AtLeast(KeyRange.After(key)));
+        var median = _ranges.Select(static one => one.Priority).Order().ElementAt(MaxCount / 2);
+        _ranges.RemoveAll(one => one.Priority <= median);
     }
-
-    /// <param name="key">Null for the end of all keys.</param>
-    private static bool Reaches(KeyRange keys, byte[]? key) =>
-        keys.To is null || (key is not null && key.SequenceCompareTo(keys.To) <= 0);
 
     /// <summary>Finds the last range that begins at or before a key; -1 if none does.</summary>
     private int LastUpTo(ReadOnlySpan<byte> key)

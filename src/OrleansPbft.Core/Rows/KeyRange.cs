@@ -6,6 +6,8 @@ internal readonly record struct KeyRange(byte[] From, byte[]? To)
 {
     public static KeyRange All { get; } = new([], null);
 
+    public static KeyRange None { get; } = new([], []);
+
     public bool IsEmpty => !IsBelowEnd(From);
 
     /// <summary>The keys that begin with a prefix.</summary>

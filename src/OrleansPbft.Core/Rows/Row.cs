@@ -95,7 +95,7 @@ internal readonly struct Row
         return bytes;
     }
 
-    /// <summary>Applies changes to rows. Both are in the same order, and so is the result.</summary>
+    /// <summary>Lays changes over rows. Both are in the same order, and so is the result. Removals stay in it.</summary>
     public static IEnumerable<Row> Merge(IEnumerable<Row> changes, IEnumerable<Row> rows, bool isDescending)
     {
         using var change = changes.GetEnumerator();
@@ -107,8 +107,7 @@ internal readonly struct Row
                 : !hasChange ? -1
                 : isDescending ? ByKey.Compare(change.Current, row.Current)
                 : ByKey.Compare(row.Current, change.Current);
-            if ((order < 0 ? row.Current : change.Current) is { IsRemoval: false } next)
-                yield return next;
+            yield return order < 0 ? row.Current : change.Current;
             if (order <= 0)
                 hasRow = row.MoveNext();
             if (order >= 0)

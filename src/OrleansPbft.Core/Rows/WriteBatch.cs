@@ -15,7 +15,7 @@ internal sealed record WriteBatch(byte Space, Row[] Rows, KeyRange? Cleared = nu
         return index >= 0 || Cleared?.Contains(key) == true;
     }
 
-    /// <summary>Scans what it makes of other rows.</summary>
+    /// <summary>Scans what it makes of other rows, with its removals.</summary>
     public IEnumerable<Row> Scan(KeyRange keys, bool isDescending, Func<KeyRange, IEnumerable<Row>> before)
     {
         KeyRange[] parts =
@@ -62,13 +62,20 @@ internal sealed class RowOverlay(IReadOnlyList<WriteBatch> batches, IRowReader b
         return rest.Get(space, key);
     }
 
-    public IEnumerable<Row> Scan(byte space, KeyRange keys, bool isDescending = false)
+    public IEnumerable<Row> Scan(byte space, KeyRange keys, bool isDescending = false) =>
+        ScanWithRemovals(space, keys, isDescending).Where(static row => !row.IsRemoval);
+
+    /// <summary>Also yields the removals that are still in memory, so that the caller sees what a scan costs.</summary>
+    /// <inheritdoc cref="IRowReader.Get"/>
+    public IEnumerable<Row> ScanWithRemovals(byte space, KeyRange keys, bool isDescending)
     {
         var (changes, rest) = _layers;
         return ScanUpTo(changes.Count - 1, keys);
 
         IEnumerable<Row> ScanUpTo(int last, KeyRange part) =>
-            last < 0 ? rest.Scan(space, part, isDescending)
+            last < 0
+                ? (rest as RowOverlay)?.ScanWithRemovals(space, part, isDescending)
+                    ?? rest.Scan(space, part, isDescending)
             : changes[last].Space != space ? ScanUpTo(last - 1, part)
             : changes[last].Scan(part, isDescending, older => ScanUpTo(last - 1, older));
     }

@@ -29,6 +29,8 @@ internal sealed class ReplicatedState
     private SessionTable _sessions;
     private StateBuffer _buffer; // as the last batch has left it
     private long _repairedDamage; // as of the last restore
+    private long _weightBeforeBatch;
+    private long _uncommittedWork;
     private readonly Dictionary<ClientId, long> _workInBatch = [];
     private readonly HashSet<RequestId> _deferred = []; // in the last batch
     private readonly OperationResultsBuilder _results = new();
@@ -250,6 +252,7 @@ internal sealed class ReplicatedState
         LastExecuted = sequence;
         _workInBatch.Clear();
         _deferred.Clear();
+        (_weightBeforeBatch, _uncommittedWork) = (_buffer.ChangedWeight, 0);
         try
         {
             RequireState(); // another thread may have found damage just now
@@ -398,9 +401,13 @@ internal sealed class ReplicatedState
             return Reply.Refuse(request, view, ReplyStatus.AboveWindow, default, self);
 
         // Another client's work in this batch cannot defer a request. Otherwise a faulty primary could censor it by what
-        // it puts before it. The weight is that of earlier batches, and begins again with each checkpoint.
+        // it puts before it. Only twice the usual weight can, which bounds the memory whatever a batch has.
         var before = _workInBatch.GetValueOrDefault(request.Id.Client);
-        if (before >= _options.MaxClientWork || _buffer.ChangedWeight >= _options.MaxChangedWeight)
+        if (
+            before >= _options.MaxClientWork
+            || _weightBeforeBatch >= _options.MaxChangedWeight
+            || _buffer.ChangedWeight >= 2L * _options.MaxChangedWeight
+        )
             return null;
         var mayRun = _configuration?.IsProgramAgreed != false || request.Operations.All(IsForConfiguration);
         session = mayRun ? session ?? _sessions.TryOpen(request.Id, _clients) : null;
@@ -424,6 +431,12 @@ internal sealed class ReplicatedState
         _workInBatch[request.Id.Client] = before + work;
         var reply = new CachedReply(request.Id.Number, context.Sequence, request.ComputeDigest(), results);
         _sessions.Record(session, reply);
+        if ((_uncommittedWork += work) > _options.MaxClientWork / 16)
+        {
+            Commit(); // so that its weight counts
+            _uncommittedWork = 0;
+        }
+
         return ReplyOf(request, reply, view, self);
     }
 

@@ -78,6 +78,7 @@ internal sealed class StateStore
             )
                 return;
             (Id, Header) = (new(new(stored.Version), new(stored.Value.Span[..Digest.Bytes])), header);
+            _peakBytes = Math.Max(_peakBytes, header.Bytes + History.Bytes);
             Ranges = StateRange.ReadIndex([.. rows.Scan(IndexSpace, KeyRange.All)], header);
             if (
                 rows.Get(MarkSpace, VerifiedKey)?.Version == _salvage
@@ -163,6 +164,17 @@ internal sealed class StateStore
         Ranges = ranges;
         Storage.Write(IndexOf(ranges), Mark(VerifiedKey, _salvage));
         return State = UnverifiedState!;
+    }
+
+    /// <summary>Marks the rows as verified if they once were, and every range still has its checksum.</summary>
+    public void VerifyAgain()
+    {
+        if (
+            Ranges is { } ranges
+            && ranges.All(static one => one.Hash is not null)
+            && ranges.All(one => one.Verify(one.TryRead(Storage.Current)) is not null)
+        )
+            Finish(ranges);
     }
 
     /// <summary>Replaces the state by one whose verified ranges come in order. No replica may be running on it.</summary>

@@ -6,7 +6,7 @@ namespace OrleansPbft;
 
 /// <summary>A service's whole state: a short header, and entries in the order of their keys.</summary>
 /// <remarks>
-/// <para>After each batch, the replica takes over the changes, and stores them as rows. It looks only at what the
+/// <para>After each batch, or after a costly request, the replica takes over the changes, and stores them as rows. It looks only at what the
 /// entries are then, so the order of changes, and changes that were taken back, leave no trace.</para>
 /// <para>Any member may read the disk. Let its exceptions pass: the replica discards the result anyway, repairs its
 /// state, and executes the operation again. Not thread-safe.</para>
@@ -22,6 +22,8 @@ public sealed class StateTable
     private ImmutableSortedSet<Row>.Builder _changes = NoChanges.ToBuilder(); // only what differs from _committed
     private ImmutableArray<byte> _header = [];
     private TableBuffer? _committed;
+    private EmptyRanges? _empty;
+    private long _version; // grows with each change
 
     /// <summary>Starts empty.</summary>
     public StateTable() { }
@@ -118,6 +120,9 @@ public sealed class StateTable
             _changes.TryGetValue(change, out var earlier) && _changes.Remove(change) ? earlier.Result : committed;
         if (change.IsRemoval ? committed is not null : !change.IsSameAs(committed))
             _changes.Add(change);
+        if (before is null && !change.IsRemoval)
+            _empty?.Remove(change.KeySpan);
+        _version++;
         LongCount += change.Count - (before?.Count ?? 0);
         Size += change.Size - (before?.Size ?? 0);
         return Visit(before);
@@ -129,17 +134,7 @@ public sealed class StateTable
         BytesVisited += Work.SeekBytes;
         // No row has a longer key, so the bounds need no more than tells them from any row.
         keys = new(Cut(keys.From), keys.To is null ? null : Cut(keys.To));
-        var changes = _changes.ToImmutable();
-        return Row.Merge(
-                keys.Select(changes, changes.IndexOf, isDescending),
-                _committed?.Scan(keys, isDescending) ?? [],
-                isDescending
-            )
-            .Select(row =>
-            {
-                BytesVisited += row.Size + StateRange.RowWeight;
-                return row;
-            });
+        return Scan(keys, isDescending, _changes.ToImmutable(), _version);
 
         static byte[] Cut(byte[] key) =>
             key.Length > StateEntry.MaxKeyBytes ? key[..(StateEntry.MaxKeyBytes + 1)] : key;
@@ -163,6 +158,46 @@ public sealed class StateTable
         Become(buffer);
     }
 
+    /// <summary>It uses and extends <see cref="_empty"/> only while the table is as it was when the scan began.</summary>
+    private IEnumerable<Row> Scan(KeyRange keys, bool isDescending, ImmutableSortedSet<Row> changes, long version)
+    {
+        var (last, removals, empty) = ((Row?)null, 0, _empty ??= new());
+        for (var rest = keys; !rest.IsEmpty; )
+        {
+            (var part, rest) = version == _version ? empty.Split(rest, isDescending) : (rest, KeyRange.None);
+            if (part.IsEmpty)
+                continue;
+            var committed = _committed?.Scan(part, isDescending) ?? [];
+            foreach (var row in Row.Merge(part.Select(changes, changes.IndexOf, isDescending), committed, isDescending))
+            {
+                if (row.IsRemoval)
+                {
+                    removals++;
+                    continue;
+                }
+
+                NoteGapBefore(row);
+                (last, removals) = (row, 0);
+                BytesVisited += row.Size + StateRange.RowWeight;
+                yield return row;
+            }
+        }
+
+        NoteGapBefore(null);
+
+        // The storage's own removals do not show. A queue has them before its first row, so that gap is always noted.
+        void NoteGapBefore(Row? next)
+        {
+            if (version != _version || (last is not null && removals < EmptyRanges.MinRemovals))
+                return;
+            var (lower, upper) = isDescending ? (next, last) : (last, next);
+            empty.Add(
+                new(lower is { } below ? KeyRange.After(below.KeySpan) : keys.From, upper?.Key.ToArray() ?? keys.To),
+                removals
+            );
+        }
+    }
+
     private ImmutableSortedSet<Row>.Builder ChangesTo(TableBuffer buffer)
     {
         if (_committed == buffer)
@@ -170,7 +205,7 @@ public sealed class StateTable
 
         // The service has filled a new table.
         var result = new StateTable(buffer);
-        foreach (var row in buffer.Scan(KeyRange.All, isDescending: false))
+        foreach (var row in result.Scan(KeyRange.All))
             result.Make(Row.Removal(row.KeySpan));
         foreach (var row in Fork().Scan(KeyRange.All))
             result.Make(row);

@@ -21,7 +21,6 @@ internal sealed class TableBuffer
     private readonly SortedSet<Slot> _sorted = new(SlotComparer.Instance); // the first of _changed; only scans need it
     private readonly Queue<Slot> _unhashed = [];
     private readonly Dictionary<int, Difference> _differences = []; // by the index of a range
-    private readonly EmptyRanges _empty = new();
     private StateSnapshot _checkpoint;
     private StateRange[] _ranges;
     private long _cachedBytes;
@@ -51,27 +50,17 @@ internal sealed class TableBuffer
     /// <inheritdoc cref="IRowReader.Get"/>
     public Row? Get(ReadOnlySpan<byte> key) => SlotOf(key).Row.Result;
 
-    /// <summary>Enumerates rows in order. Nothing may be applied meanwhile.</summary>
+    /// <summary>Enumerates rows and recent removals in order. Nothing may be applied meanwhile.</summary>
     /// <inheritdoc cref="IRowReader.Get"/>
     public IEnumerable<Row> Scan(KeyRange keys, bool isDescending)
     {
-        var narrow = _empty.Narrow(keys, isDescending);
-        using var rows = (
-            narrow.IsEmpty
-                ? []
-                : Row.Merge(
-                    ChangesIn(narrow, isDescending),
-                    _checkpoint.Rows.Scan(_table, narrow, isDescending),
-                    isDescending
-                )
-        ).GetEnumerator();
-        var hasRow = MoveNext(rows);
-        _empty.Add(
-            !hasRow ? keys
-            : isDescending ? keys.AtLeast(KeyRange.After(rows.Current.KeySpan))
-            : keys.Below(rows.Current.Key.ToArray())
-        );
-        for (; hasRow; hasRow = MoveNext(rows))
+        using var rows = Row.Merge(
+                ChangesIn(keys, isDescending),
+                _checkpoint.Rows.ScanWithRemovals(_table, keys, isDescending),
+                isDescending
+            )
+            .GetEnumerator();
+        while (MoveNext(rows))
             yield return rows.Current;
     }
 
@@ -108,8 +97,6 @@ internal sealed class TableBuffer
 
         difference.Count += change.Count - before.Count;
         difference.Size += change.Size - before.Size;
-        if (before.IsRemoval)
-            _empty.Remove(change.KeySpan);
         slot.Row = change;
         (Count, Size) = (Count + change.Count - before.Count, Size + change.Size - before.Size);
         ChangedWeight += change.Encoded.Length + StateRange.RowWeight;

@@ -27,7 +27,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     /// </summary>
     public const int MaxRequests = 32;
 
-    /// <summary>How many local rows are handled in one step. The walk then pauses for as long as that took.</summary>
+    /// <summary>How many local rows are handled in one step. The walk then pauses for a quarter of that time.</summary>
     private const int RowsPerSlice = 4096;
 
     private readonly Donor[] _donors =
@@ -247,7 +247,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     {
         if (_sliceLeft <= 0 && Now > _sliceBegan)
         {
-            _nextSliceAt ??= Now.Plus(Now.Since(_sliceBegan));
+            _nextSliceAt ??= Now.Plus(Now.Since(_sliceBegan) / 4);
             if (Now >= _nextSliceAt)
                 (_sliceLeft, _nextSliceAt) = (RowsPerSlice, null);
         }

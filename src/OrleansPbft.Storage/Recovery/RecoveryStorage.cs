@@ -33,14 +33,7 @@ internal sealed class RecoveryStorage : IDisposable
 
         (StateRange, List<Row>) Find(StateRange range)
         {
-            foreach (
-                var rows in range.Count == 0
-                    ?
-                    [
-                        [],
-                    ]
-                    : sources.Select(range.TryRead)
-            )
+            foreach (var rows in sources.Select(source => range.Count == 0 ? [] : range.TryRead(source)))
             {
                 if (range.Verify(rows) is { } verified)
                     return (verified, rows!);

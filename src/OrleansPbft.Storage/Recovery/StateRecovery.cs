@@ -70,12 +70,12 @@ internal sealed class StateRecovery
         _report.Add($"It starts from {start}, in epoch {epoch}.");
         try
         {
-            return ExecuteEpochs(epoch, state is null ? null : _storage.Assemble(state), createServices);
+            return ExecuteEpochs(epoch, state, createServices);
         }
         catch (DamagedStateException damaged)
         {
             throw new InvalidDataException(
-                $"A part of {start} is missing or damaged in all of these sources. Give more journals, or start from another state.",
+                $"The copy of {start} in the temporary directory cannot be read. Check that disk.",
                 damaged
             );
         }
@@ -170,6 +170,7 @@ internal sealed class StateRecovery
 
     private bool HasSkipped(SequenceNumber upTo) => _sources.Skipped.Any(one => one <= upTo.Value);
 
+    /// <summary>Copies the newest certified state of which the sources have every range.</summary>
     private (long Epoch, string? Source, StateSnapshot? State) FindBase()
     {
         List<(long Epoch, string Source, StateSnapshot State)> proven = [];
@@ -192,14 +193,28 @@ internal sealed class StateRecovery
             throw new InvalidDataException(
                 $"The sources have different certified states at {conflict.Key}. Give only those that you trust."
             );
-        if (usable.Count > 0)
-            return usable.MaxBy(static one => (one.State.Sequence, one.Epoch));
+        foreach (var (epoch, source, state) in usable.OrderByDescending(static one => (one.State.Sequence, one.Epoch)))
+        {
+            try
+            {
+                return (epoch, source, _storage.Assemble(state));
+            }
+            catch (DamagedStateException)
+            {
+                _report.Add(
+                    $"Not used: the state at {state.Sequence} of {source}, of which a part is missing or damaged in all sources."
+                );
+            }
+        }
+
         if (Cluster.Founding.Recovered == default && FindBatch(_logs[0], SequenceNumber.Zero.Next) is not null)
             return (0, null, null);
         throw new InvalidDataException(
-            proven.Count > 0
+            usable.Count > 0
+                ? "A part of each state is missing or damaged in all of these sources. Give more journals, or a backup."
+            : proven.Count > 0
                 ? $"The oldest state of these sources is at {proven.Min(static one => one.State.Sequence)}, so it has what you want to leave out. Give an older backup."
-                : "These journals have neither a state nor a batch to start from. A state counts only with its certificate. Give more journals, or a backup."
+            : "These journals have neither a state nor a batch to start from. A state counts only with its certificate. Give more journals, or a backup."
         );
     }
 

@@ -25,15 +25,19 @@ internal sealed class RocksDatabase : IDisposable
         block_based_table_factory={filter_policy=bloomfilter:10:false; block_cache={capacity=8388608; num_shard_bits=0}}
         """;
 
+    /// <summary>The space of one row without a key. It is there while a compaction is due, so that a restart knows.</summary>
+    private const byte DueSpace = byte.MaxValue;
+
     private static readonly nint Flushing = rocksdb_flushoptions_create();
     private static readonly nint Writing = WithoutLog();
 
     private readonly nint _db;
-    private readonly Lock _gate = new(); // guards the next four fields
+    private readonly Lock _gate = new(); // guards the next five fields
     private readonly List<RocksSnapshot> _snapshots = [];
     private RocksSnapshot[]? _compactsAfter; // those that still have the deleted rows; null if nothing is due
     private Thread? _compacting;
     private bool _needsCompaction;
+    private bool _isClosing;
 
     public RocksDatabase(string path, bool isReadOnly)
     {
@@ -60,6 +64,9 @@ internal sealed class RocksDatabase : IDisposable
             rocksdb_options_destroy(options);
             rocksdb_options_destroy(defaults);
         }
+
+        _compactsAfter = !isReadOnly && IsCompactionDue() ? [] : null;
+        CompactIfDue();
     }
 
     /// <summary>The stored keys at which some rows begin, and beyond them.</summary>
@@ -76,7 +83,15 @@ internal sealed class RocksDatabase : IDisposable
         var text = Marshal.PtrToStringUTF8(error)!;
         rocksdb_free(error);
         var message = $"RocksDB says: {text.TrimEnd('.')}.";
-        string[] ofDamage = ["Corruption", "No such file", "does not exist", "Input/output error"];
+        string[] ofDamage =
+        [
+            "Corruption",
+            "No such file",
+            "does not exist",
+            "Input/output error",
+            "Bad message",
+            "Structure needs cleaning",
+        ];
         return ofDamage.Any(text.Contains) ? new InvalidDataException(message)
             : text.Contains("No space left on device", StringComparison.Ordinal) ? new StorageFullException(message)
             : new IOException(message);
@@ -105,11 +120,14 @@ internal sealed class RocksDatabase : IDisposable
                 Add(native, space, row, buffer.GetSpan(row.Encoded.Length));
         }
 
+        var compacts = batches.Any(static batch => batch.Compacts);
+        if (compacts)
+            rocksdb_writebatch_put(native, [DueSpace], 1, [0], 1);
         nint error = 0;
         rocksdb_write(_db, Writing, native, ref error);
         rocksdb_writebatch_destroy(native);
         ThrowIf(error);
-        if (!batches.Any(static batch => batch.Compacts))
+        if (!compacts)
             return;
         lock (_gate)
             _compactsAfter = [.. _snapshots];
@@ -140,7 +158,7 @@ internal sealed class RocksDatabase : IDisposable
         Thread? compacting;
         lock (_gate)
         {
-            (compacting, _needsCompaction, _compactsAfter) = (_compacting, false, null);
+            (compacting, _needsCompaction, _compactsAfter, _isClosing) = (_compacting, false, null, true);
             _snapshots.ForEach(static snapshot => snapshot.Dispose());
         }
 
@@ -181,6 +199,19 @@ internal sealed class RocksDatabase : IDisposable
             throw ExceptionOf(error);
     }
 
+    private bool IsCompactionDue()
+    {
+        using var rows = new RocksSnapshot(_db, static _ => { }, static () => { });
+        try
+        {
+            return rows.Get(DueSpace, []) is not null;
+        }
+        catch (DamagedStateException)
+        {
+            return true; // the compaction meets the same block, and the next write reports it
+        }
+    }
+
     /// <summary>Rewrites all files once no snapshot has the deleted rows. RocksDB would wait for another write.</summary>
     private void CompactIfDue()
     {
@@ -196,7 +227,18 @@ internal sealed class RocksDatabase : IDisposable
         void Compact()
         {
             while (TakeRequest())
-                rocksdb_compact_range(_db, 0, 0, 0, 0); // the next write reports a failure
+            {
+                rocksdb_compact_range(_db, 0, 0, 0, 0);
+                try
+                {
+                    if (!Volatile.Read(ref _isClosing))
+                        Write([new(DueSpace, [Row.Removal([])])]);
+                }
+                catch (Exception failure) when (failure is IOException or InvalidDataException)
+                {
+                    // The compaction has failed, and the replica's next write gets the same error.
+                }
+            }
         }
 
         bool TakeRequest()

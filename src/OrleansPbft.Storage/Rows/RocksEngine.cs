@@ -121,7 +121,9 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
             ];
             foreach (var (first, end) in bounds.Zip(bounds.Skip(1)))
             {
-                foreach (var rows in ReadSound(from, space, new(first!, end)).Chunk(RowsPerCopy))
+                var sound = ReadSound(from, space, new(first!, end))
+                    .Where(row => space != StateStore.MarkSpace || !row.KeySpan.SequenceEqual(StateStore.SalvageKey));
+                foreach (var rows in sound.Chunk(RowsPerCopy))
                     to.Write([new(space, rows)]);
             }
         }
@@ -248,9 +250,10 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
         using (var copy = new RocksDatabase(NewPath, isReadOnly: false))
         {
             using var rows = source?.TakeSnapshot(static _ => { });
+            // First, so that not even an unfinished copy can pass for verified rows.
+            copy.Write([StateStore.Mark(StateStore.SalvageKey, Random.Shared.NextInt64(1, long.MaxValue))]);
             if (rows is not null)
                 CopySound(rows, copy);
-            copy.Write([StateStore.Mark(StateStore.SalvageKey, Random.Shared.NextInt64(1, long.MaxValue))]);
             copy.Flush();
         }
 

@@ -139,9 +139,11 @@ public sealed class RocksEngineTests : IDisposable
         Assert.Empty(Missing(copy));
     }
 
-    [Fact]
+    [Theory]
     [Trait("Category", "Long")]
-    public async Task Deleted_rows_give_their_room_back_without_further_writes_once_no_snapshot_has_them()
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Deleted_rows_give_their_room_back_without_further_writes_once_no_snapshot_has_them(bool restarts)
     {
         Save(Rows);
         using var engine = Open();
@@ -151,6 +153,14 @@ public sealed class RocksEngineTests : IDisposable
         engine.Write([new(0, [.. Rows[10..].Select(static row => Row.Removal(row.KeySpan))]) { Compacts = true }]);
         using var current = engine.TakeSnapshot();
         Assert.Equal(Rows.Length, snapshot.Scan(0, KeyRange.All).Count());
+        using var restarted = Open();
+        if (restarts)
+        {
+            engine.Flush();
+            engine.Dispose();
+            restarted.TakeSnapshot();
+        }
+
         snapshot.Dispose();
 
         await Task.Run(

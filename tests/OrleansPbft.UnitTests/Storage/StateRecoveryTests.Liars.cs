@@ -20,6 +20,21 @@ public sealed partial class StateRecoveryTests
         AssertRefused("A state counts only with its certificate", () => Run([liar]));
     }
 
+    /// <summary>A replica that was fetching a state has it like that too.</summary>
+    [Fact]
+    public void A_certified_state_without_its_rows_gives_way_to_an_older_one()
+    {
+        var hollow = Journal("d", [Stable(4)], saved: _states[4]);
+        using (var engine = new DirectoryStorage(hollow).CreateEngine())
+        {
+            engine.Write([new(0, [], KeyRange.All), new(1, [], KeyRange.All)]);
+            engine.Flush();
+        }
+
+        Assert.Equal(_states[6].Digest, Run([.. Honest(), hollow]).Digest);
+        AssertReported($"Not used: the state at n4 of {hollow}, of which a part is missing");
+    }
+
     [Fact]
     public void A_certificate_counts_only_with_the_signatures_of_others()
     {

@@ -284,8 +284,8 @@ public sealed partial class StateRecoveryTests : IDisposable
         Func<ClusterConfiguration, IStateMachine[]>? services = null
     )
     {
-        using var pages = new RecoveryStorage();
-        var recovery = new StateRecovery(new(backup, journals, skipped ?? [], until), pages);
+        using var storage = new RecoveryStorage();
+        var recovery = new StateRecovery(new(backup, journals, skipped ?? [], until), storage);
         var state = recovery.Run(services ?? ServicesOf);
         _report = string.Join('\n', recovery.Report);
         return state.CopyTo(new MemoryStateStorage());

@@ -101,6 +101,21 @@ public sealed class WorkTests
         Assert.All(Enumerable.Range(0, 4), i => Assert.Empty(cluster.Events(i, ProtocolEventKind.Suspected)));
     }
 
+    [Fact]
+    public void A_batch_ends_early_once_its_own_changes_weigh_far_too_much()
+    {
+        var backup = new ReplicaUnderTest(
+            configure: static o => o with { MaxChangedWeight = 12_000 },
+            secondService: new CountedService(bytesOfWrite: 10_000)
+        ).WithFirstBatch();
+
+        backup.Execute(
+            Make.PrePrepare(2, [.. Enumerable.Range(1, 5).Select(static number => Expensive(number, "steps"))])
+        );
+
+        Assert.Equal([1, 2, 3], backup.Replies.Select(static reply => reply.Request.Number));
+    }
+
     /// <summary>Otherwise the same request could be the second of its client in batch after batch.</summary>
     [Theory]
     [InlineData(0)]
@@ -202,7 +217,7 @@ public sealed class WorkTests
             _ => Make.Request(number, operations: "huge"),
         };
 
-    private sealed class CountedService : IStateMachine, ICountedService
+    private sealed class CountedService(int bytesOfWrite = 0) : IStateMachine, ICountedService
     {
         public string Name => "Counted/1";
 
@@ -212,8 +227,11 @@ public sealed class WorkTests
 
         public void BeginRequest() => Steps = 0;
 
-        public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result) =>
+        public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
+        {
+            State.Set([(byte)context.Position], new byte[bytesOfWrite]);
             Steps += 1_000_000;
+        }
 
         public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
             throw new NotSupportedException();

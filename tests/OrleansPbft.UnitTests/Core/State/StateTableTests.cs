@@ -187,6 +187,46 @@ public sealed class StateTableTests
         Assert.Equal("0500", Content(_table, isDescending: isDescending).First().Key);
     }
 
+    [Theory]
+    [InlineData("batch", false)]
+    [InlineData("buffer", true)]
+    [InlineData("unsaved checkpoint", false)]
+    [InlineData("unsaved checkpoint", true)]
+    public void Scans_step_over_removals_between_two_rows_only_once(string where, bool isDescending)
+    {
+        var keys = Fill(1000);
+        Checkpoint();
+        Array.ForEach(keys[1..^1], Remove);
+        if (where == "buffer")
+            Commit();
+        else if (where != "batch")
+            Checkpoint(saves: false);
+        Assert.Equal(2, Content(_table, isDescending: isDescending).Count());
+        for (var i = 0; i < 900; i++)
+            Assert.Empty(Content(_table, $"x{i:d3}", $"x{i:d3}x"));
+        _storage.Reads = 0;
+
+        Assert.Equal(2, Content(_table, isDescending: isDescending).Count());
+
+        Assert.InRange(_storage.Reads, 2, 4);
+    }
+
+    [Fact]
+    public void A_scan_that_began_before_a_change_hides_nothing_from_later_ones()
+    {
+        var keys = Fill(100);
+        Commit();
+        var whole = Content(_table);
+        Array.ForEach(keys[1..^1], Remove);
+        var gap = Content(_table);
+        Assert.Equal(2, Content(_table).Count());
+
+        Set("0050", "back");
+
+        Assert.Equal((100, 2), (whole.Count(), gap.Count()));
+        Assert.Equal(_model, Content(_table));
+    }
+
     [Fact]
     public void A_fork_and_an_enumeration_do_not_see_later_changes_of_the_batch()
     {

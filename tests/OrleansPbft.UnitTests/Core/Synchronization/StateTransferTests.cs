@@ -183,6 +183,29 @@ public sealed class StateTransferTests
         new StateStore(storage).State!.Verify();
     }
 
+    /// <summary>Its peers may be no further, and then only these rows and the journal lead to the stable checkpoint.</summary>
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_restart_goes_on_from_rows_that_a_failed_read_has_left_unverified_if_they_are_sound(bool isSound)
+    {
+        var before = new StateUnderTest();
+        before.Execute(StateUnderTest.Fill(200));
+        var stored = before.State.Store.Id!.Value;
+        before.State.Store.Invalidate();
+        if (!isSound)
+            before.Storage.Corrupt(1, new(Tests.Make.Bytes(StateUnderTest.Key(7)), 1, []));
+        var after = new StateUnderTest(storage: before.Storage);
+        var stable = CheckpointCertificate.OfStart(stored with { Sequence = stored.Sequence.Next });
+
+        _ = new CommittedReplay(
+            after.State,
+            new(stable, new Dictionary<SequenceNumber, Digest> { [stored.Sequence] = stored.Digest }, null)
+        );
+
+        Assert.Equal(isSound ? stored.Sequence : SequenceNumber.Zero, after.State.LastExecuted);
+    }
+
     [Fact]
     public void A_failed_restore_changes_nothing()
     {
