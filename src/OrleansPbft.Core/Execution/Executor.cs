@@ -25,7 +25,7 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
     private Batch? NextBatch =>
         Replica.IsDiverged || HasEnded || IsStateLost ? null : Replica.FindSlot(LastExecuted.Next)?.Committed;
 
-    public Digest ComputeDigest() => state.ComputeDigest();
+    public Digest ComputeDigest() => state.ComputeDigestOfLastBatch();
 
     /// <inheritdoc cref="IReplicaState.FindReply"/>
     /// <remarks>The sessions of a lost state may be half changed.</remarks>

@@ -136,12 +136,10 @@ internal sealed class ReplicatedState
 
     /// <summary>
     /// Computes a digest of the state that is equal at all correct replicas. At a checkpoint it is the one that they
-    /// sign. In between it only has a checksum of the changes, so it costs little.
+    /// sign. In between it only has a checksum of the changes, so it reads nothing.
     /// </summary>
-    public Digest ComputeDigest()
+    public Digest ComputeDigestOfLastBatch()
     {
-        if (!IsLost)
-            Commit();
         if (IsAtCheckpoint)
             return Checkpoint.Digest;
         var changes = _buffer.Tables.Select(static table =>
@@ -154,6 +152,14 @@ internal sealed class ReplicatedState
                 )
             )
         );
+    }
+
+    /// <summary>The same, with what the services have changed outside of a batch.</summary>
+    public Digest ComputeDigest()
+    {
+        if (!IsLost)
+            Commit();
+        return ComputeDigestOfLastBatch();
     }
 
     /// <summary>Returns the state as it is now, also between two checkpoints. Nothing is written.</summary>

@@ -205,7 +205,7 @@ public sealed class StateTable
 
         // The service has filled a new table.
         var result = new StateTable(buffer);
-        foreach (var row in result.Scan(KeyRange.All))
+        foreach (var row in buffer.Count == 0 ? [] : result.Scan(KeyRange.All))
             result.Make(Row.Removal(row.KeySpan));
         foreach (var row in Fork().Scan(KeyRange.All))
             result.Make(row);
