@@ -5,12 +5,13 @@ namespace OrleansPbft.Benchmarks;
 /// <summary>What the state on disk costs. eng/measure-storage builds everything, and runs this in the repository's root.</summary>
 internal static class StorageReport
 {
+    private const string Baseline = "artifacts/baseline";
     private const int Callers = 1024;
     private const int Rounds = 3;
     private const int Seconds = 12;
 
     /// <summary>Runs a federation of four and etcd in turns, with the same keys, and draws their throughput.</summary>
-    /// <remarks>At the first size a federation with a ledger runs too.</remarks>
+    /// <remarks>At the first size the baseline runs too, and both also with a ledger. One size draws nothing.</remarks>
     public static async Task CompareWithEtcdAsync(long[] sizes)
     {
         const int MaxKeysOfEtcd = 1_000_000; // it would take ten minutes to fill three times as many
@@ -26,9 +27,19 @@ internal static class StorageReport
         List<(long Keys, double Ours, double? Theirs)> points = [];
         foreach (var (from, keys) in sizes.Prepend(0).Zip(sizes))
         {
-            using var withLedger = from == 0 ? new MeasuredCluster(".", 4, 7620, "random") : null;
-            await (withLedger?.StartAsync("--option", "LedgerMiB=32") ?? Task.CompletedTask);
-            Callers?[] systems = [federation.Callers, keys <= MaxKeysOfEtcd ? etcd.Callers : null, withLedger?.Callers];
+            (string Name, MeasuredCluster Cluster)[] others =
+                from > 0 ? [] :
+                [
+                    ("with a ledger", new(".", 4, 7620, "random")),
+                    ("baseline", new(Baseline, 4, 7660, "random")),
+                    ("baseline with a ledger", new(Baseline, 4, 7680, "random")),
+                ];
+            using var first = others.ElementAtOrDefault(0).Cluster;
+            using var second = others.ElementAtOrDefault(1).Cluster;
+            using var third = others.ElementAtOrDefault(2).Cluster;
+            foreach (var (name, cluster) in others)
+                await cluster.StartAsync(name == "baseline" ? [] : ["--option", "LedgerMiB=32"]);
+            Callers?[] systems = [federation.Callers, keys <= MaxKeysOfEtcd ? etcd.Callers : null, .. others.Select(static one => one.Cluster.Callers)];
             var rounds = Array.ConvertAll(systems, static _ => new List<Measurement>());
             foreach (var callers in systems.OfType<Callers>())
             {
@@ -57,12 +68,13 @@ internal static class StorageReport
 
             var medians = Array.ConvertAll(rounds, static one => one is [] ? null : Measurement.MedianOf(one));
             Print(Invariant($"{keys:N0}"), medians[0]!, medians[1]);
-            if (medians[2] is { } ledger)
-                Print(Invariant($"{keys:N0}, with a ledger"), ledger, medians[1]);
+            foreach (var ((name, _), median) in others.Zip(medians.Skip(2)))
+                Print(Invariant($"{keys:N0}, {name}"), median!, medians[1]);
             points.Add((keys, medians[0]!.Rate, medians[1]?.Rate));
         }
 
-        Plots.DrawThroughput("docs/images/size.svg", points, version);
+        if (points.Count > 1)
+            Plots.DrawThroughput("docs/images/size.svg", points, version);
 
         static void Print(string keys, Measurement ours, Measurement? theirs) =>
             Console.WriteLine(
@@ -76,7 +88,7 @@ internal static class StorageReport
     public static async Task CompareAsync(long[] sizes)
     {
         using MeasuredCluster now = new(".", 4, 7600, "random"),
-            then = new("artifacts/baseline", 4, 7620, "random");
+            then = new(Baseline, 4, 7620, "random");
         Series[] both = [new(now), new(then)];
         foreach (var series in both)
             await series.Federation.StartAsync();

@@ -12,10 +12,17 @@ internal sealed class EmptyRanges
 
     private const int MaxCount = 4096;
 
-    private readonly List<(KeyRange Keys, long Priority)> _ranges = []; // ascending, and none touches another
+    private readonly List<(KeyRange Keys, long Priority, bool IsLong)> _ranges = []; // ascending, and none touches another
     private long _additions;
 
-    /// <summary>Cuts out the first range that a scan would meet.</summary>
+    public EmptyRanges Copy()
+    {
+        var copy = new EmptyRanges { _additions = _additions };
+        copy._ranges.AddRange(_ranges);
+        return copy;
+    }
+
+    /// <summary>Cuts out the range in which a scan would begin, or else the first long one that it would meet.</summary>
     /// <returns>The keys that the scan meets before it, and those that it meets after it.</returns>
     public (KeyRange Before, KeyRange After) Split(KeyRange keys, bool isDescending)
     {
@@ -27,32 +34,37 @@ internal sealed class EmptyRanges
             at++;
         else if (isDescending && at >= 0 && !keys.IsBelowEnd(_ranges[at].Keys.From))
             at--;
-        if (at < 0 || at == _ranges.Count)
-            return (keys, KeyRange.None);
-        var (from, to) = _ranges[at].Keys;
-        var (lower, upper) = (keys.Below(from), to is null ? KeyRange.None : keys.AtLeast(to));
-        return isDescending ? (upper, lower) : (lower, upper);
+        for (; at >= 0 && at < _ranges.Count; at += isDescending ? -1 : 1)
+        {
+            var ((from, to), _, isLong) = _ranges[at];
+            var (lower, upper) = (keys.Below(from), to is null ? KeyRange.None : keys.AtLeast(to));
+            var (before, after) = isDescending ? (upper, lower) : (lower, upper);
+            if (isLong || before.IsEmpty || after.IsEmpty)
+                return (before, after);
+        }
+
+        return (keys, KeyRange.None);
     }
 
     /// <param name="removals">How many it had. It outlasts that many other additions, so evicting it costs as much.</param>
-    public void Add(KeyRange keys, int removals) => Insert(keys, ++_additions + removals);
+    public void Add(KeyRange keys, int removals) => Insert(keys, ++_additions + removals, removals >= MinRemovals);
 
     /// <summary>Notes that there is a row at a key now.</summary>
     public void Remove(ReadOnlySpan<byte> key)
     {
         if (LastUpTo(key) is not (>= 0 and var at) || !_ranges[at].Keys.IsBelowEnd(key))
             return;
-        var (keys, priority) = _ranges[at];
+        var (keys, priority, isLong) = _ranges[at];
         _ranges.RemoveAt(at);
-        Insert(keys.Below(key.ToArray()), priority);
-        Insert(keys.AtLeast(KeyRange.After(key)), priority);
+        Insert(keys.Below(key.ToArray()), priority, isLong);
+        Insert(keys.AtLeast(KeyRange.After(key)), priority, isLong);
     }
 
     /// <param name="key">Null for the end of all keys.</param>
     private static bool Reaches(KeyRange keys, byte[]? key) =>
         keys.To is null || (key is not null && key.SequenceCompareTo(keys.To) <= 0);
 
-    private void Insert(KeyRange keys, long priority)
+    private void Insert(KeyRange keys, long priority, bool isLong)
     {
         if (keys.IsEmpty)
             return;
@@ -64,10 +76,10 @@ internal sealed class EmptyRanges
         for (; at < _ranges.Count && Reaches(keys, _ranges[at].Keys.From); _ranges.RemoveAt(at))
         {
             keys = Reaches(keys, _ranges[at].Keys.To) ? keys : keys with { To = _ranges[at].Keys.To };
-            priority = Math.Max(priority, _ranges[at].Priority);
+            (priority, isLong) = (Math.Max(priority, _ranges[at].Priority), isLong || _ranges[at].IsLong);
         }
 
-        _ranges.Insert(at, (keys, priority));
+        _ranges.Insert(at, (keys, priority, isLong));
         if (_ranges.Count <= MaxCount)
             return;
         var median = _ranges.Select(static one => one.Priority).Order().ElementAt(MaxCount / 2);

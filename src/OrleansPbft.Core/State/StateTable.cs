@@ -99,6 +99,7 @@ public sealed class StateTable
         {
             _committed = _committed,
             _changes = _changes.ToImmutable().ToBuilder(),
+            _empty = _empty?.Copy(),
             _header = _header,
             LongCount = LongCount,
             Size = Size,

@@ -52,7 +52,7 @@ internal sealed class BlockStream
             Length += count;
             _isTailChanged = count < room.Length;
             if (!_isTailChanged)
-                Store((Length / _tail.Length) - 1, [.. _tail]);
+                Store((Length / _tail.Length) - 1, _tail);
         }
     }
 
@@ -112,7 +112,7 @@ internal sealed class BlockStream
     public void Flush()
     {
         if (_isTailChanged)
-            Store(Length / _tail.Length, _tail[..(int)(Length % _tail.Length)]);
+            Store(Length / _tail.Length, _tail.AsSpan(0, (int)(Length % _tail.Length)));
         _isTailChanged = false;
     }
 
@@ -131,10 +131,11 @@ internal sealed class BlockStream
 
     private ReadOnlyMemory<byte> Load(long number) => _table.Get(KeyOf(number))!.Value.Value;
 
-    private void Store(long number, byte[] block)
+    private void Store(long number, ReadOnlySpan<byte> block)
     {
-        _table.Make(new(KeyOf(number), version: 0, block));
-        _lastRead = (number, block);
+        var row = new Row(KeyOf(number), version: 0, block);
+        _table.Make(row);
+        _lastRead = (number, row.Value);
     }
 
     private byte[] KeyOf(long number)

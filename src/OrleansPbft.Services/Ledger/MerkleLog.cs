@@ -25,7 +25,13 @@ internal abstract class MerkleLog
     /// <summary>How many nodes it has computed for roots and proofs.</summary>
     public long NodesComputed { get; private set; }
 
-    public static Digest HashLeaf(ReadOnlySpan<byte> leaf) => Digest.Of([0, .. leaf]);
+    public static Digest HashLeaf(ReadOnlySpan<byte> leaf)
+    {
+        var input = leaf.Length < 256 ? stackalloc byte[1 + leaf.Length] : new byte[1 + leaf.Length];
+        input[0] = 0;
+        leaf.CopyTo(input[1..]);
+        return Digest.Of(input);
+    }
 
     public static Digest HashChildren(in Digest left, in Digest right)
     {

@@ -231,7 +231,7 @@ internal sealed class RocksDatabase : IDisposable
                 rocksdb_compact_range(_db, 0, 0, 0, 0);
                 try
                 {
-                    if (!Volatile.Read(ref _isClosing))
+                    if (IsDone())
                         Write([new(DueSpace, [Row.Removal([])])]);
                 }
                 catch (Exception failure) when (failure is IOException or InvalidDataException)
@@ -239,6 +239,12 @@ internal sealed class RocksDatabase : IDisposable
                     // The compaction has failed, and the replica's next write gets the same error.
                 }
             }
+        }
+
+        bool IsDone()
+        {
+            lock (_gate)
+                return !_isClosing && !_needsCompaction && _compactsAfter is null;
         }
 
         bool TakeRequest()

@@ -206,7 +206,7 @@ public sealed class StateTableTests
             Assert.Empty(Content(_table, $"x{i:d3}", $"x{i:d3}x"));
         _storage.Reads = 0;
 
-        Assert.Equal(2, Content(_table, isDescending: isDescending).Count());
+        Assert.Equal(2, Content(_table.Fork(), isDescending: isDescending).Count());
 
         Assert.InRange(_storage.Reads, 2, 4);
     }
