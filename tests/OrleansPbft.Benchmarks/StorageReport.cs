@@ -27,19 +27,26 @@ internal static class StorageReport
         List<(long Keys, double Ours, double? Theirs)> points = [];
         foreach (var (from, keys) in sizes.Prepend(0).Zip(sizes))
         {
+            using MeasuredCluster withLedger = new(".", 4, 7620, "random"),
+                baseline = new(Baseline, 4, 7660, "random"),
+                baselineWithLedger = new(Baseline, 4, 7680, "random");
             (string Name, MeasuredCluster Cluster)[] others =
-                from > 0 ? [] :
-                [
-                    ("with a ledger", new(".", 4, 7620, "random")),
-                    ("baseline", new(Baseline, 4, 7660, "random")),
-                    ("baseline with a ledger", new(Baseline, 4, 7680, "random")),
-                ];
-            using var first = others.ElementAtOrDefault(0).Cluster;
-            using var second = others.ElementAtOrDefault(1).Cluster;
-            using var third = others.ElementAtOrDefault(2).Cluster;
-            foreach (var (name, cluster) in others)
-                await cluster.StartAsync(name == "baseline" ? [] : ["--option", "LedgerMiB=32"]);
-            Callers?[] systems = [federation.Callers, keys <= MaxKeysOfEtcd ? etcd.Callers : null, .. others.Select(static one => one.Cluster.Callers)];
+                from > 0
+                    ? []
+                    :
+                    [
+                        ("with a ledger", withLedger),
+                        ("baseline", baseline),
+                        ("baseline with a ledger", baselineWithLedger),
+                    ];
+            foreach (var (_, cluster) in others)
+                await cluster.StartAsync(cluster == baseline ? [] : ["--option", "LedgerMiB=32"]);
+            Callers?[] systems =
+            [
+                federation.Callers,
+                keys <= MaxKeysOfEtcd ? etcd.Callers : null,
+                .. others.Select(static one => one.Cluster.Callers),
+            ];
             var rounds = Array.ConvertAll(systems, static _ => new List<Measurement>());
             foreach (var callers in systems.OfType<Callers>())
             {

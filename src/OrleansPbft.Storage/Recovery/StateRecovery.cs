@@ -193,7 +193,11 @@ internal sealed class StateRecovery
             throw new InvalidDataException(
                 $"The sources have different certified states at {conflict.Key}. Give only those that you trust."
             );
-        foreach (var (epoch, source, state) in usable.OrderByDescending(static one => (one.State.Sequence, one.Epoch)).DistinctBy(static one => one.State.Id))
+        foreach (
+            var (epoch, source, state) in usable
+                .OrderByDescending(static one => (one.State.Sequence, one.Epoch))
+                .DistinctBy(static one => one.State.Id)
+        )
         {
             try
             {
