@@ -30,6 +30,7 @@ internal sealed class RocksDatabase : IDisposable
 
     private static readonly nint Flushing = rocksdb_flushoptions_create();
     private static readonly nint Writing = WithoutLog();
+    private static readonly nint Compacting = WithLastLevel();
 
     private readonly nint _db;
     private readonly Lock _gate = new(); // guards the next five fields
@@ -193,6 +194,15 @@ internal sealed class RocksDatabase : IDisposable
         return options;
     }
 
+    /// <summary>By default it skips files of the last level, which keep the rows that a snapshot had when they were made.</summary>
+    private static nint WithLastLevel()
+    {
+        const byte ForceOptimized = 3;
+        var options = rocksdb_compactoptions_create();
+        rocksdb_compactoptions_set_bottommost_level_compaction(options, ForceOptimized);
+        return options;
+    }
+
     private static void ThrowIf(nint error)
     {
         if (error != 0)
@@ -228,7 +238,7 @@ internal sealed class RocksDatabase : IDisposable
         {
             while (TakeRequest())
             {
-                rocksdb_compact_range(_db, 0, 0, 0, 0);
+                rocksdb_compact_range_opt(_db, Compacting, 0, 0, 0, 0);
                 try
                 {
                     if (IsDone())

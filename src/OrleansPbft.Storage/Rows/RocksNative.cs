@@ -120,7 +120,20 @@ internal static unsafe partial class RocksNative
     public static partial void rocksdb_write(nint db, nint options, nint batch, ref nint error);
 
     [LibraryImport(Library)]
-    public static partial void rocksdb_compact_range(nint db, nint from, nuint fromLength, nint to, nuint toLength);
+    public static partial nint rocksdb_compactoptions_create();
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_compactoptions_set_bottommost_level_compaction(nint options, byte when);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_compact_range_opt(
+        nint db,
+        nint options,
+        nint from,
+        nuint fromLength,
+        nint to,
+        nuint toLength
+    );
 
     [LibraryImport(Library)]
     public static partial void rocksdb_disable_manual_compaction(nint db);

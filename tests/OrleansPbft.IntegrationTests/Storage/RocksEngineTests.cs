@@ -151,27 +151,32 @@ public sealed class RocksEngineTests : IDisposable
         var full = Size();
 
         engine.Write([new(0, [.. Rows[10..].Select(static row => Row.Removal(row.KeySpan))]) { Compacts = true }]);
+        for (var files = 1; files < 8; files++) // so many that RocksDB moves everything to its last level
+        {
+            engine.Write([new(0, [Rows[0]])]);
+            engine.Flush();
+        }
+
+        await UntilAsync(() => Directory.GetFiles(State, "*.sst").Length == 1);
         using var current = engine.TakeSnapshot();
         Assert.Equal(Rows.Length, snapshot.Scan(0, KeyRange.All).Count());
         using var restarted = Open();
         if (restarts)
         {
-            engine.Flush();
             engine.Dispose();
             restarted.TakeSnapshot();
         }
 
         snapshot.Dispose();
 
-        await Task.Run(
-                async () =>
-                {
-                    while (Size() > full / 10)
-                        await Task.Delay(10);
-                },
-                TestContext.Current.CancellationToken
-            )
-            .InTime();
+        await UntilAsync(() => Size() <= full / 10);
+
+        static async Task UntilAsync(Func<bool> isTrue)
+        {
+            using var deadline = new CancellationTokenSource(TimeSpan.FromMinutes(1));
+            while (!isTrue())
+                await Task.Delay(10, deadline.Token);
+        }
 
         long Size() => new DirectoryInfo(State).GetFiles("*.sst").Sum(static file => file.Exists ? file.Length : 0);
     }

@@ -140,7 +140,7 @@ internal static class JournalScenarios
     private static long[] Read(SimulatedStorage disk)
     {
         using var rows = new BufferedStateStorage(disk.CreateEngine());
-        JournalRecord[] records = [.. JournalDirectory.ReadOnly(disk, rows)!.Value.Records];
+        JournalRecord[] records = [.. JournalDirectory.ReadOnly(disk, new(rows))!.Value.Records];
         (records.FirstOrDefault().Subject as StateSnapshot)?.Verify();
         return [.. records.Select(static one => one.Sequence.Value)];
     }
