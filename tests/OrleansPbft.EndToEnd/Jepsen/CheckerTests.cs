@@ -6,7 +6,8 @@ namespace OrleansPbft.EndToEnd.Jepsen;
 /// <summary>The checkers accept what a correct cluster may do, and nothing else.</summary>
 public sealed class CheckerTests
 {
-    private static readonly Link[] AroundZero = [new(0, 1), new(0, 2), new(0, 3)];
+    private static readonly Link[] FromZero = [new(0, 1), new(0, 2), new(0, 3)];
+    private static readonly Link[] AroundZero = [.. FromZero, new(1, 0), new(2, 0), new(3, 0)];
 
     [Theory]
     [InlineData(nameof(Outcome.Ok), "a", false)]
@@ -71,9 +72,16 @@ public sealed class CheckerTests
     [Fact]
     public void A_replica_without_a_quorum_may_be_ready_only_for_the_grace_period()
     {
-        AssertLie("CutOff", Lasting(FaultKind.OneWay, 0) with { Cuts = AroundZero });
+        AssertLie("CutOff", Lasting(FaultKind.Isolate, 0) with { Cuts = AroundZero });
         AssertLie("Skewed", Lasting(FaultKind.ClockStep, 0) with { ClockOffset = TimeSpan.FromMinutes(-2) });
-        AssertLie("NoQuorum", Lasting(FaultKind.Kill, 1), Lasting(FaultKind.Bridge, 3) with { Cuts = [new(2, 0)] });
+        AssertLie(
+            "NoQuorum",
+            Lasting(FaultKind.Kill, 1),
+            Lasting(FaultKind.Bridge, 3) with
+            {
+                Cuts = [new(2, 0), new(0, 2)],
+            }
+        );
 
         static void AssertLie(string situation, params Fault[] faults)
         {
@@ -86,9 +94,10 @@ public sealed class CheckerTests
     public void A_replica_that_may_have_a_quorum_or_is_Byzantine_may_be_ready()
     {
         Assert.Empty(CheckReadyAt(30, Lasting(FaultKind.Kill, 1), Lasting(FaultKind.Byzantine, 2)));
+        Assert.Empty(CheckReadyAt(30, Lasting(FaultKind.OneWay, 0) with { Cuts = FromZero }));
         Assert.Empty(CheckReadyAt(30, Lasting(FaultKind.ClockStep, 0) with { ClockOffset = TimeSpan.FromSeconds(10) }));
         Assert.Empty(
-            CheckReadyAt(30, Lasting(FaultKind.Byzantine, 0), Lasting(FaultKind.OneWay, 0) with { Cuts = AroundZero })
+            CheckReadyAt(30, Lasting(FaultKind.Byzantine, 0), Lasting(FaultKind.Isolate, 0) with { Cuts = AroundZero })
         );
     }
 

@@ -105,8 +105,9 @@ internal sealed class ProbeChecker(Probe[] probes, FaultSpan[] faults, Operation
         var down = lasting
             .Where(static fault => fault.Kind is FaultKind.Kill or FaultKind.PowerFailure or FaultKind.Pause)
             .SelectMany(static fault => fault.Targets);
+        // Either member of a pair may open their connection.
         var reachable = round
-            .Members.Where(peer => !cuts.Contains(new(member, peer)) && !cuts.Contains(new(peer, member)))
+            .Members.Where(peer => !cuts.Contains(new(member, peer)) || !cuts.Contains(new(peer, member)))
             .ToArray();
         if (reachable.Length == 1)
             return Situation.CutOff;
