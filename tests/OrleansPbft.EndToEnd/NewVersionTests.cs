@@ -81,7 +81,9 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
         await federation.StartAsync(3);
 
         await federation[3].SaidAsync("another program than the agreed one", "Purses has changed");
-        Assert.Equal("Inactive", (await federation.StatusAsync()).Replicas[3].State);
+        await Poll.UntilNoneAsync(async () =>
+            (await federation.StatusAsync()).Replicas[3].State is not "Inactive" and var state ? state : null
+        );
         await federation.KillAsync(3);
         federation.Program = builds.FirstAgain;
         await federation.StartAsync(3);

@@ -91,8 +91,18 @@ public sealed class OrleansClusterTests
         );
 
         Assert.Equal(0, (await silos.AskAsync("put", "greeting", "again")).ExitCode);
-        var events = await EventListDocument.FetchAsync(two.BaseAddress!, EventListDocument.LimitDefault, Cancelled);
-        Assert.Contains(events.Items, static what => what is { Kind: "ViewEntered", Replica: 2, View: > 0 });
+        // The others can answer before replica 2 has entered the view. On a slow machine, replica 0 has rotated out already.
+        await Poll.UntilNoneAsync(async () =>
+        {
+            var events = await EventListDocument.FetchAsync(
+                two.BaseAddress!,
+                EventListDocument.LimitDefault,
+                Cancelled
+            );
+            return events.Items.Any(static what => what is { Kind: "ViewEntered" or "Rotated", Replica: 2, View: > 0 })
+                ? null
+                : string.Join('\n', events.Items.Select(static what => what.Text));
+        });
     }
 
     [Fact]

@@ -117,7 +117,8 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
             _run.Report.Count(EpochWitness.StaleReadsAtEndedReplica);
         var (outbox, key) = (new Outbox(), _run.Keys[Key]); // the node has erased its own copy
         _ledger?.Signer = (_cluster.Id, key);
-        Machine.Step(_run.Time.Now, input, outbox);
+        // Its time stands still. Its timers would scrub and release the storage, which the next epoch's replica now owns.
+        Machine.Step(now: default, input, outbox);
         foreach (ref readonly var effect in outbox.Effects)
         {
             if (effect is { Kind: EffectKind.AnswerRead, ReadReplyMessage: var reply })
