@@ -106,8 +106,8 @@ public sealed class DonorOrderTests
         {
             if (to != byzantine || input.Kind != InputKind.FetchChunks)
                 return false;
-            var (sequence, id) = (input.FetchChunks.Sequence, input.FetchChunks.Ids[0]);
-            if (every == 0 || kept[sequence].Read(id) is not { } bytes)
+            var sequence = input.FetchChunks.Sequence;
+            if (every == 0 || input.FetchChunks.Ids is not [var id, ..] || kept[sequence].Read(id) is not { } bytes)
                 return true;
             late.Enqueue(
                 (cluster.Now.Plus(TimeSpan.FromMilliseconds(every)), new(sequence, [new(id, bytes)], new(byzantine)))

@@ -69,7 +69,7 @@ func main() {
 	for _, line := range lines[3:] {
 		proof = append(proof, must(tlog.ParseHash(line)))
 	}
-	leaf, rest := extra[:leafBytes], extra[rangeBytes:]
+	leaf, rest := extra[:leafBytes], extra[leafBytes:]
 	require(tlog.CheckRecord(proof, size, root, index, tlog.RecordHash(leaf)) == nil, "its entry is not in the log")
 
 	body, call := rest[4:][:binary.LittleEndian.Uint32(rest)], "without its call"
