@@ -1,5 +1,4 @@
 using System.Text.Json;
-using System.Text.Unicode;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
@@ -70,25 +69,7 @@ internal static class BackupFiles
         using var json = new Utf8JsonWriter(output, new() { Encoder = ConsoleJson.OneLine.Encoder });
         return Read(path, io, (service, entry) =>
         {
-            json.WriteStartObject();
-            json.WriteString("service", service);
-            WriteBytes(json, "key", entry.Key.Span);
-            json.WriteNumber("version", entry.Version);
-            // The values of the key-value store are bytes, even if they look like JSON.
-            if (
-                !service.StartsWith(nameof(OrleansPbft.KeyValueStore), StringComparison.Ordinal)
-                && TryParse(entry.Value.Span) is { } value
-            )
-            {
-                json.WritePropertyName("json");
-                value.WriteTo(json);
-            }
-            else
-            {
-                WriteBytes(json, "value", entry.Value.Span);
-            }
-
-            json.WriteEndObject();
+            new ExportedEntry(service, entry).WriteTo(json);
             json.Flush();
             json.Reset();
             output.WriteByte((byte)'\n');
@@ -178,26 +159,6 @@ internal static class BackupFiles
         finally
         {
             io.ShowProgress("");
-        }
-    }
-
-    private static void WriteBytes(Utf8JsonWriter json, string name, ReadOnlySpan<byte> bytes)
-    {
-        if (Utf8.IsValid(bytes))
-            json.WriteString(name, bytes);
-        else
-            json.WriteBase64String(name + "Base64", bytes);
-    }
-
-    private static JsonElement? TryParse(ReadOnlySpan<byte> bytes)
-    {
-        try
-        {
-            return Utf8.IsValid(bytes) ? JsonElement.Parse(bytes) : null;
-        }
-        catch (JsonException)
-        {
-            return null; // a service may store anything
         }
     }
 }

@@ -19,7 +19,7 @@ using var host = builder.Build();
 await host.StartAsync();
 var grains = host.Services.GetRequiredService<IGrainFactory>();
 
-List<(double Ours, double Theirs)> rounds = [];
+List<(Result Ours, Result Theirs)> rounds = [];
 for (var round = -1; round < Rounds; round++)
 {
     var seconds = round < 0 ? 15 : 5; // the first round goes to compilation
@@ -37,15 +37,21 @@ for (var round = -1; round < Rounds; round++)
         rounds.Add((ours, theirs));
 }
 
-var (a, b) = (Median(rounds.Select(static one => one.Ours)), Median(rounds.Select(static one => one.Theirs)));
+var (a, b) = (
+    Median(rounds.Select(static one => one.Ours.PerSecond)),
+    Median(rounds.Select(static one => one.Theirs.PerSecond))
+);
 Console.WriteLine(
     $"transfers, {Callers} callers: {a:N0} a second, Microsoft.Orleans.Transactions {b:N0}, ratio {a / b:N2}"
+);
+Console.WriteLine(
+    $"processor time for a transfer: {Median(rounds.Select(static one => one.Ours.Microseconds)):N0} µs in the four replicas, the client and Orleans together"
 );
 await host.StopAsync();
 
 static double Median(IEnumerable<double> values) => values.Order().ElementAt(Rounds / 2);
 
-async Task<double> MeasureAsync<TAccount>(
+async Task<Result> MeasureAsync<TAccount>(
     Func<TAccount, TAccount, Task> transfer,
     Func<TAccount, Task<long>> balance,
     int seconds
@@ -56,7 +62,7 @@ async Task<double> MeasureAsync<TAccount>(
         .Range(0, Callers)
         .Select(i => (From: grains.GetGrain<TAccount>(2 * i), To: grains.GetGrain<TAccount>((2 * i) + 1)))
         .ToArray();
-    var (before, clock) = (await ReceivedAsync(), Stopwatch.StartNew());
+    var (before, used, clock) = (await ReceivedAsync(), Environment.CpuUsage.TotalTime, Stopwatch.StartNew());
     await Task.WhenAll(
         pairs.Select(pair =>
             Task.Run(async () =>
@@ -67,7 +73,12 @@ async Task<double> MeasureAsync<TAccount>(
         )
     );
     clock.Stop();
-    return (await ReceivedAsync() - before) / clock.Elapsed.TotalSeconds;
+    used = Environment.CpuUsage.TotalTime - used;
+    var transfers = await ReceivedAsync() - before;
+    return new(transfers / clock.Elapsed.TotalSeconds, used.TotalMicroseconds / transfers);
 
     async Task<long> ReceivedAsync() => (await Task.WhenAll(pairs.Select(pair => balance(pair.To)))).Sum();
 }
+
+/// <param name="Microseconds">The processor time of the whole process for one transfer.</param>
+internal sealed record Result(double PerSecond, double Microseconds);

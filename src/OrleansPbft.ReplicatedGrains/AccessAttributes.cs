@@ -12,6 +12,19 @@ public sealed class GrainsOnlyAttribute(params Type[] callers) : Attribute
     public IReadOnlyList<Type> Callers { get; } = callers;
 }
 
+/// <summary>
+/// Lets other replicated grains call a method although its <c>[Authorize]</c> would refuse the client, or although there
+/// is none, as in a reminder. Clients themselves still need their roles.
+/// </summary>
+/// <remarks>Those grains must check who calls them, because whoever can make them call gets this right too.</remarks>
+/// <param name="callers">The interfaces of the grains that may call. Without any, all grains may.</param>
+[AttributeUsage(AttributeTargets.Method | AttributeTargets.Class | AttributeTargets.Interface)]
+public sealed class AllowGrainsAttribute(params Type[] callers) : Attribute
+{
+    /// <summary>The interfaces of the grains that may call; empty for all.</summary>
+    public IReadOnlyList<Type> Callers { get; } = callers;
+}
+
 /// <summary>What clients can read of a grain type without calling a method.</summary>
 [Flags]
 public enum GrainData
@@ -47,4 +60,9 @@ public sealed class AllowReadAttribute(GrainData data) : Attribute
 
     /// <summary>Roles, separated by commas, of which the client needs one. Null lets every client read.</summary>
     public string? Roles { get; set; }
+
+    /// <summary>
+    /// True to let a client read only of the grain whose key is its name. It then cannot list keys, or watch all grains.
+    /// </summary>
+    public bool OwnerOnly { get; set; }
 }

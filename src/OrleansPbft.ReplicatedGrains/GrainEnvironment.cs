@@ -28,9 +28,21 @@ public static class GrainEnvironment
             return Guid.NewGuid();
         Span<byte> bytes = stackalloc byte[16];
         transaction.Random.NextBytes(bytes);
-        bytes[6] = (byte)((bytes[6] & 0x0F) | 0x40); // version 4 of RFC 9562
-        bytes[8] = (byte)((bytes[8] & 0x3F) | 0x80); // and its variant
-        return new(bytes, bigEndian: true);
+        return WithVersion(bytes, 4);
+    }
+
+    /// <summary>Replaces <see cref="Guid.CreateVersion7()"/>.</summary>
+    public static Guid CreateVersion7() => CreateVersion7(UtcNowOffset());
+
+    /// <summary>Replaces <see cref="Guid.CreateVersion7(DateTimeOffset)"/>.</summary>
+    public static Guid CreateVersion7(DateTimeOffset timestamp)
+    {
+        var guid = Guid.CreateVersion7(timestamp);
+        if (GrainTransaction.Current is not { } transaction)
+            return guid;
+        var bytes = guid.ToByteArray(bigEndian: true);
+        transaction.Random.NextBytes(bytes.AsSpan(6)); // after the milliseconds
+        return WithVersion(bytes, 7);
     }
 
     /// <summary>Replaces <see cref="Random.Shared"/>.</summary>
@@ -41,6 +53,14 @@ public static class GrainEnvironment
 
     /// <summary>Replaces <see cref="TimeProvider.System"/>.</summary>
     public static TimeProvider Time() => AgreedTime.Instance;
+
+    /// <summary>Sets the version and the variant of RFC 9562.</summary>
+    private static Guid WithVersion(Span<byte> bytes, int version)
+    {
+        bytes[6] = (byte)((bytes[6] & 0x0F) | (version << 4));
+        bytes[8] = (byte)((bytes[8] & 0x3F) | 0x80);
+        return new(bytes, bigEndian: true);
+    }
 
     private sealed class AgreedTime : TimeProvider
     {

@@ -124,6 +124,9 @@ public abstract class ReplicatedGrain : IGrainBase
                 .Select(static name => new ReminderHandle(name)),
         ]);
 
+    /// <summary>Runs when a method that may write, or the activation, has returned.</summary>
+    internal virtual void OnCallEnding() { }
+
     /// <summary>
     /// Has the next call run <see cref="OnActivateAsync"/> again. It saves no memory, because no grain stays in memory
     /// between calls. The grain's states, collections and reminders stay.
@@ -132,8 +135,8 @@ public abstract class ReplicatedGrain : IGrainBase
     protected void DeactivateOnIdle() => Activation.Deactivate();
 
     /// <summary>
-    /// Deletes the grain's fields, states, collections and reminders when this call ends. Its events stay. Each entry
-    /// of a collection takes 50 steps, so empty a very large one in several calls first.
+    /// Deletes the grain's fields, states, collections and reminders when this call ends. That costs the same at any
+    /// size. The events that it has published stay.
     /// </summary>
     protected void DeleteGrain() => Activation.Delete();
 

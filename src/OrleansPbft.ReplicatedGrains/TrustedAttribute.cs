@@ -19,3 +19,15 @@ namespace OrleansPbft;
     Inherited = false
 )]
 public sealed class TrustedAttribute : Attribute;
+
+/// <summary>
+/// Lets the grains of this project use a library. The build neither checks nor counts its code. You promise that all
+/// that they use of it has the same result at every replica, and ends soon (docs/guides/determinism.md).
+/// </summary>
+/// <param name="name">The name of the library's assembly, such as <c>FluentValidation</c>.</param>
+[AttributeUsage(AttributeTargets.Assembly, AllowMultiple = true)]
+public sealed class TrustedAssemblyAttribute(string name) : Attribute
+{
+    /// <summary>The name of the library's assembly.</summary>
+    public string Name { get; } = name;
+}

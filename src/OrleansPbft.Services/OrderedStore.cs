@@ -32,6 +32,12 @@ internal sealed class OrderedStore
     /// <inheritdoc cref="StateTable.Size"/>
     public long Size => _table.Size;
 
+    /// <summary>Grows by the size of the rows that name hidden prefixes. Only its changes within a transaction mean something.</summary>
+    public long MarkBytes { get; private set; }
+
+    /// <summary>True if <see cref="Purge"/> may have something to do. Replicas may differ in this.</summary>
+    public bool MayHaveHidden => _mayHaveHidden;
+
     /// <inheritdoc cref="StateTable.BytesVisited"/>
     public long BytesVisited
     {
@@ -111,7 +117,7 @@ internal sealed class OrderedStore
         foreach (var longer in _table.Scan(KeyRange.OfPrefix(mark)))
             Apply(Row.Removal(longer.KeySpan));
         Apply(new(mark, Revision + 1, []));
-        _mayHaveHidden = true;
+        (_mayHaveHidden, MarkBytes) = (true, MarkBytes + Row.HeadBytes + mark.Length);
     }
 
     /// <summary>Deletes some hidden entries: the same ones at every replica. Call it outside of transactions.</summary>
@@ -159,7 +165,12 @@ internal sealed class OrderedStore
     public void RollbackTo(Savepoint savepoint)
     {
         while (_undo.Count > savepoint.Changes)
-            _table.Make(_undo.Pop());
+        {
+            var change = _undo.Pop();
+            MarkBytes -= change is { IsRemoval: true, KeySpan: [HiddenMark, ..] } ? change.Encoded.Length : 0;
+            _table.Make(change);
+        }
+
         Revision = savepoint.Revision;
     }
 

@@ -38,9 +38,11 @@ internal sealed class ServiceState(OrderedStore store)
         Entries(prefix, from: "").Select(entry => (Encoding.UTF8.GetString(entry.Key.Span), JsonOf(entry)));
 
     /// <summary>Enumerates the keys with a prefix, without that prefix, from <paramref name="from"/> on.</summary>
+    /// <param name="to">The first key beyond them; null for none.</param>
     /// <param name="isDescending">True to begin with the last key, and end at <paramref name="from"/>.</param>
-    public IEnumerable<string> Keys(string prefix, string from = "", bool isDescending = false) =>
-        Entries(prefix, from, isDescending).Select(entry => Encoding.UTF8.GetString(entry.Key.Span)[prefix.Length..]);
+    public IEnumerable<string> Keys(string prefix, string from = "", string? to = null, bool isDescending = false) =>
+        Entries(prefix, from, to, isDescending)
+            .Select(entry => Encoding.UTF8.GetString(entry.Key.Span)[prefix.Length..]);
 
     /// <inheritdoc cref="OrderedStore.DeletePrefix"/>
     public void DeletePrefix(string prefix)
@@ -49,8 +51,11 @@ internal sealed class ServiceState(OrderedStore store)
         store.DeletePrefix([FurtherPart, .. BytesOf(prefix)]);
     }
 
-    /// <inheritdoc cref="StateTable.Size"/>
-    public long Size => store.Size;
+    /// <summary>Grows and shrinks with the size of the state, except that deleting a prefix does not enlarge it.</summary>
+    public long Size => store.Size - store.MarkBytes;
+
+    /// <inheritdoc cref="OrderedStore.Revision"/>
+    public long Revision => store.Revision;
 
     /// <inheritdoc cref="OrderedStore.ChangedKeys"/>
     public IEnumerable<string> ChangedKeys =>
@@ -74,13 +79,14 @@ internal sealed class ServiceState(OrderedStore store)
         if (json.Length > MaxBytes)
             throw new OperationRejectedException($"The value at {key} takes more than {MaxBytes} bytes.");
         var bytes = BytesOf(key);
-        var part = 0;
+        var (part, mayHaveMore) = (0, false);
         do
         {
-            PutPart(PartKey(bytes, part++), json[..Math.Min(PartBytes, json.Length)]);
+            mayHaveMore = PutPart(PartKey(bytes, part++), json[..Math.Min(PartBytes, json.Length)]) == PartBytes;
             json = json[Math.Min(PartBytes, json.Length)..];
         } while (json.Length > 0);
-        DeleteParts(bytes, part);
+        if (mayHaveMore)
+            DeleteParts(bytes, part);
     }
 
     /// <summary>
@@ -111,9 +117,12 @@ internal sealed class ServiceState(OrderedStore store)
         return true;
     }
 
-    private IEnumerable<Row> Entries(string prefix, string from, bool isDescending = false) =>
+    private IEnumerable<Row> Entries(string prefix, string from, string? to = null, bool isDescending = false) =>
         store.Scan(
-            KeyRange.OfPrefix(BytesOf(prefix)).AtLeast(BytesOf(prefix + from)).Below([OrderedStore.HiddenMark]),
+            KeyRange
+                .OfPrefix(BytesOf(prefix))
+                .AtLeast(BytesOf(prefix + from))
+                .Below(to is null ? [OrderedStore.HiddenMark] : BytesOf(prefix + to)),
             isDescending
         );
 
@@ -137,10 +146,13 @@ internal sealed class ServiceState(OrderedStore store)
         return value.WrittenMemory;
     }
 
-    private void PutPart(byte[] key, ReadOnlySpan<byte> value)
+    /// <returns>The size that the part had before.</returns>
+    private int PutPart(byte[] key, ReadOnlySpan<byte> value)
     {
-        if (store.Find(key) is not { } entry || !entry.Value.Span.SequenceEqual(value))
+        var before = store.Find(key);
+        if (before?.Value.Span.SequenceEqual(value) != true)
             store.Put(key, value);
+        return before?.Value.Length ?? 0;
     }
 
     private bool DeleteParts(byte[] key, int from)

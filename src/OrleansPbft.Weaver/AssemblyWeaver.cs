@@ -26,6 +26,14 @@ internal static class AssemblyWeaver
         if (!declaresGrains && !options.IsGrainLibrary)
             return [];
 
+        references.Trusted.UnionWith(
+            types
+                .Modules.SelectMany(static one => one.Assembly.CustomAttributes)
+                .Where(static one =>
+                    one.AttributeType.FullName == $"{RuntimeLibrary.PublicNamespace}.TrustedAssemblyAttribute"
+                )
+                .Select(static one => (string)one.ConstructorArguments[0].Value)
+        );
         var runtime = new RuntimeLibrary(references);
         var sources = new SourceMap(module, options.Sources);
         var check = new GrainCheck(module, grains, types, runtime, sources);

@@ -16,25 +16,31 @@ internal static class CecilExtensions
             .Where(static type => !type.Outermost().Namespace.StartsWith("OrleansCodeGen", StringComparison.Ordinal));
 
     /// <summary>
-    /// True for .NET, Orleans and this library, and for an assembly without code. The allow-list decides about these.
+    /// True for .NET, Orleans, NodaTime and this library, and for an assembly without code. The allow-list decides about these.
     /// The code of all others is read.
     /// </summary>
     public static bool IsPlatform(this ModuleDefinition module) =>
-        (bool)PlatformModules.GetValue(module, static module => module.Assembly.CustomAttributes.Any(MarksPlatform));
+        (bool)
+            PlatformModules.GetValue(module, static module =>
+                module.Assembly.Name.Name == "NodaTime" || module.Assembly.CustomAttributes.Any(MarksPlatform)
+            );
 
     public static bool Has(this ICustomAttributeProvider member, string attribute) =>
         member.HasCustomAttributes && member.CustomAttributes.Any(one => one.AttributeType.Name == attribute);
 
-    /// <summary>True if the member, its property or a type around it is marked [Trusted].</summary>
+    /// <summary>True if the member, its property or a type around it is marked [Trusted], or its assembly is trusted.</summary>
     public static bool IsTrusted(this IMemberDefinition member) =>
         member.IsMarkedTrusted()
-        || member.DeclaringType?.IsTrusted() == true
+        || (member.DeclaringType?.IsTrusted() ?? ((TypeDefinition)member).Module.IsTrusted())
         || (
             member is MethodDefinition { IsSpecialName: true } method
             && method.DeclaringType.Properties.Any(one =>
                 (one.GetMethod == method || one.SetMethod == method) && one.IsTrusted()
             )
         );
+
+    public static bool IsTrusted(this ModuleDefinition module) =>
+        ((References)module.AssemblyResolver).Trusted.Contains(module.Assembly.Name.Name);
 
     public static bool IsMarkedTrusted(this ICustomAttributeProvider member) =>
         member.CustomAttributes.Any(static one =>
@@ -80,6 +86,15 @@ internal static class CecilExtensions
 
     public static IList<TypeReference> TypeArguments(this MemberReference member) =>
         member is IGenericInstance generic ? generic.GenericArguments : Array.Empty<TypeReference>();
+
+    /// <summary>What a type parameter in the signature of a member stands for here. Any other type stays.</summary>
+    public static TypeReference At(this TypeReference type, MemberReference use) =>
+        type is GenericParameter open
+            ? (open.Type == GenericParameterType.Method ? use : use.DeclaringType)
+                .TypeArguments()
+                .ElementAtOrDefault(open.Position)
+                ?? open
+            : type;
 
     /// <summary>Substitutes a call's type arguments into a type of its signature, and imports the result.</summary>
     public static TypeReference Close(this TypeReference type, MethodReference call)

@@ -66,6 +66,23 @@ public sealed class AccessTests
     }
 
     [Fact]
+    public async Task An_owner_reads_only_its_own_grain()
+    {
+        _grains.SignInAs("ann", "minter", "member");
+        await Gold.Mint(5);
+
+        Assert.Equal("""{"$fields":{"coins":5}}""", $"{await _grains.GetStateAsync<IWallet>("ann", Cancelled)}");
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(async () =>
+            await _grains.WatchAsync<IWallet>(cancellationToken: Cancelled).FirstAsync(Cancelled)
+        );
+        _grains.SignInAs("bob", "member");
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(() => _grains.GetStateAsync<IWallet>("ann", Cancelled));
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(async () =>
+            await _grains.WatchAsync<IWallet>("ann", cancellationToken: Cancelled).FirstAsync(Cancelled)
+        );
+    }
+
+    [Fact]
     [Trait("Category", "Long")]
     public async Task Roles_come_only_from_the_authority_and_orleans_callers_act_as_their_silo()
     {
@@ -186,6 +203,7 @@ public sealed class AccessTests
     }
 
     [AllowRead(GrainData.Keys)]
+    [AllowRead(GrainData.State | GrainData.Events, Roles = "member", OwnerOnly = true)]
     [AllowRead(GrainData.State | GrainData.Events, Roles = "auditor")]
     public sealed class Wallet : ReplicatedGrain, IWallet
     {

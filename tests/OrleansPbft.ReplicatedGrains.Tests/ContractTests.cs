@@ -38,7 +38,7 @@ public sealed class ContractTests
         "Box.state.value is of the type Three, which cannot be kept. Use an array."
     )]
     [InlineData(typeof(Grain<>), "Grain<TState> is generic, which a replicated grain cannot be.")]
-    [InlineData(typeof(Nothing), "Nothing must implement one interface that is an IReplicatedGrain, not 0.")]
+    [InlineData(typeof(Nothing), "Nothing must implement an interface that extends IReplicatedGrain.")]
     [InlineData(typeof(Account), "Account asks for a Fees, which is not registered.")]
     public void A_grain_that_cannot_work_is_refused(Type grain, string problem) =>
         Assert.StartsWith(

@@ -287,11 +287,9 @@ public sealed class TransactionTests
         Task Up();
     }
 
-    public interface IHalfReplicated : IOld, IReplicatedGrain;
-
     public sealed class Unreplicated : Grain, IEmpty;
 
-    public sealed class HalfReplicated : ReplicatedGrain, IHalfReplicated
+    public sealed class HalfReplicated : ReplicatedGrain, IEmpty, IOld
     {
         public Task Up() => Task.CompletedTask;
     }

@@ -20,27 +20,38 @@ public sealed class LibraryTests : IDisposable
 
     public void Dispose() => _project.Dispose();
 
-    [Fact]
+    [Theory]
     [Trait("Category", "Long")]
-    public void Code_that_is_not_woven_must_have_nothing_to_count()
+    [InlineData("new Order(text, number).Tax", null)]
+    [InlineData("Helper.Level(number)", "'Helper.Level' is recursive")]
+    [InlineData("Helper.Sum(number)", "has a loop")]
+    [InlineData("Helper.Twice(text)", "calls String.Concat")]
+    [InlineData("new Ticket()", "calls Guid.NewGuid")]
+    [InlineData("new Chain(1, null)", "Chain")]
+    [InlineData("Helper.Ticks()", "'DateTime.Now' reads the machine's clock")]
+    public void Code_that_is_not_woven_must_have_nothing_to_count(string use, string? reason)
     {
         _project.AddLibrary(Library, isWoven: false);
 
-        var errors = _project.Check(
-            TestProject.Grain(
-                """
-                _ = new Order(text, number).Tax;
-                _ = Helper.Level(number); // PBFT012
-                _ = Helper.Sum(number); // PBFT012
-                _ = Helper.Twice(text); // PBFT012
-                _ = new Ticket(); // PBFT012
-                _ = new Chain(1, null); // PBFT012
-                _ = Helper.Ticks(); // PBFT001
-                """
-            )
+        var errors = _project.Check(TestProject.Grain($"_ = {use}; {(reason is null ? "" : "// PBFT012")}"));
+
+        Assert.All(errors, error => Assert.Contains(reason!, error.Message));
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public void A_library_gives_one_error_whose_remedy_works()
+    {
+        const string Remedy = """[assembly: TrustedAssembly("Library")]""";
+        const string Uses = "_ = Helper.Level(number);{0}\n_ = (Helper.Sum(number), new Ticket(), Helper.Ticks());";
+        _project.AddLibrary(Library, isWoven: false);
+
+        var error = Assert.Single(
+            _project.Check(TestProject.Grain(Uses.Replace("{0}", " // PBFT012", StringComparison.Ordinal)))
         );
 
-        Assert.Contains("'Helper.Level' is recursive, but the build of Library has not woven it.", errors[0].Message);
+        Assert.StartsWith($"Add {Remedy} to this project", error.Message);
+        _project.Check(Remedy + TestProject.Grain(Uses.Replace("{0}", "", StringComparison.Ordinal)));
     }
 
     [Fact]

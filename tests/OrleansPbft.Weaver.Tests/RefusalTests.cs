@@ -32,7 +32,7 @@ public sealed class RefusalTests : IDisposable
                 _ = new System.Text.StringBuilder(16, 80); // PBFT011
                 _ = Enumerable.Sequence(1L, number, 1L).Sum(); // PBFT011
                 _ = Rfc2898DeriveBytes.Pbkdf2(text, new byte[8], number, default, 8); // PBFT011
-                _ = System.Text.Json.JsonSerializer.Serialize(names); // PBFT012
+                _ = System.Text.Json.JsonSerializer.SerializeToNode(names); // PBFT012
                 _ = names.Select(number.ToString); // PBFT012
                 """,
                 """
@@ -104,16 +104,140 @@ public sealed class RefusalTests : IDisposable
                 public static readonly Rate Rate = new("a", [1]);
                 public static ImmutableSortedSet<string> Words { get; } = ["a"];
             }
-            static class Hashed { public static readonly ImmutableHashSet<string> Words = ["a"]; } // PBFT007
+            static class Hashed { public static readonly ImmutableHashSet<string> Words = ["a"]; }
             public class Sample : ReplicatedGrain
             {
                 int A() => Tables.Count; // PBFT009
-                object B() => Tables.Roles; // PBFT009
+                object B() => Tables.Roles.Add("writer"); // PBFT009
                 object C() => Tables.Holders; // PBFT009
                 object D() => Tables.Any; // PBFT009
                 object E() => (Tables.Rate, Tables.Words);
                 bool F(string text) => Hashed.Words.Any(word => word == text); // PBFT007
             }
+            """
+        );
+
+    [Theory]
+    [InlineData(Microsoft.CodeAnalysis.OptimizationLevel.Debug)]
+    [InlineData(Microsoft.CodeAnalysis.OptimizationLevel.Release)]
+    public void A_static_table_is_constant_unless_some_code_may_change_it(
+        Microsoft.CodeAnalysis.OptimizationLevel level
+    )
+    {
+        _project.Optimization = level;
+        _project.Check(
+            """
+            public class Sample : ReplicatedGrain
+            {
+                static readonly string[] Codes = ["a", "b"];
+                static readonly (string Name, int Size)[] Pairs = [("a", 1)];
+                static readonly Dictionary<string, int> Sizes = new();
+                static readonly Dictionary<string, string[]> Nested = new() { ["a"] = ["b"] };
+                static HashSet<int> Primes { get; } = [2, 3];
+                public static readonly IReadOnlyList<int> Sealed = [1];
+                static Sample() { Sizes.Add("a", 1); Sizes["b"] = 2; }
+                async Task<object> Read(string text, int i)
+                {
+                    foreach (var code in Codes) await Task.CompletedTask;
+                    foreach (var (name, size) in Sizes) i += size;
+                    return (Codes[i], Codes.Length, Codes.Contains(text), Array.IndexOf(Codes, text), string.Join(",", Codes), First(Codes),
+                        Pairs[i].Size, Sizes[text], Sizes.Keys.ToList(), Primes.Contains(i), Sealed, Nested[text][0], Nested.TryGetValue(text, out var found) && found.Length > 0);
+                }
+                static string First(string[] all) => all[0];
+                IEnumerable<string> View() => Codes;
+
+                object A() => Others.Assigned[0]; // PBFT009
+                object B() => Others.Sorted[0]; // PBFT009
+                object C() => Others.Passed.Count; // PBFT009
+                object D() => Others.Inner["a"].Count; // PBFT009
+                object E() => Others.Spanned[0]; // PBFT009
+                object F() => Others.Found.Count; // PBFT009
+                object G() => Others.Pairs[0].Size; // PBFT009
+                object H() => Aliased.View.Count;
+            }
+            static class Aliased
+            {
+                public static readonly List<int> Source = [];
+                public static readonly IReadOnlyList<int> View = Source; // PBFT009
+            }
+            static class Others
+            {
+                public static readonly int[] Assigned = [1], Sorted = [2, 1], Spanned = [1];
+                public static readonly (string Name, int Size)[] Pairs = [("a", 1)];
+                public static readonly List<int> Passed = [];
+                public static readonly Dictionary<string, List<int>> Inner = [], Found = [];
+                static void Host()
+                {
+                    Assigned[0]++; Array.Sort(Sorted); Fill(Passed); Inner["a"].Add(1); Spanned.AsSpan().Clear(); Pairs[0].Size = 2; Aliased.Source.Add(1);
+                    if (Found.TryGetValue("a", out var list)) list.Clear();
+                }
+                static void Fill(List<int> list) { var alias = list; alias.Add(1); }
+            }
+            """
+        );
+    }
+
+    [Fact]
+    public void Collections_in_the_order_of_hash_codes_are_only_for_look_ups() =>
+        _project.Check(
+            TestProject.Grain(
+                """
+                var sizes = names.ToImmutableDictionary(name => name, name => name.Length).SetItem(text, 1);
+                var set = System.Collections.Frozen.FrozenSet.ToFrozenSet(names);
+                _ = (sizes[text], sizes.Count, sizes.GetValueOrDefault(text), set.Contains(text), set.Order().First(), Has(sizes));
+                foreach (var size in sizes) number++; // PBFT007
+                _ = sizes.Keys; // PBFT007
+                _ = string.Join(",", set); // PBFT007
+                IReadOnlySet<string> view = set; // PBFT007
+                _ = new[] { 1 }.SelectMany(_ => ImmutableHashSet.Create(text)); // PBFT007
+                """,
+                "static bool Has(ImmutableDictionary<string, int> sizes) => sizes.ContainsKey(\"a\");"
+            )
+        );
+
+    [Fact]
+    public void What_cannot_be_made_safe_is_refused_with_its_reason()
+    {
+        var errors = _project.Check(
+            TestProject.Grain(
+                """
+                _ = System.Text.RegularExpressions.Regex.IsMatch(text, @"(a)\1"); // PBFT012
+                _ = System.Text.RegularExpressions.Regex.IsMatch("a", text); // PBFT012
+                _ = ECDsa.Create().SignData(new byte[1], HashAlgorithmName.SHA256); // PBFT002
+                _ = MD5.HashData(new byte[1]); // PBFT005
+                _ = new Uri(text).IdnHost; // PBFT008
+                System.Linq.Expressions.Expression<Func<DateTime>> now = () => DateTime.UtcNow; // PBFT012
+                _ = System.Text.Json.JsonSerializer.Serialize(new Stamped());
+                _byName.Add(text, 1); _seen.Add(text);
+                """,
+                """
+                sealed class Stamped { public long At => DateTime.Now.Ticks; } // PBFT001
+                readonly Dictionary<string, int> _byName = new(StringComparer.OrdinalIgnoreCase); // PBFT015
+                readonly ICollection<string> _seen = new HashSet<string> { "a" }; // PBFT015
+                """
+            )
+        );
+
+        Assert.All(
+            errors.Zip([
+                "backreference",
+                "Make the pattern a constant",
+                "private key",
+                "SHA256",
+                "Use Host",
+                "outside of the expression",
+            ]),
+            static pair => Assert.Contains(pair.Second, pair.First.Message)
+        );
+    }
+
+    [Fact]
+    public void The_methods_that_apply_events_are_checked() =>
+        _project.Check(
+            """
+            public record Opened;
+            public class Book { long _at; public void Apply(Opened opened) => _at = DateTime.Now.Ticks; } // PBFT001
+            public class Sample : ReplicatedJournaledGrain<Book> { void Open() => RaiseEvent(new Opened()); }
             """
         );
 

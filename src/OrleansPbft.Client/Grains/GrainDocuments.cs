@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 
@@ -15,12 +16,14 @@ public sealed record KeyPage(IReadOnlyList<string> Keys, string? Next);
 public sealed record ClientInfo(string Id, string Name, IReadOnlyList<string> Roles);
 
 /// <summary>An event that a grain has published.</summary>
+/// <param name="Namespace">That of its class; null if the name is an alias, or the class has none.</param>
 internal sealed record GrainEventDocument(
     EventPosition Position,
     DateTimeOffset Time,
     string Key,
     string Name,
-    JsonElement Data
+    JsonElement Data,
+    string? Namespace = null
 );
 
 /// <summary>The next events for a subscriber.</summary>
@@ -73,5 +76,20 @@ internal sealed record GrainCallTrace(string Grain, string Key, string Method, i
     /// <summary>The message of its exception; null if it had none.</summary>
     public string? Error { get; set; }
 
+    /// <summary>When it began, as a timestamp of <see cref="Stopwatch"/>.</summary>
+    [JsonIgnore]
+    public long Began { get; } = Stopwatch.GetTimestamp();
+
+    /// <summary>When it ended, likewise.</summary>
+    [JsonIgnore]
+    public long Ended { get; set; }
+
     public override string ToString() => $"{Grain}/{Key}.{Method}";
+}
+
+/// <summary>A service whose calls become spans below that of their batch's execution.</summary>
+internal interface ICallRecorder
+{
+    /// <summary>The first calls of a batch that was just executed, in the order in which they began.</summary>
+    IEnumerable<GrainCallTrace> CallsIn(long sequence);
 }

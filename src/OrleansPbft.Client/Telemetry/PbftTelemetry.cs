@@ -44,6 +44,9 @@ internal static class PbftTelemetry
     /// <summary>Why something was dropped, refused or ended.</summary>
     public const string Reason = "pbft.reason";
 
+    /// <summary>How many steps a call of a grain took, with the calls inside it.</summary>
+    internal const string Steps = "pbft.steps";
+
     /// <summary>How something ended.</summary>
     public const string Outcome = "pbft.outcome";
 

@@ -165,6 +165,9 @@ internal sealed class ReplicaObserver : ILoopObserver
             SlotSpans.Write(_id, SpanNames.Reply, ActivityKind.Internal, phase);
     }
 
+    /// <summary>The replica's grains; null if it has none.</summary>
+    public ICallRecorder? Calls { get; init; }
+
     public void OnPerformed() => _executions.Clear();
 
     /// <summary>Records the slots that one step executed. Their reports come later.</summary>
@@ -268,12 +271,14 @@ internal sealed class ReplicaObserver : ILoopObserver
             return;
 
         // The first phase begins with a message of another process, which makes its span a consumer.
-        SlotSpans.Write(
+        var span = SlotSpans.Write(
             _id,
             name,
             what.Kind == ProtocolEventKind.PrePrepared ? ActivityKind.Consumer : ActivityKind.Internal,
             phase
         );
+        if (what.Kind == ProtocolEventKind.Executed && span is not null && Calls is not null)
+            SlotSpans.WriteCalls(_id, span, Calls.CallsIn(what.Sequence.Value), _clock.Now);
     }
 
     /// <summary>When the current iteration of the loop executed a slot; default if it did not.</summary>

@@ -1,5 +1,6 @@
 using OrleansPbft.Client;
 using OrleansPbft.Services;
+using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -12,13 +13,15 @@ internal sealed class ClientGrainFactory(IPbftClient client) : GrainFactoryBase
     public bool HasTransientKey => client.HasTransientKey;
 
     /// <summary>Sends a call, and turns the answer into the grain's result or exception.</summary>
+    /// <param name="tester">The tester that answers, if any. It knows where the grain has thrown.</param>
     public static async Task<object?> SendAsync(
         IGrainCaller caller,
         ValueReader reader,
         GrainPath grain,
         GrainMethod method,
         object?[] arguments,
-        string? callId
+        string? callId,
+        ReplicatedGrainTester? tester = null
     )
     {
         GrainCall call;
@@ -32,8 +35,18 @@ internal sealed class ClientGrainFactory(IPbftClient client) : GrainFactoryBase
         }
 
         var token = arguments is [.., CancellationToken last] ? last : CancellationToken.None;
-        var answer = GrainFailure.RethrowAsync(caller.CallAsync(call, method.IsReadOnly, token), reader);
-        return method.ReadResult(await answer.ConfigureAwait(false), reader);
+        try
+        {
+            return method.ReadResult(
+                await caller.CallAsync(call, method.IsReadOnly, token).ConfigureAwait(false),
+                reader
+            );
+        }
+        catch (PbftOperationException refusal)
+            when (GrainFailure.Rebuild(refusal, reader, tester?.LastFailure?.StackTrace) is { } typed)
+        {
+            throw typed;
+        }
     }
 
     public override object CreateReference(Type contract, GrainPath grain) =>
@@ -44,5 +57,5 @@ internal sealed class ClientGrainFactory(IPbftClient client) : GrainFactoryBase
         GrainMethod method,
         object?[] arguments,
         string? callId
-    ) => SendAsync(_client, Reader, grain, method, arguments, callId);
+    ) => SendAsync(_client, Reader, grain, method, arguments, callId, client as ReplicatedGrainTester);
 }

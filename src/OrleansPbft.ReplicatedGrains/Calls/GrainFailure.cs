@@ -1,5 +1,6 @@
 using System.Reflection;
 using System.Runtime.CompilerServices;
+using System.Runtime.ExceptionServices;
 using System.Text;
 using System.Text.Json;
 using OrleansPbft.Client;
@@ -8,7 +9,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Carries an exception to the caller: its type, its message and the fields that the application declared. It has no
+/// Carries an exception to the caller: its type, its message and those fields of the application that can be sent. It has no
 /// stack and no inner exception, because those differ between replicas.
 /// </summary>
 internal static class GrainFailure
@@ -54,6 +55,17 @@ internal static class GrainFailure
         }
     }
 
+    /// <summary>The message without what differs between processes, and without a last line that repeats the value.</summary>
+    public static string MessageOf(Exception failure)
+    {
+        var message = CompilerServices.Replacements.WithoutProxyNames(failure.Message);
+        return
+            failure is ArgumentOutOfRangeException { ActualValue: not null, ParamName: { } name }
+            && message.LastIndexOf($"'{name}')", StringComparison.Ordinal) is >= 0 and var end
+            ? message[..(end + name.Length + 3)]
+            : message;
+    }
+
     /// <summary>Truncates a message, and replaces half a surrogate pair.</summary>
     public static string Shorten(string message, int chars = MaxMessageChars) =>
         Encoding.UTF8.GetString(Encoding.UTF8.GetBytes(message[..Math.Min(message.Length, chars)]));
@@ -71,13 +83,24 @@ internal static class GrainFailure
         }
     }
 
-    // f + 1 replicas have named the type, so the name comes from the application's own code.
-    private static Exception? Rebuild(PbftOperationException refusal, ValueReader reader) =>
-        refusal.Details is { } details
-        && Type.GetType(details.Type) is { IsAbstract: false } type
-        && type.IsAssignableTo(typeof(Exception))
-            ? Create(type, details, refusal.Message, refusal, reader)
-            : null;
+    /// <summary>Makes the exception that a caller gets in place of a refusal; null if the refusal is all there is.</summary>
+    /// <param name="grainStack">Where the grain has thrown, if that is known.</param>
+    public static Exception? Rebuild(PbftOperationException refusal, ValueReader reader, string? grainStack = null)
+    {
+        // f + 1 replicas have named the type, so the name comes from the application's own code.
+        var typed =
+            refusal.Details is { } details
+            && Type.GetType(details.Type) is { IsAbstract: false } type
+            && type.IsAssignableTo(typeof(Exception))
+                ? Create(type, details, refusal.Message, refusal, reader)
+                : null;
+        return grainStack is null
+            ? typed
+            : ExceptionDispatchInfo.SetRemoteStackTrace(
+                typed ?? new PbftOperationException(refusal.Status, refusal.Message),
+                grainStack
+            );
+    }
 
     private static Exception Create(
         Type type,
@@ -131,7 +154,8 @@ internal static class GrainFailure
 
     private static FieldsCodec FieldsOf(Type type) => Fields.GetValue(type, static type =>
         {
-            var members = Member.Of(type, TypeNames.IsOfPlatform).Where(static one => !one.IsIgnored);
-            return new(type, new(members, Codecs.For(type.Assembly)));
+            var codecs = Codecs.ForExceptions(type.Assembly);
+            var members = Member.Of(type, TypeNames.IsOfPlatform).Where(codecs.Keeps);
+            return new(type, new(members, codecs));
         });
 }

@@ -1,4 +1,5 @@
 using System.Reflection;
+using System.Runtime.CompilerServices;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -8,6 +9,8 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </summary>
 internal class GrainProxy : DispatchProxy, IGrainBase
 {
+    private static readonly ConditionalWeakTable<Type, GrainProxy> Prototypes = []; // cloning is much faster
+
     private GrainFactoryBase _factory = null!;
     private GrainInterface _contract = null!;
     private string? _callId;
@@ -17,9 +20,18 @@ internal class GrainProxy : DispatchProxy, IGrainBase
     IGrainContext IGrainBase.GrainContext =>
         field ??= new ReplicatedGrainContext(_factory, _contract, Path, activation: null);
 
-    public static GrainProxy Create(GrainFactoryBase factory, GrainInterface contract, GrainPath path)
+    /// <param name="type">The interface that it implements, if that extends <paramref name="contract"/>.</param>
+    public static GrainProxy Create(
+        GrainFactoryBase factory,
+        GrainInterface contract,
+        GrainPath path,
+        Type? type = null
+    )
     {
-        var proxy = (GrainProxy)Create(contract.Type, typeof(GrainProxy));
+        var prototype = Prototypes.GetValue(type ?? contract.Type, static type =>
+            (GrainProxy)Create(type, typeof(GrainProxy))
+        );
+        var proxy = (GrainProxy)prototype.MemberwiseClone();
         (proxy._factory, proxy._contract, proxy.Path) = (factory, contract, path);
         return proxy;
     }

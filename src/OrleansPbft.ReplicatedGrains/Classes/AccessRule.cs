@@ -7,6 +7,7 @@ namespace OrleansPbft.ReplicatedGrains;
 internal sealed class AccessRule
 {
     private readonly GrainsOnlyAttribute[] _grains;
+    private readonly AllowGrainsAttribute[] _exempt;
     private readonly string[][] _roles; // a client needs one role of each list; for an empty list, only a name
 
     /// <param name="declared">The interface methods that it implements. All their rules apply.</param>
@@ -31,6 +32,12 @@ internal sealed class AccessRule
                 .SelectMany(static one => one.GetCustomAttributes<GrainsOnlyAttribute>(inherit: true)),
             .. joins ? [new GrainsOnlyAttribute()] : Array.Empty<GrainsOnlyAttribute>(),
         ];
+        _exempt =
+        [
+            .. methods
+                .Concat(types)
+                .SelectMany(static one => one.GetCustomAttributes<AllowGrainsAttribute>(inherit: true)),
+        ];
         _roles = Array.ConvertAll(authorize, static one => Split(one.Roles));
     }
 
@@ -46,7 +53,7 @@ internal sealed class AccessRule
             member switch
             {
                 MethodInfo method => called.Exists(method.GetBaseDefinition().HasSameMetadataDefinitionAs),
-                Type { IsInterface: true } contract => contract.IsAssignableTo(typeof(IReplicatedGrain))
+                Type { IsInterface: true } contract => GrainInterface.AllOf(grain).Contains(contract)
                     && called.Exists(method => contract.IsAssignableTo(method.DeclaringType)),
                 _ => member is Type,
             };
@@ -74,10 +81,16 @@ internal sealed class AccessRule
     {
         foreach (var rule in _grains)
         {
-            if (callingGrain is null || (rule.Callers.Count > 0 && !rule.Callers.Any(callingGrain.IsAssignableTo)))
+            if (!IsAmong(callingGrain, rule.Callers))
                 return rule.Callers.Count == 0
                     ? "other grains"
                     : $"the grains {string.Join(" and ", rule.Callers.Select(static one => one.Name))}";
+        }
+
+        foreach (var rule in _exempt)
+        {
+            if (IsAmong(callingGrain, rule.Callers))
+                return null;
         }
 
         foreach (var roles in _roles)
@@ -91,9 +104,19 @@ internal sealed class AccessRule
         return null;
     }
 
-    /// <summary>True for our attribute, and by name for the authorization attributes of other libraries.</summary>
+    private static bool IsAmong(Type? grain, IReadOnlyList<Type> callers) =>
+        grain is not null && (callers.Count == 0 || callers.Any(grain.IsAssignableTo));
+
+    private static string? FindProblem(IReadOnlyList<Type> callers) =>
+        callers
+            .Where(static one => !one.IsAssignableTo(typeof(IReplicatedGrain)))
+            .Select(static other => $"but {other.Name} is not a replicated grain.")
+            .FirstOrDefault();
+
+    /// <summary>True for our attributes, and by name for the authorization attributes of other libraries.</summary>
     private static bool IsAccessRule(Type attribute) =>
         attribute == typeof(GrainsOnlyAttribute)
+        || attribute == typeof(AllowGrainsAttribute)
         || GrainClass
             .AncestorsOf(attribute)
             .Concat(attribute.GetInterfaces())
@@ -105,10 +128,8 @@ internal sealed class AccessRule
     private static string? FindProblem(object attribute) =>
         attribute switch
         {
-            GrainsOnlyAttribute grains => grains
-                .Callers.Where(static one => !one.IsAssignableTo(typeof(IReplicatedGrain)))
-                .Select(static other => $"but {other.Name} is not a replicated grain.")
-                .FirstOrDefault(),
+            GrainsOnlyAttribute grains => FindProblem(grains.Callers),
+            AllowGrainsAttribute grains => FindProblem(grains.Callers),
             AuthorizeAttribute { Policy: not null } or AuthorizeAttribute { AuthenticationSchemes: not null } =>
                 "with a policy or scheme, which replicas do not know. Use Roles, or check Caller in the method.",
             AuthorizeAttribute { Roles: { } roles } when Split(roles) is [] =>

@@ -13,14 +13,14 @@ internal sealed class GrainClass
     public GrainClass(Type type)
     {
         Type = type;
-        Interface = GrainInterface.Of(GrainInterface.LeavesOf(type)[0]);
+        Interface = GrainInterface.OfClass(type);
         Codecs = Codecs.For(type.Assembly);
         Constructor = new(type, Codecs);
         var fields = Member
             .Of(type, IsOurs)
             .Where(static one => !one.IsIgnored && !GrainConstructor.IsInfrastructure(one.Field.FieldType))
             .ToLookup(one => Constructor.IsInjected(one.Field.FieldType));
-        Fields = new(type, new(fields[false], Codecs));
+        Fields = new(type, new(fields[false], Codecs, Member.RetiredBy(type, IsOurs)));
         ServiceFields = [.. fields[true]];
         Facets = [.. DefaultStateOf(type), .. Constructor.Facets];
         HasActivation = type.GetInterfaceMap(typeof(IGrainBase))
@@ -58,8 +58,14 @@ internal sealed class GrainClass
 
     public Type Type { get; }
 
-    /// <summary>The interface that extends all its others.</summary>
+    /// <summary>The interface that gives it its name.</summary>
     public GrainInterface Interface { get; }
+
+    /// <summary>An interface that extends all its others.</summary>
+    public Type WholeInterface => field ??= GrainInterface.UnionOf(Type);
+
+    /// <summary>The names of the fields, states, collections and events that it no longer has.</summary>
+    public string[] Retired => Fields.Members.Retired;
 
     /// <summary>Its name in calls, and the prefix of its grains' records.</summary>
     public string Name => Interface.Name;
@@ -76,6 +82,8 @@ internal sealed class GrainClass
 
     /// <summary>Its states and collections.</summary>
     public GrainFacet[] Facets { get; }
+
+    public string[] FacetNames => field ??= Array.ConvertAll(Facets, static one => one.Name);
 
     /// <summary>True if it has code that must run before the first call.</summary>
     public bool HasActivation { get; }
@@ -120,27 +128,20 @@ internal sealed class GrainClass
         _byName.TryGetValue(method, out var found) ? found : null;
 
     /// <exception cref="OperationRejectedException">There is no such method.</exception>
-    public (GrainMethod Method, AccessRule Rule) Get(string method)
-    {
-        if (Find(method) is { } found)
-            return found;
-        var overloads = string.Join(
-            " or ",
-            Methods.Where(one => one.Method.Info.Name == method).Select(static one => one.Method.Name)
-        );
-        throw new OperationRejectedException(
-            $"The grain {Name} has no method {method}.{(overloads.Length > 0 ? $" Call {overloads}." : "")}"
-        );
-    }
+    public (GrainMethod Method, AccessRule Rule) Get(string method) => Find(method) ?? throw NoSuchMethod(method);
 
-    /// <summary>True if <see cref="AllowReadAttribute"/> lets a client with these roles read this.</summary>
-    public bool AllowsRead(GrainData data, IReadOnlyList<string> roles) =>
+    /// <summary>True if <see cref="AllowReadAttribute"/> lets a client read this.</summary>
+    /// <param name="client">Null if it has no name.</param>
+    /// <param name="key">That of the grain, in its canonical form; null for all grains.</param>
+    public bool AllowsRead(GrainData data, ClientInfo? client, string? key) =>
         _readers.Any(one =>
-            one.Data.HasFlag(data) && (one.Roles is null || AccessRule.Split(one.Roles).Intersect(roles).Any())
+            one.Data.HasFlag(data)
+            && (one.Roles is null || AccessRule.Split(one.Roles).Intersect(client?.Roles ?? []).Any())
+            && (!one.OwnerOnly || (key is not null && key == client?.Name))
         );
 
     public string DescribeRefusal(GrainData data, ClientId client) =>
-        $"The client {client} may not read the {data} of {Name}. That needs [AllowRead(GrainData.{data})] on its class, and one of the roles that it names.";
+        $"The client {client} may not read the {data} of {Name}. That needs [AllowRead(GrainData.{data})] on its class, and one of the roles that it names. With OwnerOnly, the client's name must be the key.";
 
     public static IEnumerable<Type> AncestorsOf(Type? type)
     {
@@ -151,8 +152,24 @@ internal sealed class GrainClass
     private static bool IsOurs(Type type) =>
         type == typeof(object) || type.Assembly == typeof(ReplicatedGrain).Assembly;
 
-    private IEnumerable<GrainFacet> DefaultStateOf(Type type) =>
-        AncestorsOf(type)
-            .Where(static one => one.IsGenericType && one.GetGenericTypeDefinition() == typeof(ReplicatedGrain<>))
-            .Select(one => GrainFacet.OfState(GrainFacet.DefaultState, one.GenericTypeArguments[0], Codecs));
+    private OperationRejectedException NoSuchMethod(string method)
+    {
+        var overloads = string.Join(
+            " or ",
+            Methods.Where(one => one.Method.Info.Name == method).Select(static one => one.Method.Name)
+        );
+        return new($"The grain {Name} has no method {method}.{(overloads.Length > 0 ? $" Call {overloads}." : "")}");
+    }
+
+    private IEnumerable<GrainFacet> DefaultStateOf(Type type)
+    {
+        foreach (var ancestor in AncestorsOf(type).Where(static one => one.IsGenericType))
+        {
+            var (kind, arguments) = (ancestor.GetGenericTypeDefinition(), ancestor.GenericTypeArguments);
+            if (kind == typeof(ReplicatedGrain<>) || kind == typeof(ReplicatedJournaledGrain<,>))
+                yield return GrainFacet.OfState(GrainFacet.DefaultState, arguments[0], Codecs);
+            if (kind == typeof(ReplicatedJournaledGrain<,>))
+                yield return GrainFacet.OfJournal(arguments[0], arguments[1], Codecs);
+        }
+    }
 }

@@ -55,9 +55,17 @@ internal static class GrainClassCheck
             yield return $"{type.Name} implements an {nameof(IReplicatedGrain)}, but would run on one silo alone. Derive it from ReplicatedGrain or ReplicatedGrain<TState>.";
         if (type.ContainsGenericParameters)
             yield return $"{TypeNames.Describe(type)} is generic, which a replicated grain cannot be. Make it abstract, and derive a class for each type argument.";
-        var count = GrainInterface.LeavesOf(type).Length;
-        if (count != 1)
-            yield return $"{type.Name} must implement one interface that is an {nameof(IReplicatedGrain)}, not {count}. That interface may extend others.";
+        var leaves = GrainInterface.LeavesOf(type);
+        if (leaves.Length == 0)
+            yield return $"{type.Name} must implement an interface that extends {nameof(IReplicatedGrain)}.";
+        if (
+            leaves.Length > 1
+            && (
+                leaves.Any(static one => !one.IsVisible)
+                || leaves.DistinctBy(static one => GrainInterface.Of(one).KeyType).Count() > 1
+            )
+        )
+            yield return $"{type.Name} has several grain interfaces, so they must be public and have the same kind of key.";
         if (type.GetConstructors().Length != 1)
             yield return $"{type.Name} must have exactly one public constructor.";
     }
@@ -67,9 +75,9 @@ internal static class GrainClassCheck
             .Where(static one => one.IsAssignableTo(typeof(IAddressable)) && one != typeof(IRemindable))
             .SelectMany(static one => one.GetInterfaces().Append(one))
             .Distinct()
-            .Where(static one =>
+            .Where(one =>
                 one != typeof(IRemindable)
-                && !one.IsAssignableTo(typeof(IReplicatedGrain))
+                && !GrainInterface.AllOf(type).Contains(one)
                 && one.GetMethods(Member.AnyInstance).Length > 0
             )
             .Select(plain =>
@@ -104,7 +112,12 @@ internal static class GrainClassCheck
             .Where(static one => !one.IsStatic);
         string?[] problems =
         [
-            grain.Interface.Problem,
+            .. GrainInterface.LeavesOf(grain.Type).Select(static one => GrainInterface.Of(one).Problem),
+            .. grain
+                .Facets.Where(one => grain.Retired.Contains(one.Name))
+                .Select(one =>
+                    $"{grain.Type.Name} has retired the name '{one.Name}', which old values still have. Give that state or collection another one."
+                ),
             grain.Fields.Problem is { } clash ? $"{grain.Type.Name} {clash}" : null,
             .. methods.Select(GrainMethod.FindProblem),
             .. AccessRule.FindProblems(grain.Type),

@@ -22,7 +22,10 @@ internal sealed class GrainClasses
         Contracts = Array.ConvertAll(_all, static one => one.Contract);
         _byName = _all.ToFrozenDictionary(static one => one.Name, StringComparer.Ordinal);
         _byBaseInterface = _all.SelectMany(static one =>
-                GrainInterface.AllOf(one.Type).Select(contract => (GrainInterface.Of(contract).Name, Class: one))
+                GrainInterface
+                    .AllOf(one.Type)
+                    .Where(static contract => contract.IsAssignableTo(typeof(IReplicatedGrain)))
+                    .Select(contract => (GrainInterface.Of(contract).Name, Class: one))
             )
             .ToLookup(static one => one.Name, static one => one.Class, StringComparer.Ordinal);
     }
@@ -55,7 +58,7 @@ internal sealed class GrainClasses
     public (GrainClass Class, GrainPath Path) Resolve(GrainPath grain, Type? contract = null)
     {
         var found = Get(grain.Name);
-        return contract is null || found.Interface.Type.IsAssignableTo(contract)
+        return contract is null || found.WholeInterface.IsAssignableTo(contract)
             ? (found, new(found.Name, found.Interface.Normalize(grain.Key)))
             : throw new OperationRejectedException($"The grain {found.Name} does not implement {contract.Name}.");
     }

@@ -55,10 +55,17 @@ internal sealed class GrainConstructor
             )
             .Select(static one => one.Parameter);
 
-    public object?[] Resolve(GrainActivation activation) =>
-        Array.ConvertAll(_parameters, one =>
-            one.Facet is null ? Resolve(activation, one.Parameter, one.Key) : activation.Facet(one.Facet.Name)
-        );
+    public object?[] Resolve(GrainActivation activation)
+    {
+        var arguments = _parameters is [] ? [] : new object?[_parameters.Length];
+        for (var i = 0; i < arguments.Length; i++)
+        {
+            var (parameter, facet, key) = _parameters[i];
+            arguments[i] = facet is null ? Resolve(activation, parameter, key) : activation.Facet(facet.Name);
+        }
+
+        return arguments;
+    }
 
     public ReplicatedGrain Invoke(object?[] arguments) => (ReplicatedGrain)_invoker.Invoke(arguments.AsSpan());
 

@@ -5,7 +5,6 @@ using Orleans.Transactions.Abstractions;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>A state or collection that the grains of a class have.</summary>
-/// <param name="Name">Its name in the grain's record.</param>
 /// <param name="Codec">The codec of the state, or of one entry of the collection.</param>
 /// <param name="Create">Makes the object that a grain uses for one call.</param>
 internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation, GrainFacet, IGrainStorage> Create)
@@ -13,17 +12,41 @@ internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation
     /// <summary>The name of the state of a <see cref="ReplicatedGrain{TState}"/>, as in Orleans.</summary>
     public const string DefaultState = "state";
 
-    /// <summary>True for a collection, of which the record has only the number of entries.</summary>
+    /// <summary>The name of the events of a <see cref="ReplicatedJournaledGrain{TState, TEvent}"/>.</summary>
+    public const string Journal = "$events";
+
+    /// <summary>True for a collection, of which the record has only the <see cref="CollectionHeader"/>.</summary>
     public bool IsCollection { get; private init; }
 
-    /// <summary>For a dictionary, encodes the key of an entry.</summary>
+    /// <summary>Its name in the grain's record.</summary>
+    public string Member => field ??= IsCollection ? CollectionHeader.MemberOf(Name) : Name;
+
+    /// <summary>For a dictionary or a set, encodes the key of an entry. The others have their entries under indexes.</summary>
     public Func<object, string>? KeyOfEntry { get; private init; }
+
+    /// <summary>True if its first index need not be 0.</summary>
+    public bool IsQueue { get; private init; }
 
     /// <summary>Why it cannot be kept; null if it can.</summary>
     public string? Problem { get; private init; }
 
     public static GrainFacet OfState(string name, Type state, Codecs codecs) =>
         new(name, codecs.Of(state), CreatorOf(typeof(PersistentState<>), state));
+
+    /// <summary>Events of the type <see cref="object"/> are those for which the state has an <c>Apply</c>.</summary>
+    public static GrainFacet OfJournal(Type state, Type @event, Codecs codecs)
+    {
+        var applied = ApplyMethods.EventTypesOf(state).Where(static one => !TypeNames.IsOfPlatform(one)).ToArray();
+        var codec = @event == typeof(object) ? new ObjectCodec(@event, codecs, applied) : codecs.Of(@event);
+        return new(Journal, codec, CreatorOf(typeof(EventJournal<>), @event))
+        {
+            IsCollection = true,
+            Problem =
+                @event == typeof(object) && applied is []
+                    ? $"has no known type, because {state.Name} has no Apply method. Give the events a base class, and name it as the second type argument of ReplicatedJournaledGrain."
+                    : null,
+        };
+    }
 
     /// <summary>Gets what a constructor's parameter asks for; null if that is a service.</summary>
     public static GrainFacet? Of(ParameterInfo parameter, Codecs codecs)
@@ -39,20 +62,36 @@ internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation
         if (kind == typeof(ITransactionalState<>))
             return Describe(typeof(TransactionalState<>), arguments[0], "TransactionalState");
         if (kind == typeof(IDurableList<>))
-            return Describe(typeof(DurableList<>), arguments[0], "FromKeyedServices") with { IsCollection = true };
+            return Collection(typeof(DurableList<>), arguments[0]);
+        if (kind == typeof(IDurableQueue<>))
+            return Collection(typeof(DurableQueue<>), arguments[0]) with { IsQueue = true };
+        if (kind == typeof(IDurableSet<>))
+            return Keyed(Collection(typeof(DurableSet<>), arguments[0]), static element => element);
         if (kind != typeof(IDurableDictionary<,>))
             return null;
         var entry = typeof(KeyValuePair<,>).MakeGenericType(arguments);
-        var dictionary = Describe(typeof(DurableDictionary<,>), entry, "FromKeyedServices");
-        var keyProblem = OrderedKey.Supports(arguments[0])
-            ? null
-            : $"has keys of the type {TypeNames.Describe(arguments[0])}, which have no stored order. Use a string, an integer, a Guid, a date or a tuple of these.";
-        return dictionary with
-        {
-            IsCollection = true,
-            KeyOfEntry = pair => OrderedKey.Encode(entry.GetProperty(nameof(KeyValuePair<,>.Key))!.GetValue(pair)!),
-            Problem = dictionary.Problem ?? keyProblem,
-        };
+        return Keyed(
+            Collection(typeof(DurableDictionary<,>), entry),
+            entry.GetProperty(nameof(KeyValuePair<,>.Key))!.GetValue
+        );
+
+        GrainFacet Collection(Type storage, Type value) =>
+            Describe(storage, value, "FromKeyedServices") with
+            {
+                IsCollection = true,
+            };
+
+        GrainFacet Keyed(GrainFacet collection, Func<object, object?> keyOf) =>
+            collection with
+            {
+                KeyOfEntry = one => OrderedKey.Encode(keyOf(one)),
+                Problem = collection.Problem
+                    ?? (
+                        OrderedKey.Supports(arguments[0])
+                            ? null
+                            : $"has keys of the type {TypeNames.Describe(arguments[0])}, which have no stored order. Use a string, an integer, a decimal, an enum, a Guid or a date, or a tuple or record struct of these without an Equals of its own."
+                    ),
+            };
 
         GrainFacet Describe(Type storage, Type value, string attribute) =>
             new(declared ?? parameter.Name!, codecs.Of(value), CreatorOf(storage, arguments))

@@ -1,4 +1,6 @@
 using System.Globalization;
+using System.Reflection;
+using System.Reflection.Emit;
 using System.Runtime.CompilerServices;
 using OrleansPbft.Services;
 
@@ -10,6 +12,8 @@ internal sealed class GrainInterface
     private const int MaxKeyChars = 1024;
 
     private static readonly ConditionalWeakTable<Type, GrainInterface> Known = [];
+
+    private static readonly ConditionalWeakTable<Type, GrainInterface[]> OfReferences = [];
 
     private static readonly (Type Marker, string Name)[] KeyTypes =
     [
@@ -51,17 +55,50 @@ internal sealed class GrainInterface
 
     /// <exception cref="OperationRejectedException">It is not the interface of a replicated grain.</exception>
     public static GrainInterface Of(Type type) =>
-        type.IsInterface && type.IsAssignableTo(typeof(IReplicatedGrain))
-            ? Known.GetValue(type, static type => new(type))
-            : throw new OperationRejectedException(
-                $"{type.Name} is not a replicated grain. Use an interface that extends {nameof(IReplicatedGrain)}."
-            );
-
-    /// <summary>The interfaces of a class that extend <see cref="IReplicatedGrain"/>.</summary>
-    public static Type[] AllOf(Type type) =>
-        Array.FindAll(type.GetInterfaces(), static one =>
-            one != typeof(IReplicatedGrain) && one.IsAssignableTo(typeof(IReplicatedGrain))
+        Known.GetValue(type, static type =>
+            type.IsInterface && type.IsAssignableTo(typeof(IReplicatedGrain))
+                ? new(type)
+                : throw new OperationRejectedException(
+                    $"{type.Name} is not a replicated grain. Use an interface that extends {nameof(IReplicatedGrain)}."
+                )
         );
+
+    /// <summary>The interface of a reference of Orleans; null if it is not one of a replicated grain.</summary>
+    public static GrainInterface? OfReference(Type type) =>
+        OfReferences.GetValue(type, static type => Array.ConvertAll(LeavesOf(type), Of)) is [var only] ? only : null;
+
+    /// <summary>The interface that names a class: of several, the one with the class's own name, or else the first.</summary>
+    public static GrainInterface OfClass(Type type)
+    {
+        var leaves = Array.ConvertAll(LeavesOf(type), Of);
+        return Array.Find(leaves, one => one.Type.Name == $"I{type.Name}") ?? leaves[0];
+    }
+
+    /// <summary>The interfaces of a class that extend <see cref="IReplicatedGrain"/>, and the ordinary ones that those extend.</summary>
+    public static Type[] AllOf(Type type)
+    {
+        var replicated = Array.FindAll(type.GetInterfaces(), static one =>
+            one.IsAssignableTo(typeof(IReplicatedGrain))
+        );
+        return Array.FindAll(type.GetInterfaces(), one =>
+            one != typeof(IReplicatedGrain) && !TypeNames.IsOfPlatform(one) && replicated.Any(one.IsAssignableFrom)
+        );
+    }
+
+    /// <summary>Gets or makes an interface that extends all of a class, because a proxy implements only one.</summary>
+    public static Type UnionOf(Type type)
+    {
+        var leaves = LeavesOf(type);
+        if (leaves is [var only])
+            return only;
+        var name = OfClass(type).Type.Name;
+        var union = AssemblyBuilder
+            .DefineDynamicAssembly(new($"{type.FullName}.Interfaces"), AssemblyBuilderAccess.Run)
+            .DefineDynamicModule(name)
+            .DefineType(name, TypeAttributes.Public | TypeAttributes.Interface | TypeAttributes.Abstract);
+        Array.ForEach(leaves, union.AddInterfaceImplementation);
+        return union.CreateType();
+    }
 
     /// <summary>Those of <see cref="AllOf"/> that no other one extends.</summary>
     public static Type[] LeavesOf(Type type)
@@ -86,7 +123,7 @@ internal sealed class GrainInterface
                 $"The key of a grain has at most {MaxKeyChars} characters, not {key.Length}."
             );
         ServiceState.RequireUnicode(key, "The key of a grain");
-        if (KeyType == nameof(String))
+        if (KeyType == nameof(String) || (IsInteger && IsPlainNumber(key)))
             return key;
         var (primary, extension) = Split(key);
         return FormatKey(primary, extension);
@@ -112,6 +149,9 @@ internal sealed class GrainInterface
         object primary = IsInteger ? id.GetIntegerKey(out extension) : id.GetGuidKey(out extension);
         return new(Name, FormatKey(primary, extension));
     }
+
+    private static bool IsPlainNumber(string key) =>
+        key is [not '0', ..] and { Length: <= 18 } && !key.AsSpan().ContainsAnyExceptInRange('0', '9');
 
     private (object Primary, string? Extension) Split(string key)
     {

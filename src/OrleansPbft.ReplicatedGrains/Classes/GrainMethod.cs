@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Reflection;
+using System.Runtime.InteropServices;
 using System.Text.Json;
 using Orleans.Concurrency;
 using OrleansPbft.Client;
@@ -11,7 +12,7 @@ namespace OrleansPbft.ReplicatedGrains;
 internal sealed class GrainMethod
 {
     private static readonly ConcurrentDictionary<MethodInfo, GrainMethod> Known = new();
-    private static readonly JsonElement NoResult = JsonElement.Parse("null");
+    private static readonly byte[] NoResult = [.. "null"u8];
 
     private readonly MethodInvoker _invoker;
     private readonly ParameterInfo[] _parameters; // a cancellation token stays with the caller
@@ -148,16 +149,14 @@ internal sealed class GrainMethod
             {
                 values[i] =
                     i < arguments.Length
-                        ? reader.Read(_arguments[i], arguments[i], step: "")
+                        ? reader.Read(_arguments[i], JsonMarshal.GetRawUtf8Value(arguments[i]), step: "")
                         : _parameters[i].DefaultValue;
                 if (values[i] is null && _isNeverNull[i] && i < arguments.Length)
                     throw new CodecException("is null.");
             }
             catch (CodecException mismatch)
             {
-                throw new OperationRejectedException(
-                    $"The method is {Contract}, and {_parameters[i].Name}{mismatch.Path} {mismatch.Message}"
-                );
+                throw Refuse(i, mismatch);
             }
         }
 
@@ -166,12 +165,31 @@ internal sealed class GrainMethod
         return values;
     }
 
+    /// <summary>Copies the arguments of a call between grains.</summary>
+    /// <exception cref="OperationRejectedException">One cannot be kept, or must not be null.</exception>
+    public object?[] CopyArguments(object?[] arguments, ValueReader reader)
+    {
+        var values = new object?[arguments.Length];
+        for (var i = 0; i < _parameters.Length; i++)
+            values[i] = reader.Copy(_arguments[i], arguments[i], "An argument")
+                ?? (_isNeverNull[i] ? throw Refuse(i, new("is null.")) : null);
+        if (_takesToken)
+            values[^1] = CancellationToken.None;
+        return values;
+    }
+
     public Task Invoke(object grain, object?[] arguments) =>
         ReturnType.ToTask(_invoker.Invoke(grain, arguments.AsSpan())!);
 
-    public JsonElement WriteResult(Task done) =>
-        _result is null ? NoResult : ValueWriter.ToElement(_result, ReturnType.ResultOf(done), "The result");
+    public ReadOnlyMemory<byte> WriteResult(Task done) =>
+        _result is null ? NoResult : ValueWriter.ToBytes(_result, ReturnType.ResultOf(done), "The result");
+
+    public object? CopyResult(Task done, ValueReader reader) =>
+        _result is null ? null : reader.Copy(_result, ReturnType.ResultOf(done), "The result");
 
     public object? ReadResult(JsonElement answer, ValueReader reader) =>
         _result is null ? null : reader.ReadAll(_result, answer, "The result");
+
+    private OperationRejectedException Refuse(int argument, CodecException mismatch) =>
+        new($"The method is {Contract}, and {_parameters[argument].Name}{mismatch.Path} {mismatch.Message}");
 }

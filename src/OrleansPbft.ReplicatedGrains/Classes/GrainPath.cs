@@ -21,13 +21,14 @@ internal readonly record struct GrainPath(string Name, string Key)
             return proxy.Path;
         if (grain is ReplicatedGrain instance)
             return instance.Activation.Path;
-        return GrainInterface.LeavesOf(grain.GetType()) is [var contract] && grain is GrainReference reference
-            ? GrainInterface.Of(contract).PathOf(reference.GrainId.Key)
+        return grain is GrainReference reference && GrainInterface.OfReference(reference.GetType()) is { } contract
+            ? contract.PathOf(reference.GrainId.Key)
             : throw new CodecException("is not a reference to a replicated grain. Get one from GetGrain.");
     }
 
     /// <summary>Reads what <see cref="ToString"/> wrote; null if it is something else.</summary>
-    public static GrainPath? Parse(string text) => text.Split('/', 2) is [var name, var key] ? new(name, key) : null;
+    public static GrainPath? Parse(string text) =>
+        text.IndexOf('/') is >= 0 and var slash ? new(text[..slash], text[(slash + 1)..]) : null;
 
     /// <summary>Reads the <see cref="Prefix"/> with which a text begins.</summary>
     public static GrainPath OfPrefix(string text)

@@ -28,10 +28,14 @@ internal abstract class GrainReturnType
 
     private sealed class Typed<T>(Type returned) : GrainReturnType
     {
+        private readonly bool _isTask = returned == typeof(Task);
+
         public override Type? Result => returned.IsGenericType ? typeof(T) : null;
 
         public override object ToCaller(Task<object?> answer)
         {
+            if (_isTask)
+                return answer;
             var result = CastAsync(answer);
             if (returned == typeof(ValueTask))
                 return new ValueTask(result);

@@ -1,6 +1,7 @@
 using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
+using System.Text;
 using Microsoft.Extensions.Logging;
 
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
@@ -13,6 +14,7 @@ namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 [Experimental("PBFT903")]
 public static class ArgumentFilters
 {
+    private const int StepsPerDate = 100;
     private const DateTimeStyles LocalStyles = DateTimeStyles.AssumeLocal | DateTimeStyles.RoundtripKind;
 
     /// <summary>Orders strings by their code units. The default order comes from the machine's ICU library.</summary>
@@ -60,15 +62,83 @@ public static class ArgumentFilters
         GrainMeter.IsReplicated ? (styles & ~LocalStyles) | DateTimeStyles.AssumeUniversal : styles;
 
     /// <summary>
-    /// Makes a date invalid unless it begins with its year, as in ISO 8601. .NET would take a missing year from the
-    /// machine's clock.
+    /// Makes a date invalid unless it has a year of four digits. .NET would take a missing year from the machine's clock.
     /// </summary>
-    public static string? YearFirst(string? date) =>
-        date is null
-        || !GrainMeter.IsReplicated
-        || (date is [_, _, _, _, '-', ..] && !date.AsSpan(0, 4).ContainsAnyExceptInRange('0', '9'))
-            ? date
-            : "";
+    public static string? WithYear(string? date)
+    {
+        if (date is null || !GrainMeter.IsReplicated || (date is [_, _, _, _, '-', ..] && IsNumberAt(date, 0)))
+            return date;
+        for (var at = 0; at < date.Length; at++)
+        {
+            // The calendar repeats every 400 years, and the clock cannot be in two of them.
+            if (IsNumberAt(date, at) && IsYear(date, at, 2000) && IsYear(date, at, 2400))
+                return date;
+        }
+
+        return "";
+
+        static bool IsNumberAt(string text, int at) =>
+            text.AsSpan(at).IndexOfAnyExceptInRange('0', '9') is var end
+            && (end == 4 || (end < 0 && text.Length == at + 4))
+            && (at == 0 || !char.IsAsciiDigit(text[at - 1]));
+
+        static bool IsYear(string text, int at, int cycle)
+        {
+            GrainMeter.Charge(StepsPerDate + text.Length);
+            var year = cycle + (int.Parse(text.AsSpan(at, 4), CultureInfo.InvariantCulture) % 400);
+            var moved = string.Create(CultureInfo.InvariantCulture, $"{text.AsSpan(0, at)}{year}{text.AsSpan(at + 4)}");
+            return DateTimeOffset.TryParse(
+                    moved,
+                    CultureInfo.InvariantCulture,
+                    DateTimeStyles.AssumeUniversal,
+                    out var time
+                )
+                && time.Year == year;
+        }
+    }
+
+    /// <summary>Makes the URI of a file invalid. Only some systems take a path for one, and they read it differently.</summary>
+    public static string? Portable(string? uri, UriKind kind)
+    {
+        if (uri is null || !GrainMeter.IsReplicated)
+            return uri;
+        var text = uri.AsSpan().TrimStart();
+        var authority = text.IndexOfAny('/', '\\') is >= 0 and var start ? text[start..].TrimStart("/\\") : text;
+        var hasAuthority = text.Contains("//", StringComparison.Ordinal) || text.Contains('\\') || text.Contains(':');
+        if (
+            hasAuthority
+            && !Ascii.IsValid(authority.IndexOfAny("/?#") is >= 0 and var end ? authority[..end] : authority)
+        )
+            GrainMeter.Refuse(
+                "The call parsed a URI whose host is not ASCII, which needs the machine's ICU library. Send its Punycode."
+            );
+        var isFile =
+            text.StartsWith("file:", StringComparison.OrdinalIgnoreCase)
+            || text is ['\\', ..] or ['/', '/', ..] or [_, ':' or '|', ..];
+        return (kind == UriKind.Absolute && text is ['/', ..]) || (isFile && kind != UriKind.Relative)
+            ? "invalid://:"
+            : uri;
+    }
+
+    /// <summary>The same for a URI that must be absolute.</summary>
+    public static string? Absolute(string? uri) => Portable(uri, UriKind.Absolute);
+
+    /// <summary>The same for a URI that may be relative to another.</summary>
+    public static string? Relative(string? uri) => Portable(uri, UriKind.RelativeOrAbsolute);
+
+    /// <summary>Ends the call if an assertion fails. .NET would end the process, at every replica.</summary>
+    public static void Holds(bool condition, string? message)
+    {
+        if (!condition)
+            Fails(message);
+    }
+
+    /// <summary>The same for an assertion whose message is not a string yet.</summary>
+    public static void Holds(bool condition) => Holds(condition, null);
+
+    /// <summary>The same for <see cref="System.Diagnostics.Debug.Fail(string)"/>.</summary>
+    public static void Fails(string? message) =>
+        GrainMeter.Refuse(GrainFailure.Shorten($"An assertion has failed. {message}".TrimEnd()));
 
     /// <summary>Refuses a date format without a year.</summary>
     public static void RequireYear(string? format)

@@ -116,6 +116,18 @@ public static class Costs
             Scan(Sizes.Of(collection));
     }
 
+    /// <summary>An operand of generic math. For a big integer it charges as much as a product with itself.</summary>
+    public static void Operand<T>(T value)
+    {
+        if (value is not BigInteger number)
+            return;
+        Text(Sizes.Of(number));
+        Pairs(Sizes.Of(number), Sizes.Of(number));
+    }
+
+    /// <summary>Does something that takes a few microseconds, whatever its arguments.</summary>
+    public static void Slow() => GrainMeter.Charge(StepsPerNestedQuery);
+
     /// <summary>Raises a number to a power.</summary>
     public static void Power(BigInteger value, long exponent)
     {

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
@@ -50,7 +51,7 @@ public static partial class Replacements
         var message = exception.Message;
         if (!GrainMeter.IsReplicated || message is null)
             return message!;
-        message = ProxyClass().Replace(message, "GrainReference");
+        message = WithoutProxyNames(message);
         Costs.Scan(message.Length);
         return message;
     }
@@ -90,6 +91,16 @@ public static partial class Replacements
     /// <summary>Replaces <see cref="IOptions{T}.Value"/>, which is computed once in a process.</summary>
     public static T Value<T>(IOptions<T> options)
         where T : class => GrainMeter.Paused(() => options.Value);
+
+    /// <summary>Replaces the field <c>Empty</c> of a sorted set, whose order of strings would be the machine's.</summary>
+    public static ImmutableSortedSet<T> EmptySortedSet<T>() =>
+        ImmutableSortedSet.Create(ArgumentFilters.Ordinal<T>(null));
+
+    /// <summary>Replaces the field <c>Empty</c> of a sorted dictionary.</summary>
+    public static ImmutableSortedDictionary<TKey, TValue> EmptySortedDictionary<TKey, TValue>()
+        where TKey : notnull => ImmutableSortedDictionary.Create<TKey, TValue>(ArgumentFilters.Ordinal<TKey>(null));
+
+    internal static string WithoutProxyNames(string message) => ProxyClass().Replace(message, "GrainReference");
 
     [GeneratedRegex("generatedProxy_[0-9]+")] // as DispatchProxy names its classes
     private static partial Regex ProxyClass();

@@ -2,7 +2,10 @@ using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Numerics;
 using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
 using System.Text;
+using System.Text.Json;
+using System.Text.RegularExpressions;
 
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
@@ -29,6 +32,15 @@ public static class TextCosts
         {
             case string or StringBuilder or char[]:
                 Costs.Text(Sizes.Of(value));
+                break;
+            case Uri uri:
+                Costs.Text(uri.OriginalString.Length);
+                break;
+            case Capture capture:
+                Costs.Text(capture.Length);
+                break;
+            case JsonElement { ValueKind: not JsonValueKind.Undefined } json:
+                Costs.Text(JsonMarshal.GetRawUtf8Value(json).Length);
                 break;
             case ReadOnlyMemory<char> text:
                 Costs.Text(text.Length);

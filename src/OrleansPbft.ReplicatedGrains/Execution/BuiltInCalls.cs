@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using OrleansPbft.Client;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -14,7 +15,7 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
 
     /// <exception cref="OperationRejectedException">There is no such call, or its arguments are wrong.</exception>
     /// <exception cref="UnauthorizedAccessException">The caller may not make it.</exception>
-    public JsonElement Run(GrainCall call, bool isOrdered) =>
+    public byte[] Run(GrainCall call, bool isOrdered) =>
         call.Call switch
         {
             nameof(GrainCall.ListKeys) => Write(
@@ -26,10 +27,15 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
                 )
             ),
             nameof(GrainCall.Exists) => Write(
-                transaction.State.Contains(PathIn(call, RequireReadable(call, GrainData.Keys)).ToString())
+                transaction.State.Contains(PathIn(call, RequireReadable(call, GrainData.Keys, hasKey: true)).ToString())
             ),
-            nameof(GrainCall.GetState) => GetState(call, RequireReadable(call, GrainData.State)),
-            nameof(GrainCall.ReadEvents) => Write(ReadEvents(call, RequireReadable(call, GrainData.Events))),
+            nameof(GrainCall.GetState) => GetState(call, RequireReadable(call, GrainData.State, hasKey: true)),
+            nameof(GrainCall.ReadEvents) => Write(
+                ReadEvents(
+                    call,
+                    RequireReadable(call, GrainData.Events, hasKey: Argument<string?>(call, 1) is not null)
+                )
+            ),
             nameof(GrainCall.LatestEvent) => Write(
                 new EventLog(transaction.State, RequireReadable(call, GrainData.Events).Name).Latest
             ),
@@ -41,7 +47,7 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
             _ => throw new OperationRejectedException("The call names no grain."),
         };
 
-    private static JsonElement Write<T>(T value) => JsonSerializer.SerializeToElement(value, GrainClient.Json);
+    private static byte[] Write<T>(T value) => ServiceJson.Encode(value);
 
     private static T? Argument<T>(GrainCall call, int index)
     {
@@ -65,10 +71,12 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
     private static GrainPath PathIn(GrainCall call, GrainClass grain) =>
         new(grain.Name, grain.Interface.Normalize(Required<string>(call, 1)));
 
-    private GrainClass RequireReadable(GrainCall call, GrainData data)
+    private GrainClass RequireReadable(GrainCall call, GrainData data, bool hasKey = false)
     {
         var grain = transaction.Classes.Get(Required<string>(call, 0));
-        return transaction.Caller is not { } caller || grain.AllowsRead(data, transaction.CallerInfo?.Roles ?? [])
+        return
+            transaction.Caller is not { } caller
+            || grain.AllowsRead(data, transaction.CallerInfo, hasKey ? PathIn(call, grain).Key : null)
             ? grain
             : throw new UnauthorizedAccessException(grain.DescribeRefusal(data, caller));
     }
@@ -82,7 +90,7 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
                     : $"Only the role authority ({string.Join(", ", authority)}) may list and change roles, and the client {caller} is not it."
             );
 
-    private JsonElement ChangeRoles(GrainCall call)
+    private byte[] ChangeRoles(GrainCall call)
     {
         var clients = RequireAuthority();
         if (!ClientId.TryParse(Required<string>(call, 0), out var client))
@@ -101,23 +109,26 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
         );
 
     /// <summary>The grain's record with names for ids and counts for collections; null if it has none.</summary>
-    private JsonElement GetState(GrainCall call, GrainClass grain)
+    private byte[] GetState(GrainCall call, GrainClass grain)
     {
         if (transaction.State.FindJson(PathIn(call, grain).ToString()) is not { } stored)
             return Write<object?>(null);
-        var members = new GrainRecord(stored).Members.Select(member =>
-            KeyValuePair.Create(member.Key, WithNames(grain, member.Key, member.Value))
-        );
-        return JsonElement.Parse(GrainRecord.ToJson(members).Span);
+        var members = new GrainRecord(stored)
+            .Members.Where(member => !grain.Retired.Contains(member.Name.TrimEnd('/')))
+            .Select(member => (member.Name.TrimEnd('/'), WithNames(grain, member.Name, member.Json)));
+        return GrainRecord.ToJson([.. members]);
     }
 
     private ReadOnlyMemory<byte> WithNames(GrainClass grain, string name, ReadOnlyMemory<byte> json)
     {
-        var facet = Array.Find(grain.Facets, one => one.Name == name);
+        var facet = Array.Find(grain.Facets, one => one.Member == name);
         if (facet?.IsCollection == true)
-            return (byte[])[.. "{\"count\":"u8, .. json.Span, .. "}"u8];
+            return JsonSerializer.SerializeToUtf8Bytes(
+                new { CollectionHeader.Parse(json.Span).Count },
+                GrainClient.Json
+            );
         var codec = facet?.Codec ?? grain.Fields;
-        var value = transaction.Reader.ReadAll(codec, json, "The state");
+        var value = transaction.Reader.ReadAll(codec, json.Span, "The state");
         if (facet is null)
         {
             var holder = RuntimeHelpers.GetUninitializedObject(grain.Type);

@@ -1,24 +1,9 @@
+using System.Diagnostics;
 using System.Reflection;
-using System.Text.Json;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
-
-/// <summary>A call of a method, or a reminder.</summary>
-/// <param name="Interleaves">True if it may run while another call of the grain waits.</param>
-/// <param name="Sender">The grain that makes it; null if none does.</param>
-internal sealed record Invocation(
-    GrainClass Class,
-    GrainPath Path,
-    string Name,
-    bool IsReadOnly,
-    bool Interleaves,
-    GrainPath? Sender
-)
-{
-    public override string ToString() => $"{Path.Name}.{Name}";
-}
 
 /// <summary>
 /// The running calls of a transaction. It promises that a call which throws has changed nothing, whether or not its
@@ -30,9 +15,7 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
     private const int StepsPerFailure = 1000;
 
     private readonly List<Invocation> _running = [];
-    private readonly Dictionary<GrainPath, GrainActivation> _active = [];
     private readonly List<GrainActivation> _reentered = []; // by calls that may have changed them
-    private readonly HashSet<Exception> _deterministic = new(ReferenceEqualityComparer.Instance);
 
     /// <summary>The grain whose code runs; null if none does.</summary>
     public GrainPath? Running => _running is [.., var last] ? last.Path : null;
@@ -43,13 +26,10 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
     /// <summary>The outermost running read-only method, under which nothing may write; null if none runs.</summary>
     public Invocation? ReadOnlyMethod { get; private set; }
 
+    private HashSet<Exception> Deterministic => field ??= new(ReferenceEqualityComparer.Instance);
+
     /// <summary>Runs a call with a savepoint.</summary>
-    /// <param name="prepare">Checks the call before the grain is loaded, and returns what invokes it.</param>
-    public JsonElement Run(
-        Invocation call,
-        Func<Func<ReplicatedGrain, Task>> prepare,
-        Func<Task, JsonElement> writeResult
-    )
+    public void Run(Invocation call)
     {
         if (_running.Count == MaxDepth)
             throw budget.Abort($"Grains called each other {MaxDepth} times deep.");
@@ -58,20 +38,18 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
         var (reentries, outerReadOnly) = (_reentered.Count, ReadOnlyMethod);
         var (steps, depth, context) = (budget.Steps, budget.Depth, SynchronizationContext.Current);
         var defaults = transaction.EnvironmentDefaults;
-        var isReentry = _active.TryGetValue(call.Path, out var grain);
-        var waiting = _running.FindAll(one => one.Path == call.Path);
+        var outer = FindOutermost(call.Path);
+        var isReentry = outer is not null;
         _running.Add(call);
         try
         {
-            var invoke = prepare();
-            if (waiting.Count > 0)
-                Reenter(call, waiting, grain);
-            grain ??= Activate(call);
-            var result = Invoke(call, grain, invoke, writeResult);
+            call.Prepare(transaction);
+            var grain = outer is null ? Activate(call) : Reenter(call, outer);
+            Invoke(call, grain);
             if (isReentry && call.IsReadOnly)
                 _reentered.RemoveAt(reentries);
             if (isReentry)
-                return result; // the call that loaded the grain saves it
+                return; // the call that loaded the grain saves it
             if (grain.IsDoomed)
                 throw new OperationRejectedException(
                     $"{call} cannot go on after the failure of a call that had entered {call.Path} again. Let the exception pass."
@@ -80,7 +58,6 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
                 RollBack(); // the writes of its activation, which the next call will repeat
             else
                 grain.Save();
-            return result;
         }
         catch (Exception problem)
         {
@@ -95,9 +72,10 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
         finally
         {
             _running.RemoveAt(_running.Count - 1);
-            if (!isReentry && _active.Remove(call.Path, out var loaded))
-                loaded.Close();
+            if (!isReentry)
+                call.Grain?.Close();
             trace?.Steps = budget.Steps - steps;
+            trace?.Ended = Stopwatch.GetTimestamp();
             (budget.Depth, ReadOnlyMethod) = (depth, outerReadOnly);
             SynchronizationContext.SetSynchronizationContext(context); // a logger that threw may have changed it
         }
@@ -114,7 +92,7 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
     /// <summary>Notes that an exception has the same message at every replica.</summary>
     public Exception MarkDeterministic(Exception exception)
     {
-        _deterministic.Add(exception);
+        Deterministic.Add(exception);
         return exception;
     }
 
@@ -136,22 +114,35 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
         }
     }
 
+    private Invocation? FindOutermost(GrainPath grain)
+    {
+        foreach (var call in _running)
+        {
+            if (call.Path == grain)
+                return call;
+        }
+
+        return null;
+    }
+
     private GrainActivation Activate(Invocation call)
     {
         var (outerReadOnly, reads) = (ReadOnlyMethod, transaction.EnvironmentReads);
         ReadOnlyMethod = null; // an activation may write, also in a read
-        var grain = _active[call.Path] = new(transaction, call.Class, call.Path);
+        var grain = call.Grain = new(transaction, call.Class, call.Path);
         if (grain.NeedsActivation)
             Await(call, ((IGrainBase)grain.Instance).OnActivateAsync(CancellationToken.None));
+        grain.Instance.OnCallEnding();
         ReadOnlyMethod = outerReadOnly;
         transaction.OnLoaded(reads);
         return grain;
     }
 
     /// <summary>Stops a cycle of calls on which Orleans would deadlock.</summary>
-    private void Reenter(Invocation call, List<Invocation> waiting, GrainActivation? grain)
+    private GrainActivation Reenter(Invocation call, Invocation outermost)
     {
-        if (grain is null)
+        var waiting = _running.FindAll(one => one != call && one.Path == call.Path);
+        if (outermost.Grain is not { } grain)
             throw new OperationRejectedException(
                 $"{call} was called while the grain's constructor ran. Call other grains in OnActivateAsync."
             );
@@ -167,24 +158,26 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
         }
 
         _reentered.Add(grain);
+        return call.Grain = grain;
     }
 
-    private JsonElement Invoke(
-        Invocation call,
-        GrainActivation grain,
-        Func<ReplicatedGrain, Task> invoke,
-        Func<Task, JsonElement> writeResult
-    )
+    private void Invoke(Invocation call, GrainActivation grain)
     {
-        if (!call.IsReadOnly)
-            return writeResult(Await(call, invoke(grain.Instance)));
+        if (call.IsReadOnly)
+        {
+            Read(call, grain);
+            return;
+        }
+
+        call.Complete(Await(call, call.Invoke(grain.Instance)));
+        grain.Instance.OnCallEnding();
+    }
+
+    private void Read(Invocation call, GrainActivation grain)
+    {
         ReadOnlyMethod ??= call;
-        JsonElement result = default;
-        return grain.TryRead(() => result = writeResult(Await(call, invoke(grain.Instance))))
-            ? result
-            : throw new OperationRejectedException(
-                $"{call} is [ReadOnly], but changed its state. Remove the attribute."
-            );
+        if (!grain.TryRead(() => call.Complete(Await(call, call.Invoke(grain.Instance)))))
+            throw new OperationRejectedException($"{call} is [ReadOnly], but changed its state. Remove the attribute.");
     }
 
     private Task Await(Invocation call, Task task)
@@ -195,7 +188,7 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
             );
         // One that was never thrown comes from the grain's own Task.FromException.
         if (task.Exception?.InnerException is { } failure && (failure == budget.Thrown || !HasBeenThrown(failure)))
-            _deterministic.Add(failure);
+            Deterministic.Add(failure);
         task.GetAwaiter().GetResult(); // does not wait: it is complete, and this throws its exception
         return budget.Failure is null ? task : throw budget.Failure; // the grain may have caught it
     }
@@ -203,7 +196,8 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
     private static bool HasBeenThrown(Exception failure) => failure.TargetSite is not null;
 
     /// <summary>
-    /// Keeps only the type of a library's exception, because its message may differ between versions.
+    /// Keeps only the type of most exceptions of .NET, whose messages may show the machine. Those about arguments and
+    /// operations are what libraries throw for the caller to read.
     /// </summary>
     private Exception ToDeterministic(string what, Exception problem)
     {
@@ -216,9 +210,12 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
         if (problem is OperationRejectedException)
             return problem;
         var isDeterministic =
-            problem == budget.Thrown || _deterministic.Contains(problem) || !TypeNames.IsOfPlatform(problem.GetType());
+            problem is ArgumentException or InvalidOperationException
+            || problem == budget.Thrown
+            || Deterministic.Contains(problem)
+            || !TypeNames.IsOfPlatform(problem.GetType());
         var message = isDeterministic
-            ? GrainFailure.Shorten(problem.Message).ReplaceLineEndings("\n")
+            ? GrainFailure.Shorten(GrainFailure.MessageOf(problem)).ReplaceLineEndings("\n")
             : $"{what} failed with {problem.GetType().Name}.";
         return MarkDeterministic(GrainFailure.Copy(problem, message, transaction.Reader));
     }

@@ -9,6 +9,7 @@ internal sealed class GrainActivation
     [ThreadStatic]
     private static GrainActivation? _constructing;
 
+    private readonly string _recordKey;
     private readonly IGrainStorage[] _facets;
     private readonly object?[] _injected; // the constructor's arguments
     private bool _isReading;
@@ -20,13 +21,17 @@ internal sealed class GrainActivation
     public GrainActivation(GrainTransaction transaction, GrainClass grain, GrainPath path)
     {
         (Transaction, Class, Path) = (transaction, grain, path);
-        Record = new(transaction.State.FindJson(path.ToString()));
+        _recordKey = path.ToString();
+        Record = new(transaction.State.FindJson(_recordKey));
         Exists = Record.Members.Count > 0;
-        _facets = Array.ConvertAll(grain.Facets, facet => facet.Create(this, facet));
+        _facets = grain.Facets is [] ? [] : Array.ConvertAll(grain.Facets, facet => facet.Create(this, facet));
         _injected = grain.Constructor.Resolve(this);
         Instance = Construct();
         if (Record.Find(GrainRecord.Fields) is { } json)
-            grain.Fields.Members.Assign(Instance, (object?[])transaction.Reader.ReadAll(grain.Fields, json, What)!);
+            grain.Fields.Members.Assign(
+                Instance,
+                (object?[])transaction.Reader.ReadAll(grain.Fields, json.Span, StateName)!
+            );
         else
             NeedsActivation = grain.HasActivation;
     }
@@ -57,7 +62,7 @@ internal sealed class GrainActivation
 
     public IGrainContext Context => field ??= new ReplicatedGrainContext(Transaction, Class.Interface, Path, this);
 
-    private string What => $"The state of {Path}";
+    public ValueName StateName => new("The state", Path);
 
     private bool HasFields => Class.HasActivation || Class.Fields.Members.Members.Length > 0;
 
@@ -77,7 +82,15 @@ internal sealed class GrainActivation
     /// <exception cref="OperationRejectedException">The running method is read-only.</exception>
     public void RequireWriter(string change) => RequireLoaded().Transaction.RequireWriter(change);
 
-    public IGrainStorage Facet(string name) => _facets[Array.FindIndex(Class.Facets, one => one.Name == name)];
+    public IGrainStorage Facet(string name) => _facets[Class.FacetNames.IndexOf(name)];
+
+    /// <summary>Makes a deep copy of a state.</summary>
+    public T Copy<T>(T state)
+    {
+        var codec = Class.Codecs.Of(typeof(T));
+        return (T)
+            Transaction.Reader.ReadAll(codec, ValueWriter.ToBytes(codec, state, StateName, new()).Span, StateName)!;
+    }
 
     public void Deactivate()
     {
@@ -127,18 +140,23 @@ internal sealed class GrainActivation
     /// <exception cref="OperationRejectedException">Something is too large, or would be lost.</exception>
     public void Save()
     {
-        var other = Array.Find(Class.ServiceFields, member =>
-            member.Field.GetValue(Instance) is { } held && !_injected.Contains(held, ReferenceEqualityComparer.Instance)
-        );
-        if (other is not null)
-            throw new OperationRejectedException(
-                $"{What} cannot be kept: {Class.Type.Name}.{other.Name} has the type of an injected service, so it is not stored, but it holds another object. Keep that in a state, or mark the field [NonSerialized]."
-            );
+        foreach (var member in Class.ServiceFields)
+        {
+            if (
+                member.Field.GetValue(Instance) is { } held
+                && !_injected.Contains(held, ReferenceEqualityComparer.Instance)
+            )
+                throw new OperationRejectedException(
+                    $"{StateName} cannot be kept: {Class.Type.Name}.{member.Name} has the type of an injected service, so it is not stored, but it holds another object. Keep that in a state, or mark the field [NonSerialized]."
+                );
+        }
 
         var owners = new ObjectOwners();
-        if (_isDeactivated)
+        foreach (var name in Class.Retired)
+            DeleteRetired(name);
+        if (_isDeactivated || !HasFields)
             Record.Remove(GrainRecord.Fields);
-        else if (HasFields)
+        else
             Record.Set(GrainRecord.Fields, WriteFields(owners));
         foreach (var facet in _facets)
         {
@@ -154,10 +172,18 @@ internal sealed class GrainActivation
                 Transaction.ChangeReminders(name.Length).Cancel(Path, name);
         }
 
-        Record.Save(Transaction.State, Path);
+        Record.Save(Transaction.State, _recordKey);
     }
 
     public void Close() => _isClosed = true;
+
+    private void DeleteRetired(string name)
+    {
+        if (Record.Find(CollectionHeader.MemberOf(name)) is { } json)
+            CollectionHeader.Parse(json.Span).DeleteEntries(Transaction.State, Path, name);
+        Record.Remove(CollectionHeader.MemberOf(name));
+        Record.Remove(name);
+    }
 
     private ReplicatedGrain Construct()
     {
@@ -173,5 +199,5 @@ internal sealed class GrainActivation
     }
 
     private ReadOnlyMemory<byte> WriteFields(ObjectOwners owners) =>
-        ValueWriter.ToBytes(Class.Fields, Instance, What, owners);
+        ValueWriter.ToBytes(Class.Fields, Instance, StateName, owners);
 }

@@ -28,6 +28,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     private readonly (GrainTransaction? Transaction, CallBudget? Count, SynchronizationContext? Context) _outer;
     private readonly int _thread = Environment.CurrentManagedThreadId;
     private IServiceScope? _scope;
+    private Func<ClientInfo?>? _findCaller;
     private bool _isOver;
 
     /// <summary>Begins a transaction on this thread.</summary>
@@ -99,35 +100,23 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 
     /// <param name="sender">The grain that made it; null for a client.</param>
     /// <exception cref="Exception">It failed, and was rolled back. The message is equal at all replicas.</exception>
-    public JsonElement Run(GrainCall call, GrainPath? sender = null)
+    public ReadOnlyMemory<byte> Run(GrainCall call, GrainPath? sender = null)
     {
         var (grain, path) = Classes.Resolve(new(call.Grain, call.Key));
-        var (method, rule) = grain.Get(call.Call);
-        return _calls.Run(
-            new(grain, path, method.Name, method.IsReadOnly, method.Interleaves, sender),
-            () =>
-            {
-                Authorize(grain, method, rule, sender);
-                var arguments = method.ReadArguments(call.Args, Reader);
-                return instance => method.Invoke(instance, arguments);
-            },
-            method.WriteResult
-        );
+        var invocation = new RootInvocation(grain, path, call, sender);
+        _calls.Run(invocation);
+        return invocation.Result;
     }
 
     /// <summary>Runs a reminder or a one-way call.</summary>
     /// <inheritdoc cref="Run(GrainCall, GrainPath?)"/>
-    public JsonElement Run(ScheduledWork work)
+    public ReadOnlyMemory<byte> Run(ScheduledWork work)
     {
         if (work is OneWayCall call)
             return Run(new(call.Grain, call.Key, call.Name, call.Args), GrainPath.Parse(call.Sender));
-        var status = ((Reminder)work).StatusAt(Timestamp);
         var (grain, path) = Classes.Resolve(work.Path);
-        return _calls.Run(
-            new(grain, path, work.Name, IsReadOnly: false, Interleaves: false, Sender: null),
-            () => instance => ((IRemindable)instance).ReceiveReminder(work.Name, status, CancellationToken.None),
-            static _ => default
-        );
+        _calls.Run(new ReminderInvocation(grain, path, work.Name, ((Reminder)work).StatusAt(Timestamp)));
+        return default;
     }
 
     /// <summary>A reference has the grain's whole interface, whichever one is asked for.</summary>
@@ -135,10 +124,10 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     {
         GrainMeter.Allocate(BytesPerReference);
         var (found, path) = Classes.Resolve(grain, contract);
-        return GrainProxy.Create(this, found.Interface, path);
+        return GrainProxy.Create(this, found.Interface, path, found.WholeInterface);
     }
 
-    /// <summary>Calls another grain. Arguments and result are copied, because both go through JSON.</summary>
+    /// <summary>Calls another grain. Arguments and result are copied, unless nothing can change them.</summary>
     public override Task<object?> InvokeAsync(GrainPath grain, GrainMethod method, object?[] arguments, string? callId)
     {
         if (!IsOpen || _calls.Running is not { } sender)
@@ -150,13 +139,15 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
                 throw new OperationRejectedException(
                     "A call between replicated grains cannot have an id. Give the id to the call from outside."
                 );
-            if (!method.IsReadOnly)
+            if (!method.IsReadOnly && _calls.ReadOnlyMethod is not null)
                 RequireWriter($"call {grain.Name}.{method.Name}, which is not");
-            var call = method.CreateCall(grain, arguments, id: null);
+            var call = new NestedInvocation(Classes.Get(grain.Name), grain, method.Name, sender);
             if (method.IsOneWay)
-                return Schedule(call, sender);
-            RequireJoinable(call, method);
-            return Task.FromResult(method.ReadResult(Run(call, sender), Reader));
+                return Schedule(call, method.CreateCall(grain, arguments, id: null).Args);
+            RequireJoinable(call);
+            call.Arguments = method.CopyArguments(arguments, Reader);
+            _calls.Run(call);
+            return Task.FromResult(call.Result);
         }
         catch (Exception problem) // the calling grain gets it when it awaits
         {
@@ -193,6 +184,22 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         return new(State);
     }
 
+    /// <exception cref="UnauthorizedAccessException">The caller may not call this method.</exception>
+    public void Authorize(MethodInvocation call)
+    {
+        var allowed = call.Rule.FindRefusal(
+            call.Sender is { } other ? Classes.Find(other.Name)?.Type : null,
+            _findCaller ??= () => CallerInfo
+        );
+        if (allowed is null)
+            return;
+        var caller = Caller is { } client ? $"the client {client}" : "a reminder";
+        var origin = call.Sender is null ? caller : $"{call.Sender}, for {caller}";
+        throw _calls.MarkDeterministic(
+            new UnauthorizedAccessException($"{call} is only for {allowed}. The call came from {origin}.")
+        );
+    }
+
     public void Publish(GrainActivation publisher, object @event)
     {
         RequireWriter("publish an event");
@@ -200,7 +207,14 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         var type = @event.GetType();
         var data = ValueWriter.ToElement(publisher.Class.Codecs.Of(type), @event, "The event");
         new EventLog(State, publisher.Path.Name).Append(
-            new(Ordered.NextPosition(), Now, publisher.Path.Key, GrainEvent.NameOf(type), data)
+            new(
+                Ordered.NextPosition(),
+                Now,
+                publisher.Path.Key,
+                GrainEvent.NameOf(type),
+                data,
+                GrainEvent.NamespaceOf(type)
+            )
         );
     }
 
@@ -214,41 +228,25 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
             ExecutionScope.RunOutside(_scope.Dispose);
     }
 
-    private static void RequireJoinable(GrainCall call, GrainMethod method)
+    private static void RequireJoinable(MethodInvocation call)
     {
         if (
-            method.Transaction
+            call.Method.Transaction
             is not (TransactionOption.Create or TransactionOption.Suppress or TransactionOption.NotAllowed)
         )
             return;
         throw new OperationRejectedException(
-            $"{call.Grain}.{call.Call} has TransactionOption.{method.Transaction}, but a call between replicated grains joins its caller's transaction. Use CreateOrJoin, or [OneWay] for a transaction of its own."
+            $"{call} has TransactionOption.{call.Method.Transaction}, but a call between replicated grains joins its caller's transaction. Use CreateOrJoin, or [OneWay] for a transaction of its own."
         );
     }
 
-    private void Authorize(GrainClass grain, GrainMethod method, AccessRule rule, GrainPath? sender)
+    private Task<object?> Schedule(NestedInvocation call, JsonElement[] arguments)
     {
-        var allowed = rule.FindRefusal(sender is { } other ? Classes.Find(other.Name)?.Type : null, () => CallerInfo);
-        if (allowed is null)
-            return;
-        var caller = Caller is { } client ? $"the client {client}" : "a reminder";
-        var origin = sender is null ? caller : $"{sender}, for {caller}";
-        throw _calls.MarkDeterministic(
-            new UnauthorizedAccessException(
-                $"{grain.Name}.{method.Name} is only for {allowed}. The call came from {origin}."
-            )
-        );
-    }
-
-    private Task<object?> Schedule(GrainCall call, GrainPath sender)
-    {
-        // A call that would certainly fail later fails now, when its sender can still see that.
-        var grain = Classes.Get(call.Grain);
-        var (method, rule) = grain.Get(call.Call);
-        Authorize(grain, method, rule, sender);
-        var scheduled = ChangeReminders(call.Key.Length);
+        Authorize(call); // a call that would certainly fail later fails now, when its sender can still see that
+        var (grain, key) = call.Path;
+        var scheduled = ChangeReminders(key.Length);
         var (due, position) = (Timestamp.Microseconds, Ordered.NextPosition().ToSortable());
-        scheduled.Add(new(call.Grain, call.Key, call.Call, due, position, call.Args, $"{sender}", Caller?.ToString()));
+        scheduled.Add(new(grain, key, call.Name, due, position, arguments, $"{call.Sender}", Caller?.ToString()));
         return Task.FromResult<object?>(null);
     }
 

@@ -18,24 +18,24 @@ internal sealed class ReminderClock
     }
 
     /// <summary>
-    /// Notes a replica's first due work. It only moves the time earlier, because that replica may lag behind others.
+    /// Notes when a replica's first work is due. It only moves the time earlier, because that replica may lag behind others.
     /// </summary>
-    public void OnScheduled(ScheduledWork? first)
+    public void OnScheduled(long? microseconds)
     {
-        if (first is null)
+        if (microseconds is not { } due)
             return;
         lock (_gate)
         {
-            if (first.Due < _due.Microseconds)
-                SetDue(new(first.Due));
+            if (due < _due.Microseconds)
+                SetDue(new(due));
         }
     }
 
-    /// <summary>Notes the work that is due next, after a replica has executed a poll.</summary>
+    /// <summary>Notes when the next work is due, after a replica has executed a poll.</summary>
     /// <param name="hasRun">False if nothing was due by the agreed time. An unchanged time then wakes nobody.</param>
-    public void OnPolled(ScheduledWork? next, bool hasRun)
+    public void OnPolled(long? microseconds, bool hasRun)
     {
-        var due = next is null ? Instant.Never : new Instant(next.Due);
+        var due = microseconds is { } next ? new Instant(next) : Instant.Never;
         lock (_gate)
         {
             if (hasRun || due != _due)

@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Collections.Immutable;
-using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.Json;
 using OrleansPbft.Client;
@@ -27,13 +26,19 @@ internal interface IGrainServiceObserver
 internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock? clock = null)
     : IStateMachine,
         ICountedService,
-        IHistorySource
+        IHistorySource,
+        ICallRecorder
 {
     private const int MaxScheduledInOperation = 100;
+    private const int MaxRecordedOperations = 256;
+    private const int MaxRecordedInBatch = 16;
 
     private readonly OrderedStore _store = new();
+    private readonly Queue<(long Sequence, List<GrainCallTrace> Calls)> _recorded = [];
+    private (long Sequence, int Operations) _recording;
+    private Instant _lastCalledAt;
 
-    public string Name => "ReplicatedGrains/2";
+    public string Name => "ReplicatedGrains/3";
 
     public StateTable State => _store.State;
 
@@ -57,7 +62,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     /// </remarks>
     IEnumerable<ReadOnlyMemory<byte>> IHistorySource.LastChanged =>
         Values
-            .ChangedKeys.Select(static key => key.StartsWith('~') ? EntryTable.OwnerOf(key)?.ToString() : key)
+            .ChangedKeys.Select(static key => key.StartsWith('~') ? CollectionHeader.OwnerOf(key)?.ToString() : key)
             .OfType<string>()
             .Distinct(StringComparer.Ordinal)
             .Select(static path => new ReadOnlyMemory<byte>(Encoding.UTF8.GetBytes(path)));
@@ -66,18 +71,28 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     {
         if (!_store.Restore(state))
             return false;
-        clock?.OnScheduled(new Reminders(Values).First);
+        clock?.OnScheduled(_store.MayHaveHidden ? 0 : new Reminders(Values).First?.Due);
         return true;
     }
 
+    public IEnumerable<GrainCallTrace> CallsIn(long sequence) =>
+        _recorded.Where(one => one.Sequence == sequence).SelectMany(static one => one.Calls);
+
     public void BeginRequest() => Steps = 0;
 
-    void IStateMachine.EndBatch() => _store.Purge();
+    /// <summary>Deletes some entries of cleared collections. An idle cluster needs polls for the rest.</summary>
+    void IStateMachine.EndBatch()
+    {
+        _store.Purge();
+        if (_store.MayHaveHidden)
+            clock?.OnScheduled(_lastCalledAt.Microseconds);
+    }
 
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
         var call = GrainCall.Decode(operation);
         var ordered = new GrainOperation(context);
+        _lastCalledAt = context.Timestamp;
         _store.Begin();
         try
         {
@@ -94,9 +109,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
 
         _store.Commit();
         if (ordered.ScheduledRuns is { } runs)
-            clock?.OnPolled(new Reminders(Values).First, hasRun: runs > 0);
+            clock?.OnPolled(new Reminders(Values).First?.Due, hasRun: runs > 0);
         else if (ordered.HasScheduled)
-            clock?.OnScheduled(new Reminders(Values).First);
+            clock?.OnScheduled(new Reminders(Values).First?.Due);
         Report(ordered, failure: null);
     }
 
@@ -113,7 +128,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         {
             using var scope = ExecutionScope.Enter();
             var answer = call is { Grain: "", Call: nameof(GrainCall.Describe) }
-                ? JsonSerializer.SerializeToElement(classes.Contracts, ServiceJson.Options)
+                ? ServiceJson.Encode(classes.Contracts)
                 : Execute(call, operation: null, client);
             Write(answer, result);
             scope.ThrowIfEscaped();
@@ -132,9 +147,10 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     {
         using var culture = CommonCulture.Enter();
         BeginRequest();
-        return Run(operation: null, caller: null, transaction =>
+        var answer = Run(operation: null, caller: null, transaction =>
             new BuiltInCalls(transaction, RoleAuthority).Run(call, isOrdered: false)
         );
+        return JsonElement.Parse(answer.Span);
     }
 
     string IHistorySource.ResolveForHistory(string name, ClientId? reader)
@@ -142,7 +158,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         var (grain, path) = classes.Resolve(
             GrainPath.Parse(name) ?? throw new OperationRejectedException("Name a grain such as Account/alice.")
         );
-        return reader is not { } client || AllowsHistory(grain, client)
+        return reader is not { } client || AllowsHistory(grain, path.Key, client)
             ? path.ToString()
             : throw new OperationRejectedException(grain.DescribeRefusal(GrainData.History, client));
     }
@@ -154,7 +170,10 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         {
             var call = GrainCall.Decode(operation);
             return call is { Grain: "", Call: nameof(GrainCall.Remind) }
-                || (classes.Find(call.Grain) is { } grain && AllowsHistory(grain, reader));
+                || (
+                    classes.Find(call.Grain) is { } grain
+                    && AllowsHistory(grain, grain.Interface.Normalize(call.Key), reader)
+                );
         }
         catch (OperationRejectedException)
         {
@@ -165,10 +184,10 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     bool IHistorySource.NeedsNoRight(ReadOnlySpan<byte> operation) =>
         GrainCall.Decode(operation) is { Grain: "", Call: nameof(GrainCall.Remind) or nameof(GrainCall.WhoAmI) };
 
-    private static void Write(JsonElement answer, IBufferWriter<byte> result)
+    private static void Write(ReadOnlyMemory<byte> answer, IBufferWriter<byte> result)
     {
-        (result as OperationResultsBuilder)?.RequireRoom(JsonMarshal.GetRawUtf8Value(answer).Length);
-        ServiceJson.Encode(answer, result);
+        (result as OperationResultsBuilder)?.RequireRoom(answer.Length);
+        result.Write(answer.Span);
     }
 
     /// <summary>Tells the observer of an operation that was committed or rolled back.</summary>
@@ -177,6 +196,14 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         if (operation.Calls is not [var first, ..])
             return;
         var context = operation.Context;
+        _recording = (
+            context.Sequence.Value,
+            _recording.Sequence == context.Sequence.Value ? _recording.Operations + 1 : 1
+        );
+        if (_recording.Operations <= MaxRecordedInBatch)
+            _recorded.Enqueue((context.Sequence.Value, operation.Calls));
+        if (_recorded.Count > MaxRecordedOperations)
+            _recorded.Dequeue();
         if (failure is null && operation.ScheduledRuns is null && operation.NestedFailure is var (call, caught))
             Observer?.OnFailed($"The nested call {call}", caught);
         if (
@@ -204,10 +231,10 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         );
     }
 
-    private JsonElement Apply(GrainCall call, GrainOperation operation)
+    private ReadOnlyMemory<byte> Apply(GrainCall call, GrainOperation operation)
     {
         if (call is { Grain: "", Call: nameof(GrainCall.Remind) })
-            return JsonSerializer.SerializeToElement(RunScheduled(operation), ServiceJson.Options);
+            return ServiceJson.Encode(RunScheduled(operation));
         // An ordered result becomes part of the state, and this one differs between silos during an upgrade.
         if (call is { Grain: "", Call: nameof(GrainCall.Describe) })
             throw new OperationRejectedException(
@@ -223,13 +250,13 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         return result;
     }
 
-    private bool AllowsHistory(GrainClass grain, ClientId reader) =>
-        grain.AllowsRead(GrainData.History, new ClientDirectory(Values).Find(reader)?.Roles ?? []);
+    private bool AllowsHistory(GrainClass grain, string key, ClientId reader) =>
+        grain.AllowsRead(GrainData.History, new ClientDirectory(Values).Find(reader), key);
 
     private bool IsReadOnly(GrainCall call) =>
         call.Grain.Length == 0 || classes.Find(call.Grain)?.Find(call.Call)?.Method.IsReadOnly == true;
 
-    private JsonElement Execute(GrainCall call, GrainOperation? operation, ClientId caller)
+    private ReadOnlyMemory<byte> Execute(GrainCall call, GrainOperation? operation, ClientId caller)
     {
         if (call.Id is not null && IsReadOnly(call))
             throw new OperationRejectedException("A call id is for calls that change a grain. Call without one.");
@@ -244,7 +271,11 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     /// <exception cref="OperationRejectedException">
     /// It failed. The message ends with the exception's details.
     /// </exception>
-    private JsonElement Run(GrainOperation? operation, ClientId? caller, Func<GrainTransaction, JsonElement> run)
+    private ReadOnlyMemory<byte> Run(
+        GrainOperation? operation,
+        ClientId? caller,
+        Func<GrainTransaction, ReadOnlyMemory<byte>> run
+    )
     {
         var budget = new CallBudget(Steps);
         using var transaction = new GrainTransaction(classes, Values, operation, caller, budget);

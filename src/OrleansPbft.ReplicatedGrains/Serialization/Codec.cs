@@ -1,4 +1,5 @@
 using System.Reflection;
+using System.Runtime.CompilerServices;
 using System.Text.Json;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -9,7 +10,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </summary>
 internal abstract class Codec(Type type)
 {
-    /// <summary>The memory that any value takes in a parsed JSON document.</summary>
+    /// <summary>What reading any value is charged, as bytes of memory.</summary>
     public const int TokenBytes = 16;
 
     public Type Type { get; } = type;
@@ -33,15 +34,19 @@ internal abstract class Codec(Type type)
     /// <exception cref="CodecException">It would be read back as something else.</exception>
     public abstract void Write(ValueWriter writer, object value);
 
+    /// <summary>True if a value cannot change, and would be read back as it is. It then needs no copy.</summary>
+    public virtual bool CanShare(object value) => false;
+
     /// <summary>Reads a value that is not null.</summary>
+    /// <param name="json">It begins at the value's first token, and ends at its last.</param>
     /// <exception cref="CodecException">It is not a value of this type.</exception>
-    public abstract object Read(ValueReader reader, JsonElement json);
+    public abstract object Read(ValueReader reader, ref Utf8JsonReader json);
 
     protected CodecException Mismatch() => new($"is not a valid {TypeNames.Describe(Type)}.");
 
-    protected void Require(JsonElement json, JsonValueKind kind)
+    protected void Require(bool isValid)
     {
-        if (json.ValueKind != kind)
+        if (!isValid)
             throw Mismatch();
     }
 }
@@ -53,7 +58,7 @@ internal sealed class UnsupportedCodec(Type type, string remedy) : Codec(type)
 
     public override void Write(ValueWriter writer, object value) => throw new CodecException(Problem);
 
-    public override object Read(ValueReader reader, JsonElement json) => throw new CodecException(Problem);
+    public override object Read(ValueReader reader, ref Utf8JsonReader json) => throw new CodecException(Problem);
 }
 
 /// <summary>A value cannot be written or read. The text is the same at every replica.</summary>
@@ -71,9 +76,20 @@ internal sealed class CodecException(string problem) : Exception(problem)
     }
 }
 
+/// <summary>Begins the message of a refusal, such as "The result". Only a refusal formats it.</summary>
+/// <param name="Grain">The grain that the value belongs to, if any.</param>
+internal readonly record struct ValueName(string Text, GrainPath? Grain = null)
+{
+    public static implicit operator ValueName(string text) => new(text);
+
+    public override string ToString() => Grain is { } grain ? $"{Text} of {grain}" : Text;
+}
+
 /// <summary>Names types for people and for other programs.</summary>
 internal static class TypeNames
 {
+    private static readonly ConditionalWeakTable<Assembly, object> PlatformAssemblies = [];
+
     /// <summary>The name as in C#, without namespaces.</summary>
     public static string Describe(Type type)
     {
@@ -96,8 +112,14 @@ internal static class TypeNames
             : null;
 
     /// <summary>True for a type that is part of .NET or Orleans.</summary>
-    public static bool IsOfPlatform(Type type) =>
-        type.Assembly.GetName().Name!.Split('.')[0] is "System" or "Orleans"
-        && type.Assembly.GetCustomAttributes(typeof(AssemblyCompanyAttribute), inherit: false)
+    public static bool IsOfPlatform(Type type) => IsOfPlatform(type.Assembly);
+
+    /// <inheritdoc cref="IsOfPlatform(Type)"/>
+    public static bool IsOfPlatform(Assembly assembly) =>
+        (bool)PlatformAssemblies.GetValue(assembly, static one => HasPlatformName(one));
+
+    private static bool HasPlatformName(Assembly assembly) =>
+        assembly.GetName().Name!.Split('.')[0] is "System" or "Orleans"
+        && assembly.GetCustomAttributes(typeof(AssemblyCompanyAttribute), inherit: false)
             is [AssemblyCompanyAttribute { Company: "Microsoft" or "Microsoft Corporation" }];
 }

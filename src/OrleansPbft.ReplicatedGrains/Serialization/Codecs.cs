@@ -11,6 +11,7 @@ namespace OrleansPbft.ReplicatedGrains;
 internal sealed class Codecs
 {
     private static readonly ConditionalWeakTable<Assembly, Codecs> ByAssembly = [];
+    private static readonly ConditionalWeakTable<Assembly, Codecs> OfExceptions = [];
 
     private static readonly Dictionary<Type, Codec> Scalars = new Codec[]
     {
@@ -71,11 +72,24 @@ internal sealed class Codecs
 
     private readonly ConcurrentDictionary<Type, Codec> _codecs = new();
     private readonly Assembly _assembly;
+    private readonly bool _dropsMembers;
 
-    private Codecs(Assembly assembly) => _assembly = assembly;
+    private Codecs(Assembly assembly, bool dropsMembers = false) =>
+        (_assembly, _dropsMembers) = (assembly, dropsMembers);
 
     /// <summary>Gets the codecs that also know the derived types which this assembly declares.</summary>
     public static Codecs For(Assembly assembly) => ByAssembly.GetValue(assembly, static assembly => new(assembly));
+
+    /// <summary>Gets codecs that leave out the members whose types cannot be kept, so that the rest can be sent.</summary>
+    public static Codecs ForExceptions(Assembly assembly) =>
+        OfExceptions.GetValue(assembly, static assembly => new(assembly, dropsMembers: true));
+
+    /// <summary>False for a member that is not written.</summary>
+    public bool Keeps(Member member) => !member.IsIgnored && (!_dropsMembers || CanKeep(member.Field.FieldType));
+
+    /// <summary>The type, unless it is abstract, and those that are <see cref="DerivedFrom"/> it.</summary>
+    public IEnumerable<Type> ClassesFor(Type type) =>
+        DerivedFrom(type).Prepend(type).Where(one => !one.IsAbstract && Of(one) is ObjectCodec);
 
     /// <summary>Gets the codec of a type. If its values cannot be kept, <see cref="Codec.Problem"/> says why.</summary>
     public Codec Of(Type type) => _codecs.GetOrAdd(type, static (type, codecs) => codecs.Create(type), this);
@@ -118,6 +132,8 @@ internal sealed class Codecs
     {
         if (Scalars.TryGetValue(type, out var scalar))
             return scalar;
+        if (type.Assembly.GetName().Name == NodaTimeCodec.Library && !type.IsEnum && !type.IsArray)
+            return NodaTimeCodec.Create(type);
         if (type.IsEnum)
         {
             var codec = new EnumCodec(type);
@@ -148,6 +164,14 @@ internal sealed class Codecs
 
         return FindRemedy(type) is { } remedy ? new UnsupportedCodec(type, remedy) : new ObjectCodec(type, this);
     }
+
+    /// <summary>It does not look into classes, which drop their own members.</summary>
+    private bool CanKeep(Type type) =>
+        type.IsArray ? CanKeep(type.GetElementType()!)
+        : !type.GenericTypeArguments.All(CanKeep) ? false
+        : TypeNames.IsOfPlatform(type) || type.Assembly.GetName().Name == NodaTimeCodec.Library
+            ? Of(type) is not UnsupportedCodec
+        : FindRemedy(type) is null && !type.IsAbstract;
 
     private static Codec Make(Type codec, Type[] arguments, params object[] parameters) =>
         (Codec)Activator.CreateInstance(codec.MakeGenericType(arguments), parameters)!;

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Reflection;
 using System.Runtime.CompilerServices;
+using System.Text;
 using System.Text.Json;
 using OrleansPbft.ReplicatedGrains.CompilerServices;
 
@@ -26,8 +27,12 @@ internal abstract class CollectionCodec<TKey>(Type type, Type created) : Codec(t
     protected void Check(ValueWriter writer, object value)
     {
         var actual = value.GetType();
+        var isDurable = actual.Assembly == typeof(EntryTable).Assembly;
         var isPlain =
-            actual.IsArray || TypeNames.IsOfPlatform(actual) || actual.IsDefined(typeof(CompilerGeneratedAttribute));
+            actual.IsArray
+            || isDurable
+            || TypeNames.IsOfPlatform(actual)
+            || actual.IsDefined(typeof(CompilerGeneratedAttribute));
         if (actual != created && !(_isView ? isPlain : Type.IsInterface && actual.IsArray))
             throw new CodecException(
                 $"is a {TypeNames.Describe(actual)}, and would be read back as a {TypeNames.Describe(created)}. Use that type."
@@ -35,7 +40,8 @@ internal abstract class CollectionCodec<TKey>(Type type, Type created) : Codec(t
         if (
             writer.IsStored
             && (
-                value is System.Collections.IEnumerator
+                isDurable
+                || value is System.Collections.IEnumerator
                 || actual.Namespace is "System.Linq" or "System.Collections.ObjectModel"
                 || actual.Name is "KeyCollection" or "ValueCollection"
             )
@@ -109,13 +115,16 @@ internal sealed class SequenceCodec<T>(Type type, Type created, Codecs codecs) :
         writer.Json.WriteEndArray();
     }
 
-    public override object Read(ValueReader reader, JsonElement json)
+    public override object Read(ValueReader reader, ref Utf8JsonReader json)
     {
-        Require(json, JsonValueKind.Array);
-        GrainMeter.Allocate(json.GetArrayLength() * _elementBytes);
-        var items = new List<T>(json.GetArrayLength());
-        foreach (var element in json.EnumerateArray())
-            items.Add((T)reader.Read(Element, element, "[]")!);
+        Require(json.TokenType == JsonTokenType.StartArray);
+        List<T> items = [];
+        while (json.Read() && json.TokenType != JsonTokenType.EndArray)
+        {
+            GrainMeter.Allocate(_elementBytes);
+            items.Add((T)reader.Read(Element, ref json, "[]")!);
+        }
+
         return _create(items);
     }
 
@@ -179,11 +188,16 @@ internal sealed class DictionaryCodec<TKey, TValue>(Type type, Type created, Cod
         writer.Json.WriteEndObject();
     }
 
-    public override object Read(ValueReader reader, JsonElement json)
+    public override object Read(ValueReader reader, ref Utf8JsonReader json)
     {
+        var hasPairs = Key.Token == JsonValueKind.Undefined;
+        Require(json.TokenType == (hasPairs ? JsonTokenType.StartArray : JsonTokenType.StartObject));
         var dictionary = _create();
-        foreach (var (key, value) in EntriesOf(reader, json))
+        while (json.Read() && json.TokenType is not (JsonTokenType.EndArray or JsonTokenType.EndObject))
         {
+            var (key, value) = hasPairs
+                ? (KeyValuePair<TKey, TValue>)reader.Read(Pair, ref json, "[]")!
+                : ReadProperty(reader, ref json);
             GrainMeter.Allocate(_entryBytes);
             if (key is null)
                 throw new CodecException("has a key that is null.");
@@ -194,15 +208,11 @@ internal sealed class DictionaryCodec<TKey, TValue>(Type type, Type created, Cod
         return dictionary;
     }
 
-    private IEnumerable<KeyValuePair<TKey, TValue>> EntriesOf(ValueReader reader, JsonElement json)
+    private KeyValuePair<TKey, TValue> ReadProperty(ValueReader reader, ref Utf8JsonReader json)
     {
-        Require(json, Key.Token == JsonValueKind.Undefined ? JsonValueKind.Array : JsonValueKind.Object);
-        return Key.Token == JsonValueKind.Undefined
-            ? json.EnumerateArray().Select(pair => (KeyValuePair<TKey, TValue>)reader.Read(Pair, pair, "[]")!)
-            : json.EnumerateObject()
-                .Select(member =>
-                    KeyValuePair.Create(KeyOf(reader, member), (TValue)reader.Read(Value, member.Value, "[]")!)
-                );
+        var key = KeyOf(reader, ValueReader.Text(ref json));
+        json.Read();
+        return new(key, (TValue)reader.Read(Value, ref json, "[]")!);
     }
 
     private string NameOf(TKey key)
@@ -216,15 +226,14 @@ internal sealed class DictionaryCodec<TKey, TValue>(Type type, Type created, Cod
             );
     }
 
-    private TKey KeyOf(ValueReader reader, JsonProperty member)
+    private TKey KeyOf(ValueReader reader, string name)
     {
-        var name = ValueReader.Text(member, static member => member.Name);
         if (name is TKey text)
             return text;
         try
         {
             var isString = Key.Token == JsonValueKind.String;
-            var json = isString ? JsonSerializer.SerializeToElement(name) : JsonElement.Parse(name);
+            var json = isString ? JsonSerializer.SerializeToUtf8Bytes(name) : Encoding.UTF8.GetBytes(name);
             return (TKey)reader.Read(Key, json, "[key]")!;
         }
         catch (JsonException)
@@ -254,13 +263,15 @@ internal sealed class MultidimensionalArrayCodec<T>(Type type, Codecs codecs) : 
         writer.Json.WriteEndArray();
     }
 
-    public override object Read(ValueReader reader, JsonElement json)
+    public override object Read(ValueReader reader, ref Utf8JsonReader json)
     {
-        Require(json, JsonValueKind.Array);
         if (
-            json.GetArrayLength() != 2
-            || reader.Read(Lengths, json[0], "") is not List<int> lengths
-            || reader.Read(Elements, json[1], "") is not List<T> elements
+            json.TokenType != JsonTokenType.StartArray
+            || !HasElement(ref json)
+            || reader.Read(Lengths, ref json, "") is not List<int> lengths
+            || !HasElement(ref json)
+            || reader.Read(Elements, ref json, "") is not List<T> elements
+            || HasElement(ref json)
             || lengths.Count != Type.GetArrayRank()
             || lengths.Exists(static length => length < 0)
             || lengths.Aggregate(1.0, static (product, length) => product * length) != elements.Count
@@ -282,4 +293,6 @@ internal sealed class MultidimensionalArrayCodec<T>(Type type, Codecs codecs) : 
 
         return array;
     }
+
+    private static bool HasElement(ref Utf8JsonReader json) => json.Read() && json.TokenType != JsonTokenType.EndArray;
 }

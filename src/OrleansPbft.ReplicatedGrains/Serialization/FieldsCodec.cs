@@ -16,9 +16,9 @@ internal sealed class FieldsCodec(Type grain, MemberSet members) : Codec(grain)
     public override void Write(ValueWriter writer, object value) => members.Write(writer, value);
 
     /// <returns>What <see cref="MemberSet.Assign"/> takes.</returns>
-    public override object Read(ValueReader reader, JsonElement json)
+    public override object Read(ValueReader reader, ref Utf8JsonReader json)
     {
-        Require(json, JsonValueKind.Object);
-        return members.Read(reader, json);
+        Require(json.TokenType == JsonTokenType.StartObject);
+        return members.Read(reader, ref json);
     }
 }

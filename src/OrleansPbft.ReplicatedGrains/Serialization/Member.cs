@@ -17,18 +17,31 @@ internal sealed record Member(FieldInfo Field, string Declared, string Name, str
 
     public string Step { get; } = "." + Name;
 
+    public JsonEncodedText EncodedName { get; } = JsonEncodedText.Encode(Name);
+
+    public JsonEncodedText EncodedStoredName { get; } = JsonEncodedText.Encode(StoredName);
+
     /// <summary>Lists the fields that a type and its base types declare, those of the first base type first.</summary>
     /// <param name="isForeign">True for the base types whose fields are left out.</param>
-    public static IEnumerable<Member> Of(Type type, Func<Type, bool> isForeign)
-    {
-        var levels = new Stack<Type>();
-        for (var owner = type; owner is not null && !isForeign(owner); owner = owner.BaseType)
-            levels.Push(owner);
-        return levels.SelectMany(
-            static (owner, level) =>
-                owner.GetFields(Own).OrderBy(static field => field.MetadataToken).Select(field => Of(field, level))
-        );
-    }
+    public static IEnumerable<Member> Of(Type type, Func<Type, bool> isForeign) =>
+        LevelsOf(type, isForeign)
+            .SelectMany(
+                static (owner, level) =>
+                    owner.GetFields(Own).OrderBy(static field => field.MetadataToken).Select(field => Of(field, level))
+            );
+
+    /// <summary>Lists the stored names that a type and its base types have retired.</summary>
+    /// <inheritdoc cref="Of(Type, Func{Type, bool})"/>
+    public static IEnumerable<string> RetiredBy(Type type, Func<Type, bool> isForeign) =>
+        LevelsOf(type, isForeign)
+            .SelectMany(
+                static (owner, level) =>
+                    owner
+                        .GetCustomAttributes<RetiredAttribute>()
+                        .SelectMany<RetiredAttribute, string>(one =>
+                            one.Name is [_, ..] name ? [name, Normalize(name)] : [StoredNameOf(one.Id, level)]
+                        )
+            );
 
     /// <summary>Gives a field, its property and its constructor parameter the same name.</summary>
     public static string Normalize(string name)
@@ -66,11 +79,19 @@ internal sealed record Member(FieldInfo Field, string Declared, string Name, str
             || (
                 id is null && marked.GetCustomAttribute<JsonIgnoreAttribute>()?.Condition == JsonIgnoreCondition.Always
             );
-        // As in Orleans, each class of a hierarchy has ids of its own.
-        var stored = id is null
-            ? name
-            : string.Create(CultureInfo.InvariantCulture, $"{new string('+', level)}{id.Id}");
-        return new(field, declared, name, stored, isIgnored);
+        return new(field, declared, name, id is null ? name : StoredNameOf(id.Id, level), isIgnored);
+    }
+
+    /// <summary>As in Orleans, each class of a hierarchy has ids of its own.</summary>
+    private static string StoredNameOf(uint id, int level) =>
+        string.Create(CultureInfo.InvariantCulture, $"{new string('+', level)}{id}");
+
+    private static Stack<Type> LevelsOf(Type type, Func<Type, bool> isForeign)
+    {
+        var levels = new Stack<Type>();
+        for (var owner = type; owner is not null && !isForeign(owner); owner = owner.BaseType)
+            levels.Push(owner);
+        return levels;
     }
 }
 
@@ -83,8 +104,10 @@ internal sealed class MemberSet
     private readonly Dictionary<string, int> _indexes = new(StringComparer.Ordinal);
     private readonly Lazy<Codec[]> _codecs;
 
-    public MemberSet(IEnumerable<Member> members, Codecs codecs)
+    /// <param name="retired">The names of members that are skipped.</param>
+    public MemberSet(IEnumerable<Member> members, Codecs codecs, IEnumerable<string>? retired = null)
     {
+        Retired = [.. (retired ?? []).Distinct().Order(StringComparer.Ordinal)];
         Members = [.. members];
         _codecs = new(() => Array.ConvertAll(Members, member => codecs.Of(member.Field.FieldType)));
         foreach (var (index, member) in Members.Index())
@@ -94,10 +117,15 @@ internal sealed class MemberSet
             if (clash is not null)
                 Problem =
                     $"has the members {clash.Field.Name} and {member.Field.Name} with the same name or id. Give one of them another [JsonPropertyName] or [Id].";
+            if (Retired.Contains(member.Name) || Retired.Contains(member.StoredName))
+                Problem =
+                    $"has retired the name or id of {member.Name}, which old values still have. Give that member another one.";
         }
     }
 
     public Member[] Members { get; }
+
+    public string[] Retired { get; }
 
     /// <inheritdoc cref="Codec.Problem"/>
     public string? Problem { get; }
@@ -119,7 +147,7 @@ internal sealed class MemberSet
             writer.Json.WriteString(Discriminator, discriminator);
         for (var i = 0; i < Members.Length; i++)
         {
-            writer.Json.WritePropertyName(writer.IsStored ? Members[i].StoredName : Members[i].Name);
+            writer.Json.WritePropertyName(writer.IsStored ? Members[i].EncodedStoredName : Members[i].EncodedName);
             writer.Write(_codecs.Value[i], Members[i].Field.GetValue(value), Members[i].Step);
         }
 
@@ -127,22 +155,34 @@ internal sealed class MemberSet
     }
 
     /// <summary>Reads a value for each member. It is <see cref="Missing.Value"/> if the JSON has none.</summary>
-    public object?[] Read(ValueReader reader, JsonElement json)
+    /// <param name="isDerived">True if the object has a <see cref="Discriminator"/>.</param>
+    public object?[] Read(ValueReader reader, ref Utf8JsonReader json, bool isDerived = false)
     {
         var values = new object?[Members.Length];
-        Array.Fill(values, Missing.Value);
-        foreach (var member in json.EnumerateObject())
+        values.AsSpan().Fill(Missing.Value);
+        for (var i = -1; json.Read() && json.TokenType == JsonTokenType.PropertyName; )
         {
-            var name = ValueReader.Text(member, static member => member.Name);
-            if (name == Discriminator)
-                continue;
-            if (!_indexes.TryGetValue(name, out var i))
-                throw new CodecException(
-                    $"has no member '{name[..Math.Min(name.Length, 100)]}', only: {string.Join(", ", Members.Select(static one => one.Name))}."
-                );
+            // Members are usually in their order.
+            if (++i >= Members.Length || !json.ValueSpan.SequenceEqual(Members[i].EncodedStoredName.EncodedUtf8Bytes))
+            {
+                var name = ValueReader.Text(ref json);
+                if ((isDerived && name == Discriminator) || Retired.Contains(name))
+                {
+                    json.Skip();
+                    i--;
+                    continue;
+                }
+
+                if (!_indexes.TryGetValue(name, out i))
+                    throw new CodecException(
+                        $"has no member '{name[..Math.Min(name.Length, 100)]}', only: {string.Join(", ", Members.Select(static one => one.Name))}."
+                    );
+            }
+
             if (values[i] is not Missing)
                 throw new CodecException($"has the member '{Members[i].Name}' twice.");
-            values[i] = reader.Read(_codecs.Value[i], member.Value, Members[i].Step);
+            json.Read();
+            values[i] = reader.Read(_codecs.Value[i], ref json, Members[i].Step);
         }
 
         return values;

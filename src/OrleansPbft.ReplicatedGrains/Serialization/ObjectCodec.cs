@@ -16,11 +16,16 @@ internal sealed class ObjectCodec : Codec
     private readonly bool _isImmutable;
     private readonly bool _hasIdentity;
 
-    public ObjectCodec(Type type, Codecs codecs)
+    /// <param name="bases">The types that stand for it, with their derived ones; null for the type itself.</param>
+    public ObjectCodec(Type type, Codecs codecs, Type[]? bases = null)
         : base(type)
     {
         var all = Member.Of(type, static owner => owner == typeof(object)).ToArray();
-        _members = new(all.Where(static member => !member.IsIgnored), codecs);
+        _members = new(
+            all.Where(codecs.Keeps),
+            codecs,
+            Member.RetiredBy(type, static owner => owner == typeof(object))
+        );
         _hasIgnored = all.Length > _members.Members.Length;
         _isMutable = !type.IsValueType && _members.Members.Any(static member => !member.Field.IsInitOnly);
         _hasIdentity = !type.IsValueType && !TypeNames.IsOfPlatform(type) && !HasValueEquality(type);
@@ -30,7 +35,17 @@ internal sealed class ObjectCodec : Codec
             .OrderBy(static one => one.GetParameters().Length)
             .ThenBy(static one => one.MetadataToken)
             .FirstOrDefault();
-        _derived = new(() => [.. codecs.DerivedFrom(type).Select(one => (NameOf(one), (ObjectCodec)codecs.Of(one)))]);
+        _derived = new(() =>
+            [
+                .. (
+                    bases
+                        ?.SelectMany(codecs.ClassesFor)
+                        .Distinct()
+                        .OrderBy(static one => one.FullName, StringComparer.Ordinal)
+                    ?? codecs.DerivedFrom(type)
+                ).Select(one => (NameOf(one), (ObjectCodec)codecs.Of(one))),
+            ]
+        );
     }
 
     public override string? Problem =>
@@ -56,10 +71,7 @@ internal sealed class ObjectCodec : Codec
 
     public override void Write(ValueWriter writer, object value)
     {
-        var (name, codec) =
-            value.GetType() == Type
-                ? (null, this)
-                : Array.Find(_derived.Value, one => one.Codec.Type == value.GetType());
+        var (name, codec) = value.GetType() == Type ? (null, this) : FindDerived(value.GetType());
         if (codec is null)
         {
             throw new CodecException(
@@ -69,45 +81,56 @@ internal sealed class ObjectCodec : Codec
 
         writer.RequireMemory(codec == this ? 0 : MemorySize.OfObject(codec.Type));
         writer.ReadingRunsCode |= codec._hasIgnored;
-        if (codec._isImmutable)
-        {
-            writer.WriteImmutable(() => codec._members.Write(writer, value, name));
-            return;
-        }
-
-        if (codec._isMutable || codec._hasIdentity)
+        if (!codec._isImmutable && (codec._isMutable || codec._hasIdentity))
             writer.Own(value);
+        writer.ImmutableDepth += codec._isImmutable ? 1 : 0;
         codec._members.Write(writer, value, name);
+        writer.ImmutableDepth -= codec._isImmutable ? 1 : 0;
     }
 
-    public override object Read(ValueReader reader, JsonElement json)
+    public override object Read(ValueReader reader, ref Utf8JsonReader json)
     {
-        Require(json, JsonValueKind.Object);
-        var codec = this;
-        if (json.TryGetProperty(MemberSet.Discriminator, out var name))
-        {
-            var text =
-                name.ValueKind == JsonValueKind.String ? ValueReader.Text(name, static one => one.GetString()) : null;
-            codec = Array.Find(_derived.Value, one => one.Name == text).Codec;
-        }
-
+        Require(json.TokenType == JsonTokenType.StartObject);
+        var codec = _derived.Value.Length > 0 ? FindCodec(json) : this;
         if (codec is null or { Type.IsAbstract: true })
             throw new CodecException(
                 $"needs a {MemberSet.Discriminator} that is one of: {string.Join(", ", _derived.Value.Select(static one => one.Name))}."
             );
         GrainMeter.Allocate(codec == this ? 0 : MemorySize.OfObject(codec.Type));
-        var values = codec._members.Read(reader, json);
+        var values = codec._members.Read(reader, ref json, isDerived: codec != this);
         var created = codec.Create(values);
         codec._members.Assign(created, values);
         return created;
     }
 
+    /// <summary>Looks ahead for the name of a derived type. Returns null if that is unknown.</summary>
+    private ObjectCodec? FindCodec(Utf8JsonReader json)
+    {
+        while (json.Read() && json.TokenType == JsonTokenType.PropertyName)
+        {
+            var isDiscriminator = ValueReader.Text(ref json) == MemberSet.Discriminator;
+            json.Skip();
+            if (!isDiscriminator)
+                continue;
+            var name = json.TokenType == JsonTokenType.String ? ValueReader.Text(ref json) : null;
+            return Array.Find(_derived.Value, one => one.Name == name).Codec;
+        }
+
+        return this;
+    }
+
+    private (string Name, ObjectCodec Codec) FindDerived(Type type) =>
+        Array.Find(_derived.Value, one => one.Codec.Type == type);
+
     /// <summary>A constructor runs only to give defaults to the fields that have no value.</summary>
     private object Create(object?[] values)
     {
         var missing = Array.FindIndex(values, static value => value is Missing);
-        if (missing < 0 && !_hasIgnored)
-            return RuntimeHelpers.GetUninitializedObject(Type);
+        return missing < 0 && !_hasIgnored ? RuntimeHelpers.GetUninitializedObject(Type) : Construct(values, missing);
+    }
+
+    private object Construct(object?[] values, int missing)
+    {
         if (_constructor is null)
             return missing < 0 || Type.IsValueType
                 ? RuntimeHelpers.GetUninitializedObject(Type)

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Numerics;
 using System.Reflection;
+using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
@@ -13,7 +14,15 @@ internal sealed class JsonCodec<T>(JsonValueKind token) : Codec(typeof(T))
 {
     private readonly JsonTypeInfo<T> _json = (JsonTypeInfo<T>)ServiceJson.Scalars.GetTypeInfo(typeof(T));
 
+    // Only the serializer knows the names of NaN and the infinities. Without it, a value takes a fraction of the time.
+    private JsonConverter<T>? Converter { get; } =
+        typeof(T) == typeof(float) || typeof(T) == typeof(double)
+            ? null
+            : (JsonConverter<T>)ServiceJson.Scalars.GetConverter(typeof(T));
+
     public override JsonValueKind Token => token;
+
+    public override bool CanShare(object value) => typeof(T).IsValueType;
 
     public override void Write(ValueWriter writer, object value)
     {
@@ -23,23 +32,32 @@ internal sealed class JsonCodec<T>(JsonValueKind token) : Codec(typeof(T))
             writer.Own(bytes);
         }
 
-        JsonSerializer.Serialize(writer.Json, (T)value, _json);
+        if (Converter is null)
+            JsonSerializer.Serialize(writer.Json, (T)value, _json);
+        else
+            Converter.Write(writer.Json, (T)value, _json.Options);
     }
 
-    public override object Read(ValueReader reader, JsonElement json)
+    public override object Read(ValueReader reader, ref Utf8JsonReader json)
     {
         T value;
         try
         {
-            value = json.Deserialize(_json)!;
+            value = (
+                Converter is null
+                    ? JsonSerializer.Deserialize(ref json, _json)
+                    : Converter.Read(ref json, Type, _json.Options)
+            )!;
         }
         // Their messages may differ between runtimes.
-        catch (Exception problem) when (problem is JsonException or InvalidOperationException)
+        catch (Exception problem) when (problem is JsonException or InvalidOperationException or FormatException)
         {
             throw Mismatch();
         }
 
-        return !reader.IsExact || JsonElement.DeepEquals(json, JsonSerializer.SerializeToElement(value, _json))
+        return
+            !reader.IsExact
+            || JsonElement.DeepEquals(JsonElement.ParseValue(ref json), JsonSerializer.SerializeToElement(value, _json))
             ? value
             : throw new CodecException($"would be changed by the type {TypeNames.Describe(Type)}.");
     }
@@ -59,12 +77,12 @@ internal abstract class TextCodec(Type type) : Codec(type)
         writer.Json.WriteStringValue(text);
     }
 
-    public sealed override object Read(ValueReader reader, JsonElement json)
+    public sealed override object Read(ValueReader reader, ref Utf8JsonReader json)
     {
-        var text = json.ValueKind switch
+        var text = json.TokenType switch
         {
-            JsonValueKind.String => ValueReader.Text(json, static json => json.GetString()),
-            JsonValueKind.Number when AcceptsNumbers(reader) => json.GetRawText(),
+            JsonTokenType.String => ValueReader.Text(ref json),
+            JsonTokenType.Number when AcceptsNumbers(reader) => Encoding.UTF8.GetString(json.ValueSpan),
             _ => throw Mismatch(),
         };
         return Parse(reader, text) ?? throw Mismatch();
@@ -80,6 +98,11 @@ internal abstract class TextCodec(Type type) : Codec(type)
 
 internal sealed class StringCodec() : TextCodec(typeof(string))
 {
+    private const int MaxSharedChars = 1024; // longer ones are charged, and may be too large
+
+    public override bool CanShare(object value) =>
+        value is string { Length: <= MaxSharedChars } text && ServiceState.IsUnicode(text);
+
     protected override string Format(object value) => (string)value;
 
     protected override object Parse(ValueReader reader, string text) => text;
@@ -168,6 +191,8 @@ internal sealed class EnumCodec(Type type) : TextCodec(type)
             .FirstOrDefault(static one => one.Value > 1)
             .Key;
 
+    public override bool CanShare(object value) => true;
+
     // In a stored state, a number might mean another member in this version.
     protected override bool AcceptsNumbers(ValueReader reader) => !reader.IsExact;
 
@@ -210,5 +235,7 @@ internal sealed class NullableCodec(Type type, Codec inner) : Codec(type)
 
     public override void Write(ValueWriter writer, object value) => inner.Write(writer, value);
 
-    public override object Read(ValueReader reader, JsonElement json) => inner.Read(reader, json);
+    public override object Read(ValueReader reader, ref Utf8JsonReader json) => inner.Read(reader, ref json);
+
+    public override bool CanShare(object value) => inner.CanShare(value);
 }

@@ -1,4 +1,6 @@
+using System.Runtime.InteropServices;
 using System.Text.Json;
+using OrleansPbft.ReplicatedGrains.CompilerServices;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -14,9 +16,8 @@ internal interface IGrainReferenceFactory
 internal sealed record ValueReader(IGrainReferenceFactory References, bool IsExact = false)
 {
     /// <summary>Reads a whole value.</summary>
-    /// <param name="what">Begins the message of a refusal, such as "The result".</param>
     /// <exception cref="OperationRejectedException">It is not a value of that type.</exception>
-    public object? ReadAll(Codec codec, JsonElement json, string what)
+    public object? ReadAll(Codec codec, ReadOnlySpan<byte> json, in ValueName what)
     {
         try
         {
@@ -28,17 +29,41 @@ internal sealed record ValueReader(IGrainReferenceFactory References, bool IsExa
         }
     }
 
-    public object? ReadAll(Codec codec, ReadOnlyMemory<byte> json, string what) =>
-        ReadAll(codec, JsonElement.Parse(json.Span), what);
+    /// <inheritdoc cref="ReadAll(Codec, ReadOnlySpan{byte}, in ValueName)"/>
+    public object? ReadAll(Codec codec, JsonElement json, in ValueName what) =>
+        ReadAll(codec, JsonMarshal.GetRawUtf8Value(json), what);
+
+    /// <summary>Copies an argument or a result, unless nothing can change it.</summary>
+    /// <exception cref="OperationRejectedException">It is too large, or cannot be kept.</exception>
+    public object? Copy(Codec codec, object? value, in ValueName what)
+    {
+        if (value is null || codec.CanShare(value))
+            return value;
+        var json = ValueWriter.ToBytes(codec, value, what);
+        Costs.Text(json.Length);
+        return ReadAll(codec, json.Span, what);
+    }
+
+    /// <summary>Reads a text that is one value.</summary>
+    /// <exception cref="JsonException">It is not JSON.</exception>
+    public object? Read(Codec codec, ReadOnlySpan<byte> text, string step)
+    {
+        var json = new Utf8JsonReader(text);
+        json.Read();
+        var value = Read(codec, ref json, step);
+        json.Read(); // it throws if more follows
+        return value;
+    }
 
     /// <summary>Reads a member or an element.</summary>
-    public object? Read(Codec codec, JsonElement json, string step)
+    /// <inheritdoc cref="Codec.Read" path="/param"/>
+    public object? Read(Codec codec, ref Utf8JsonReader json, string step)
     {
         try
         {
-            GrainMeter.Allocate(Codec.TokenBytes + (json.ValueKind == JsonValueKind.Null ? 0 : codec.Bytes));
-            if (json.ValueKind != JsonValueKind.Null)
-                return codec.Read(this, json);
+            GrainMeter.Allocate(Codec.TokenBytes + (json.TokenType == JsonTokenType.Null ? 0 : codec.Bytes));
+            if (json.TokenType != JsonTokenType.Null)
+                return codec.Read(this, ref json);
             return codec.Type.IsValueType && codec is not NullableCodec ? throw new CodecException("is null.") : null;
         }
         catch (CodecException mismatch) when (mismatch.Prepend(step))
@@ -48,11 +73,11 @@ internal sealed record ValueReader(IGrainReferenceFactory References, bool IsExa
     }
 
     /// <summary>Reads a string or a name, whose escapes may stand for half a surrogate pair.</summary>
-    public static string Text<T>(T source, Func<T, string?> read)
+    public static string Text(ref Utf8JsonReader json)
     {
         try
         {
-            return read(source)!;
+            return json.GetString()!;
         }
         catch (InvalidOperationException)
         {

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Text.Json;
 using OrleansPbft.ReplicatedGrains.CompilerServices;
 using OrleansPbft.Services;
@@ -15,11 +14,10 @@ internal sealed class ValueWriter
     private const long MaxStateMemory = GrainMeter.MaxBytes / 2;
 
     private readonly ObjectOwners? _owners;
-    private readonly string _what;
-    private int _immutableDepth;
+    private readonly ValueName _what;
     private long _memory;
 
-    private ValueWriter(Utf8JsonWriter json, ObjectOwners? owners, string what) =>
+    private ValueWriter(Utf8JsonWriter json, ObjectOwners? owners, ValueName what) =>
         (Json, _owners, _what) = (json, owners, what);
 
     public Utf8JsonWriter Json { get; }
@@ -33,22 +31,24 @@ internal sealed class ValueWriter
     /// </summary>
     public bool ReadingRunsCode { get; set; }
 
+    /// <summary>How many of the enclosing values have a type with <c>[Immutable]</c>. Their parts may be shared.</summary>
+    public int ImmutableDepth { get; set; }
+
     /// <summary>Writes a value, and charges the current call for it.</summary>
-    /// <param name="what">Begins the message of a refusal, such as "The result".</param>
     /// <param name="owners">For a state: the objects that the grain's other states hold. Null for a message.</param>
     /// <exception cref="OperationRejectedException">It is too large, or cannot be kept.</exception>
-    public static ReadOnlyMemory<byte> ToBytes(Codec codec, object? value, string what, ObjectOwners? owners = null)
+    public static ReadOnlyMemory<byte> ToBytes(Codec codec, object? value, ValueName what, ObjectOwners? owners = null)
     {
-        var bytes = new ArrayBufferWriter<byte>();
-        using var json = new Utf8JsonWriter(bytes, new() { SkipValidation = true });
+        using var buffer = JsonBuffer.Rent();
+        var json = buffer.Writer;
         try
         {
             var writer = new ValueWriter(json, owners, what);
             writer.Write(codec, value, step: "");
-            json.Flush();
+            var bytes = buffer.Written.ToArray();
             if (writer is { IsStored: true, ReadingRunsCode: true })
-                GrainTransaction.Current?.Reader.Read(codec, JsonElement.Parse(bytes.WrittenSpan), step: "");
-            return bytes.WrittenMemory;
+                GrainTransaction.Current?.Reader.Read(codec, bytes, step: "");
+            return bytes;
         }
         catch (CodecException loss)
         {
@@ -64,7 +64,7 @@ internal sealed class ValueWriter
 
     /// <summary>Writes an argument, a result or an event.</summary>
     /// <inheritdoc cref="ToBytes"/>
-    public static JsonElement ToElement(Codec codec, object? value, string what)
+    public static JsonElement ToElement(Codec codec, object? value, ValueName what)
     {
         var json = ToBytes(codec, value, what);
         Costs.Text(json.Length);
@@ -93,19 +93,11 @@ internal sealed class ValueWriter
         }
     }
 
-    /// <summary>Writes a value whose type has <c>[Immutable]</c>. It and its parts may be shared.</summary>
-    public void WriteImmutable(Action write)
-    {
-        _immutableDepth++;
-        write();
-        _immutableDepth--;
-    }
-
     /// <summary>Notes that the state holds an object that can change, or is compared by reference.</summary>
     /// <param name="isWritable">False if the member's type lets nobody change it.</param>
     public void Own(object value, bool isWritable = true)
     {
-        if (_immutableDepth > 0 || _owners?.TryAdd(value, isWritable) != false)
+        if (ImmutableDepth > 0 || _owners?.TryAdd(value, isWritable) != false)
             return;
         throw new CodecException(
             "is an object that another member holds too, and would be read back as two. Keep it in one place and its key elsewhere, copy it, or mark its class [Immutable]. If it cannot change, make it a record. "
@@ -133,9 +125,9 @@ internal sealed class ValueWriter
 /// <summary>Detects mutable objects that are shared within one grain's states.</summary>
 internal sealed class ObjectOwners
 {
-    private readonly Dictionary<object, bool> _isWritable = new(ReferenceEqualityComparer.Instance);
+    private Dictionary<object, bool> IsWritable => field ??= new(ReferenceEqualityComparer.Instance);
 
     /// <summary>Returns false if a change through one member would be seen through another.</summary>
     public bool TryAdd(object value, bool isWritable) =>
-        _isWritable.TryAdd(value, isWritable) || !(isWritable || _isWritable[value]);
+        IsWritable.TryAdd(value, isWritable) || !(isWritable || IsWritable[value]);
 }

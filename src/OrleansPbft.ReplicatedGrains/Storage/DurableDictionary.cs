@@ -1,18 +1,27 @@
-using System.Collections;
 using System.Diagnostics.CodeAnalysis;
-using System.Text;
 
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Stores each key with its value, under its <see cref="OrderedKey"/>.</summary>
 internal sealed class DurableDictionary<TKey, TValue>(GrainActivation activation, GrainFacet facet)
     : EntryTable(activation, facet),
-        IDurableDictionary<TKey, TValue>
+        IDurableDictionary<TKey, TValue>,
+        IReversible<KeyValuePair<TKey, TValue>>
     where TKey : notnull
 {
-    public ICollection<TKey> Keys => this.Select(static entry => entry.Key).ToList().AsReadOnly();
+    public ICollection<TKey> Keys =>
+        new DurableView<TKey>(
+            this,
+            isDescending => Enumerate(isDescending).Select(static entry => entry.Key),
+            ContainsKey
+        );
 
-    public ICollection<TValue> Values => this.Select(static entry => entry.Value).ToList().AsReadOnly();
+    public ICollection<TValue> Values =>
+        new DurableView<TValue>(
+            this,
+            isDescending => Enumerate(isDescending).Select(static entry => entry.Value),
+            value => this.Any(entry => EqualityComparer<TValue>.Default.Equals(entry.Value, value))
+        );
 
     public bool IsReadOnly => false;
 
@@ -25,16 +34,15 @@ internal sealed class DurableDictionary<TKey, TValue>(GrainActivation activation
         set => Put(OrderedKey.Encode(key), KeyValuePair.Create(key, value));
     }
 
-    public IEnumerable<KeyValuePair<TKey, TValue>> Range(TKey start) =>
-        KeysFrom(OrderedKey.Encode(start)).Select(EntryAt);
+    public IEnumerable<KeyValuePair<TKey, TValue>> Range(TKey start) => Between(OrderedKey.Encode(start), null);
 
-    public IEnumerable<KeyValuePair<TKey, TValue>> Range(TKey start, TKey limit)
-    {
-        var end = Encoding.UTF8.GetBytes(OrderedKey.Encode(limit));
-        return KeysFrom(OrderedKey.Encode(start))
-            .TakeWhile(key => Encoding.UTF8.GetBytes(key).SequenceCompareTo(end) < 0)
-            .Select(EntryAt);
-    }
+    public IEnumerable<KeyValuePair<TKey, TValue>> Range(TKey start, TKey limit) =>
+        Between(OrderedKey.Encode(start), OrderedKey.Encode(limit));
+
+    public IEnumerable<KeyValuePair<TKey, TValue>> Before(TKey limit) => Between("", OrderedKey.Encode(limit));
+
+    public IEnumerable<KeyValuePair<TKey, TValue>> Enumerate(bool isDescending) =>
+        Between("", null).Enumerate(isDescending);
 
     public bool ContainsKey(TKey key) => Has(OrderedKey.Encode(key));
 
@@ -59,15 +67,10 @@ internal sealed class DurableDictionary<TKey, TValue>(GrainActivation activation
 
     public bool Remove(KeyValuePair<TKey, TValue> item) => Contains(item) && Remove(item.Key);
 
-    public void CopyTo(KeyValuePair<TKey, TValue>[] array, int arrayIndex)
-    {
-        foreach (var entry in this)
-            array[arrayIndex++] = entry;
-    }
+    public void CopyTo(KeyValuePair<TKey, TValue>[] array, int arrayIndex) => this.CopyInto(array, arrayIndex);
 
-    public IEnumerator<KeyValuePair<TKey, TValue>> GetEnumerator() => KeysFrom("").Select(EntryAt).GetEnumerator();
-
-    IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
-
-    private KeyValuePair<TKey, TValue> EntryAt(string key) => (KeyValuePair<TKey, TValue>)Find(key)!.Value!;
+    private DurableRange<KeyValuePair<TKey, TValue>> Between(string from, string? to) =>
+        new(isDescending =>
+            KeysIn(from, to, isDescending).Select(key => (KeyValuePair<TKey, TValue>)Find(key)!.Value!)
+        );
 }

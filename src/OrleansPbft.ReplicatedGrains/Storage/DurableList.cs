@@ -1,11 +1,10 @@
-using System.Collections;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Stores each element under its index.</summary>
 internal sealed class DurableList<T>(GrainActivation activation, GrainFacet facet)
     : EntryTable(activation, facet),
-        IDurableList<T>
+        IDurableList<T>,
+        IReversible<T>
 {
     public bool IsReadOnly => false;
 
@@ -47,19 +46,13 @@ internal sealed class DurableList<T>(GrainActivation activation, GrainFacet face
         return index >= 0;
     }
 
-    public void CopyTo(T[] array, int arrayIndex)
-    {
-        foreach (var element in this)
-            array[arrayIndex++] = element;
-    }
+    public void CopyTo(T[] array, int arrayIndex) => this.CopyInto(array, arrayIndex);
 
-    public IEnumerator<T> GetEnumerator()
+    public IEnumerable<T> Enumerate(bool isDescending)
     {
-        for (var i = 0; i < Count; i++)
+        for (var i = isDescending ? Count - 1 : 0; i >= 0 && i < Count; i += isDescending ? -1 : 1)
             yield return this[i];
     }
-
-    IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
     private static string KeyOf(int index, int count)
     {

@@ -1,5 +1,3 @@
-using System.Globalization;
-using System.Text;
 using OrleansPbft.ReplicatedGrains.CompilerServices;
 using OrleansPbft.Services;
 
@@ -12,39 +10,36 @@ namespace OrleansPbft.ReplicatedGrains;
 internal abstract class EntryTable(GrainActivation activation, GrainFacet facet) : IGrainStorage
 {
     private const int MaxKeyChars = 1024;
-    private const string Entries = "~entry/";
 
-    private readonly string _prefix = PrefixOf(activation.Path, facet.Name);
     private readonly SortedDictionary<string, TrackedValue> _loaded = new(StringComparer.Ordinal);
+    private CollectionHeader? _header;
+    private string? _prefix;
 
-    public int Count
-    {
-        get =>
-            activation.RequireLoaded().Record.Find(facet.Name) is { } json
-                ? int.Parse(json.Span, CultureInfo.InvariantCulture)
-                : 0;
-        private set
-        {
-            if (value == 0)
-                activation.Record.Remove(facet.Name);
-            else
-                activation.Record.Set(
-                    facet.Name,
-                    Encoding.ASCII.GetBytes(value.ToString(CultureInfo.InvariantCulture))
-                );
-        }
-    }
+    public int Count => Header.Count;
 
     public IEnumerable<TrackedValue> Loaded => _loaded.Values;
 
+    protected CollectionHeader Header
+    {
+        get
+        {
+            var record = activation.RequireLoaded().Record;
+            return _header ??= record.Find(facet.Member) is { } json ? CollectionHeader.Parse(json.Span) : default;
+        }
+        set
+        {
+            _prefix = value.Id == _header?.Id && value.Count > 0 ? _prefix : null;
+            _header = value.Count == 0 ? default(CollectionHeader) : value;
+            if (value.Count == 0)
+                activation.Record.Remove(facet.Member);
+            else
+                activation.Record.Set(facet.Member, value.ToJson());
+        }
+    }
+
     private ServiceState State => activation.RequireLoaded().Transaction.State;
 
-    /// <summary>The prefix of a collection's keys in the replicated state.</summary>
-    public static string PrefixOf(GrainPath grain, string collection) => $"{Entries}{grain.Prefix}{collection}/";
-
-    /// <summary>The grain that owns this key of the replicated state; null if no collection has the key.</summary>
-    public static GrainPath? OwnerOf(string key) =>
-        key.StartsWith(Entries, StringComparison.Ordinal) ? GrainPath.OfPrefix(key[Entries.Length..]) : null;
+    private string Prefix => _prefix ??= Header.PrefixIn(activation.Path, facet.Name);
 
     public void Clear()
     {
@@ -57,76 +52,93 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
         foreach (var (key, entry) in _loaded)
         {
             if (entry.WriteIfChanged(owners) is { } json)
-                State.PutJson(_prefix + key, json.Span);
+                State.PutJson(Prefix + key, json.Span);
         }
     }
 
     public void Delete()
     {
-        foreach (var key in KeysFrom(""))
-            State.Delete(_prefix + key);
+        if (Count > 0)
+            Header.DeleteEntries(State, activation.Path, facet.Name);
         _loaded.Clear();
-        Count = 0;
+        Header = default;
     }
 
     /// <summary>Makes an exception whose message reaches the caller, as if the grain had thrown it.</summary>
     protected Exception CreateException(Func<string, Exception> create) =>
         GrainMeter.Throw(create($"The collection '{facet.Name}' of {activation.Path}"))!;
 
-    protected bool Has(string key) => State.Contains(Locate(key));
+    protected bool Has(string key) => Locate(key) is { } location && State.Contains(location);
 
-    /// <summary>Gets an entry, which is the same object for the whole call; null if there is none.</summary>
-    protected TrackedValue? Find(string key)
+    /// <summary>Gets an entry; null if there is none.</summary>
+    /// <param name="isTracked">True to get the same object for the whole call, and to keep changes inside it.</param>
+    protected TrackedValue? Find(string key, bool isTracked = true)
     {
         var location = Locate(key);
         if (_loaded.TryGetValue(key, out var entry))
             return entry;
-        if (State.FindJson(location) is not { } json)
+        if (location is null || State.FindJson(location) is not { } json)
             return null;
         GrainMeter.ChargeJson(json.Length);
-        return _loaded[key] = new TrackedValue(activation, facet.Codec).Load(json);
+        entry = new TrackedValue(activation, facet.Codec).Load(json);
+        return isTracked ? _loaded[key] = entry : entry;
     }
 
-    protected void Put(string key, object? value)
+    /// <inheritdoc cref="Find" path="/param"/>
+    protected void Put(string key, object? value, bool isTracked = true)
     {
         activation.RequireWriter("change a collection");
+        ServiceState.RequireUnicode(key, "The key of an entry"); // before the count changes, because a grain may catch it
         var entry = new TrackedValue(activation, facet.Codec) { Value = value };
         var json = entry.Write(new());
         if (!Has(key))
-            Count++;
-        State.PutJson(_prefix + key, json.Span);
-        _loaded[key] = entry;
+            Header = Header with { Id = Count == 0 ? State.Revision + 1 : Header.Id, Count = Count + 1 };
+        State.PutJson(Prefix + key, json.Span);
+        if (isTracked)
+            _loaded[key] = entry;
     }
 
     protected bool RemoveEntry(string key)
     {
         activation.RequireWriter("change a collection");
-        if (!State.Delete(Locate(key)))
+        if (Locate(key) is not { } location || !State.Delete(location))
             return false;
         _loaded.Remove(key);
-        Count--;
+        Header = Header with { Count = Count - 1 };
         return true;
     }
 
-    /// <summary>Enumerates keys in order. It seeks each one, so the collection may change meanwhile.</summary>
-    protected IEnumerable<string> KeysFrom(string start)
+    /// <summary>Enumerates keys. It seeks again after each write, so the collection may change meanwhile.</summary>
+    /// <param name="to">The first key beyond them; null for none.</param>
+    protected IEnumerable<string> KeysIn(string from, string? to, bool isDescending)
     {
-        for (; State.Keys(_prefix, start).FirstOrDefault() is { } key; start = key + '\0')
+        for (long? revision = null; revision != State.Revision && Count > 0; )
         {
-            Locate(key);
-            yield return key;
+            revision = State.Revision;
+            GrainMeter.Charge(GrainTransaction.StepsPerEntry);
+            Costs.Text(from.Length + (to?.Length ?? 0));
+            foreach (var key in State.Keys(Prefix, from, to, isDescending))
+            {
+                Locate(key);
+                (from, to) = isDescending ? (from, key) : (key + '\0', to);
+                yield return key;
+                if (revision != State.Revision)
+                    break;
+            }
         }
     }
 
-    /// <summary>Charges for an access, and returns the entry's key in the replicated state.</summary>
-    private string Locate(string key)
+    /// <summary>Charges for an access, and returns the entry's key in the replicated state; null if it is empty.</summary>
+    private string? Locate(string key)
     {
         if (key.Length > MaxKeyChars)
             throw new OperationRejectedException(
                 $"The key of an entry has at most {MaxKeyChars} characters, not {key.Length}."
             );
         GrainMeter.Charge(GrainTransaction.StepsPerEntry);
-        Costs.Text(_prefix.Length + key.Length);
-        return _prefix + key;
+        if (Count == 0)
+            return null;
+        Costs.Text(Prefix.Length + key.Length);
+        return Prefix + key;
     }
 }

@@ -24,6 +24,13 @@ internal sealed class EventLog(ServiceState state, string grain)
     /// <summary>The position of the newest event; the default if there was none.</summary>
     public EventPosition Latest => Load().Latest;
 
+    /// <summary>The events that are kept.</summary>
+    public IEnumerable<GrainEventDocument> All =>
+        state.Range<GrainEventDocument>(_prefix).Select(static one => one.Value);
+
+    /// <summary>The names of the grains that have ever published.</summary>
+    public static IEnumerable<string> PublishersIn(ServiceState state) => state.Keys(HeaderPrefix);
+
     /// <summary>Appends an event, and drops the oldest ones that no longer fit.</summary>
     /// <exception cref="OperationRejectedException">It is too large.</exception>
     public void Append(GrainEventDocument published)
@@ -56,7 +63,7 @@ internal sealed class EventLog(ServiceState state, string grain)
         var position = after ?? header.Dropped;
         if (position < header.Dropped)
             return new([], header.Dropped, HasMore: false, IsExpired: true);
-        if (position > header.Latest && !state.Keys(HeaderPrefix).Any(other => HasReached(other, position)))
+        if (position > header.Latest && !PublishersIn(state).Any(other => HasReached(other, position)))
             throw new OperationRejectedException(
                 $"The cluster's events have not reached {position}, so that position is mistyped, of another cluster, or from before a recovery. The newest event of {grain} is at {header.Latest}."
             );

@@ -1,11 +1,10 @@
-using System.Buffers;
 using System.Text.Json;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// What is stored under a grain's path: a JSON object with its fields, its states, and the sizes of its collections. A
+/// What is stored under a grain's path: a JSON object with its fields, its states, and the headers of its collections. A
 /// grain exists if it has a record.
 /// </summary>
 internal sealed class GrainRecord
@@ -16,7 +15,7 @@ internal sealed class GrainRecord
     private const int MaxListedKeys = 1000;
     private const int MaxListedChars = 16_000; // so that a page fits into a result, even if every character is escaped
 
-    private readonly SortedDictionary<string, ReadOnlyMemory<byte>> _members = new(StringComparer.Ordinal);
+    private readonly List<(string Name, ReadOnlyMemory<byte> Json)> _members = new(capacity: 1); // in the order of their names
     private bool _hasChanged;
 
     public GrainRecord(ReadOnlyMemory<byte>? stored)
@@ -28,13 +27,18 @@ internal sealed class GrainRecord
         reader.Read();
         while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
         {
-            var (name, start) = (reader.GetString()!, (int)reader.BytesConsumed);
+            var (name, start) = (
+                reader.ValueTextEquals("$fields"u8) ? Fields : reader.GetString()!,
+                (int)reader.BytesConsumed
+            );
             reader.Skip();
-            _members.Add(name, json[start..(int)reader.BytesConsumed]);
+            Set(name, json[start..(int)reader.BytesConsumed]);
         }
+
+        _hasChanged = false;
     }
 
-    public IReadOnlyDictionary<string, ReadOnlyMemory<byte>> Members => _members;
+    public IReadOnlyList<(string Name, ReadOnlyMemory<byte> Json)> Members => _members;
 
     /// <summary>Lists the grains of a class that exist.</summary>
     /// <exception cref="OperationRejectedException">The limit is out of range.</exception>
@@ -56,43 +60,51 @@ internal sealed class GrainRecord
     }
 
     /// <summary>Joins members that are JSON already into an object.</summary>
-    public static ReadOnlyMemory<byte> ToJson(IEnumerable<KeyValuePair<string, ReadOnlyMemory<byte>>> members)
+    public static byte[] ToJson(List<(string Name, ReadOnlyMemory<byte> Json)> members)
     {
-        var bytes = new ArrayBufferWriter<byte>();
-        using var writer = new Utf8JsonWriter(bytes);
-        writer.WriteStartObject();
+        using var buffer = JsonBuffer.Rent();
+        buffer.Writer.WriteStartObject();
         foreach (var (name, json) in members)
         {
-            writer.WritePropertyName(name);
-            writer.WriteRawValue(json.Span, skipInputValidation: true);
+            buffer.Writer.WritePropertyName(name);
+            buffer.Writer.WriteRawValue(json.Span, skipInputValidation: true);
         }
 
-        writer.WriteEndObject();
-        writer.Flush();
-        return bytes.WrittenMemory;
+        buffer.Writer.WriteEndObject();
+        return buffer.Written.ToArray();
     }
 
     /// <summary>Gets a member as it is stored; null if there is none.</summary>
     public ReadOnlyMemory<byte>? Find(string name) =>
-        _members.TryGetValue(name, out var json) ? json : default(ReadOnlyMemory<byte>?);
+        IndexOf(name) is >= 0 and var i ? _members[i].Json : default(ReadOnlyMemory<byte>?);
 
     public void Set(string name, ReadOnlyMemory<byte> json)
     {
-        _hasChanged |= Find(name)?.Span.SequenceEqual(json.Span) != true;
-        _members[name] = json;
+        var i = IndexOf(name);
+        _hasChanged |= i < 0 || !_members[i].Json.Span.SequenceEqual(json.Span);
+        if (i < 0)
+            _members.Insert(~i, (name, json));
+        else
+            _members[i] = (name, json);
     }
 
-    public void Remove(string name) => _hasChanged |= _members.Remove(name);
+    public void Remove(string name)
+    {
+        if (IndexOf(name) is not (>= 0 and var i))
+            return;
+        _members.RemoveAt(i);
+        _hasChanged = true;
+    }
 
     /// <summary>Writes what has changed. An empty record is deleted.</summary>
     /// <exception cref="OperationRejectedException">It is too large.</exception>
-    public void Save(ServiceState state, GrainPath path)
+    public void Save(ServiceState state, string path)
     {
         if (!_hasChanged)
             return;
         if (_members.Count == 0)
         {
-            state.Delete(path.ToString());
+            state.Delete(path);
             return;
         }
 
@@ -101,6 +113,18 @@ internal sealed class GrainRecord
             throw new OperationRejectedException(
                 $"The state of {path} takes more than {ServiceState.MaxBytes} bytes. Keep large collections in an IDurableDictionary or IDurableList."
             );
-        state.PutJson(path.ToString(), json.Span);
+        state.PutJson(path, json);
+    }
+
+    /// <summary>The index of a member, or the complement of where it belongs.</summary>
+    private int IndexOf(string name)
+    {
+        for (var i = 0; i < _members.Count; i++)
+        {
+            if (string.CompareOrdinal(_members[i].Name, name) is >= 0 and var order)
+                return order == 0 ? i : ~i;
+        }
+
+        return ~_members.Count;
     }
 }

@@ -1,3 +1,4 @@
+using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using OrleansPbft.Client;
@@ -20,7 +21,7 @@ internal sealed class IdempotencyStore(ServiceState state, OperationContext cont
     /// <exception cref="OperationRejectedException">
     /// The id belongs to another call, or the quota is used up.
     /// </exception>
-    public JsonElement GetOrRun(GrainCall call, Func<JsonElement> execute)
+    public ReadOnlyMemory<byte> GetOrRun(GrainCall call, Func<ReadOnlyMemory<byte>> execute)
     {
         if (call.Id is not { Length: > 0 and <= MaxIdChars } id)
             throw new OperationRejectedException($"The id of a call has 1 to {MaxIdChars} characters.");
@@ -30,7 +31,7 @@ internal sealed class IdempotencyStore(ServiceState state, OperationContext cont
         if (state.Get<StoredResult>(key) is { } stored)
         {
             return stored.Call == digest
-                ? JsonElement.Parse(stored.Result)
+                ? Encoding.UTF8.GetBytes(stored.Result)
                 : throw new OperationRejectedException(
                     $"This client has given the id {id} to another call, which has executed. Choose a new id only for a new call. "
                         + "If this is a retry and the method has changed since, do not send it again."
@@ -38,7 +39,7 @@ internal sealed class IdempotencyStore(ServiceState state, OperationContext cont
         }
 
         var result = execute();
-        var text = result.GetRawText();
+        var text = Encoding.UTF8.GetString(result.Span);
         var bytes = text.Length + OverheadBytes;
         var now = context.Timestamp.Microseconds;
         var usageKey = FormattableString.Invariant($"~room/{context.Client}/{now / MicrosecondsPerDay}");

@@ -1,3 +1,4 @@
+using System.Reflection;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -7,7 +8,8 @@ internal sealed class StoredStateCheck(GrainTransaction transaction)
 {
     private const string Remedy =
         "Keep each stored member with its type, and each stored enum value. Give a renamed member its old [Id] or [JsonPropertyName], "
-        + "a renamed enum value [JsonStringEnumMemberName], and a new constructor parameter a default.";
+        + "a renamed enum value [JsonStringEnumMemberName], and a new constructor parameter a default. "
+        + "To drop a member on purpose, name it in [Retired] on its class.";
 
     private readonly ValueReader _reader = new(transaction, IsExact: true);
 
@@ -42,6 +44,12 @@ internal sealed class StoredStateCheck(GrainTransaction transaction)
                 );
         }
 
+        foreach (var grain in EventLog.PublishersIn(service.Values).Select(classes.Find).OfType<GrainClass>())
+        {
+            if (check.FindLoss(grain, new EventLog(service.Values, grain.Name)) is { } loss)
+                losses.TryAdd(grain.Name, loss);
+        }
+
         return [.. losses.Values];
     }
 
@@ -74,26 +82,83 @@ internal sealed class StoredStateCheck(GrainTransaction transaction)
 
     private string? FindLoss(GrainClass grain, GrainPath path, GrainRecord record)
     {
-        foreach (var (name, json) in record.Members)
+        foreach (var (member, json) in record.Members)
         {
-            var facet = Array.Find(grain.Facets, one => one.Name == name);
-            var entries = transaction.State.RangeJson(EntryTable.PrefixOf(path, name));
-            if (name != GrainRecord.Fields && (facet is null || facet.IsCollection != entries.Any()))
-                return $"its class no longer has the {(entries.Any() ? "collection" : "state")} '{name}'. Ask for it under that name.";
+            var (name, facet) = (member.TrimEnd('/'), Array.Find(grain.Facets, one => one.Member == member));
+            if (grain.Retired.Contains(name))
+                continue;
+            if (member != GrainRecord.Fields && facet is null)
+                return $"its class no longer has the {(name == member ? "state" : "collection")} '{name}'. Ask for it under that name, or drop it with [Retired(\"{name}\")].";
             if (facet?.IsCollection != true)
                 Read(facet?.Codec ?? grain.Fields, json, name);
-            foreach (var (index, (key, entry)) in entries.Index())
+            else if (!FindsAll(facet, path, CollectionHeader.Parse(json.Span)))
+                return $"the entries of '{name}' would not be found. Keep the kind of collection and the type of its keys, and the numbers of an enum in them.";
+        }
+
+        return null;
+    }
+
+    private bool FindsAll(GrainFacet facet, GrainPath path, CollectionHeader header)
+    {
+        var (prefix, index) = (header.PrefixIn(path, facet.Name), facet.IsQueue ? header.Head : 0);
+        return transaction
+            .State.RangeJson(prefix)
+            .All(entry =>
+                Read(facet.Codec, entry.Json, facet.Name) is var value
+                && entry.Key == prefix + (facet.KeyOfEntry?.Invoke(value!) ?? OrderedKey.Encode(index++))
+            );
+    }
+
+    /// <summary>Subscribers must still be able to read the events that are kept.</summary>
+    private string? FindLoss(GrainClass grain, EventLog events)
+    {
+        Dictionary<(string?, string), Type?> types = [];
+        foreach (var published in events.All.Where(one => !grain.Retired.Contains(one.Name)))
+        {
+            var (key, retire) = (
+                (published.Namespace, published.Name),
+                $"[Retired(\"{published.Name}\")] on {grain.Type.Name}"
+            );
+            if (!types.TryGetValue(key, out var type))
+                type = types[key] = TypesKnownTo(grain).FirstOrDefault(one => GrainEvent.IsOf(one, published));
+            // Values of .NET, generic and anonymous types have no declaration that could be found.
+            if (
+                type is null
+                && (
+                    published.Namespace?.Split('.')[0] == "System"
+                    || published.Name.Contains('<', StringComparison.Ordinal)
+                )
+            )
+                continue;
+            if (type is null)
+                return $"{grain.Name} has kept events of the class {published.Namespace}.{published.Name}, which is gone. Keep it with its name and namespace, or put {retire}.";
+            try
             {
-                var value = Read(facet!.Codec, entry, name);
-                var expected = facet.KeyOfEntry?.Invoke(value!) ?? OrderedKey.Encode(index);
-                if (key != EntryTable.PrefixOf(path, name) + expected)
-                    return $"the entries of '{name}' would not be found. Keep the type of their keys.";
+                _reader.ReadAll(
+                    grain.Codecs.Of(type),
+                    published.Data,
+                    $"{grain.Name} has a kept event {published.Name} that"
+                );
+            }
+            catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
+            {
+                return $"{failure.Message} Keep its members, or name them in [Retired] on that class. To give up these events, put {retire}.";
             }
         }
 
         return null;
     }
 
+    private static IEnumerable<Type> TypesKnownTo(GrainClass grain) =>
+        GrainClass
+            .AncestorsOf(grain.Type)
+            .Select(static one => one.Assembly)
+            .Where(static one => !TypeNames.IsOfPlatform(one) && one != typeof(ReplicatedGrain).Assembly)
+            .SelectMany(static one => one.GetReferencedAssemblies().Select(Assembly.Load).Prepend(one))
+            .Distinct()
+            .Where(static one => !TypeNames.IsOfPlatform(one))
+            .SelectMany(static one => one.GetTypes());
+
     private object? Read(Codec codec, ReadOnlyMemory<byte> json, string name) =>
-        _reader.ReadAll(codec, json, $"its {name.TrimStart('$')}");
+        _reader.ReadAll(codec, json.Span, $"its {name.TrimStart('$')}");
 }

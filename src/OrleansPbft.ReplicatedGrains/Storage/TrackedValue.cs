@@ -8,7 +8,7 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec)
 
     public object? Value { get; set; }
 
-    private string What => $"The state of {activation.Path}";
+    private ValueName What => activation.StateName;
 
     public TrackedValue Load(ReadOnlyMemory<byte> json)
     {
@@ -55,5 +55,5 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec)
 
     private ReadOnlyMemory<byte> Snapshot(object? value) => ValueWriter.ToBytes(codec, value, What, new());
 
-    private object? Read(ReadOnlyMemory<byte> json) => activation.Transaction.Reader.ReadAll(codec, json, What);
+    private object? Read(ReadOnlyMemory<byte> json) => activation.Transaction.Reader.ReadAll(codec, json.Span, What);
 }

@@ -17,6 +17,7 @@ public sealed class ReplicatedGrainTester : IPbftClient
 {
     private readonly Lock _gate = new();
     private readonly Type[] _grains;
+    private readonly GrainClasses _classes;
     private readonly TestReplica _first;
     private Func<TestOperation, TestOutcome> _second;
     private long _sequence;
@@ -27,7 +28,7 @@ public sealed class ReplicatedGrainTester : IPbftClient
     /// <exception cref="NotSupportedException">A class is invalid. The message lists all problems.</exception>
     public ReplicatedGrainTester(IServiceProvider? services, params Type[] grains)
     {
-        var classes = new GrainClasses(grains, services ?? new ServiceCollection().BuildServiceProvider());
+        var classes = _classes = new GrainClasses(grains, services ?? new ServiceCollection().BuildServiceProvider());
         (_grains, _first, _second) = (grains, new(classes), new TestReplica(classes).Run);
     }
 
@@ -76,6 +77,34 @@ public sealed class ReplicatedGrainTester : IPbftClient
 
         if (problem is not null)
             throw new PbftOperationException(OperationStatus.Rejected, problem);
+    }
+
+    /// <summary>Writes all that the grains have stored, as the JSON Lines of <c>pbft backup export</c>.</summary>
+    /// <remarks>Keep that in a file, so that the tests of the next version can <see cref="Import"/> it.</remarks>
+    public string Export()
+    {
+        lock (_gate)
+            return _first.Export();
+    }
+
+    /// <summary>
+    /// Replaces the state by one that another version of the grains has stored, with the checks of an upgrade. That
+    /// includes the reminders, the events, and the clients' names and roles.
+    /// </summary>
+    /// <param name="lines">The text of an <see cref="Export"/>, or of <c>pbft backup export</c>.</param>
+    /// <exception cref="InvalidDataException">A line is malformed, or these classes would lose a value. Nothing has changed.</exception>
+    public void Import(string lines)
+    {
+        ArgumentNullException.ThrowIfNull(lines);
+        lock (_gate)
+        {
+            if (StoredStateCheck.FindLosses(_classes, _first.Parse(lines)) is [_, ..] losses)
+                throw new InvalidDataException(
+                    $"An upgrade to these classes would be refused.\n{string.Join('\n', losses)}"
+                );
+            Run(GrainCall.WhoAmI.Encode(), Client, isOrdered: true, lines);
+            _sequence = Math.Max(_sequence, _first.LastPublished);
+        }
     }
 
     /// <summary>
@@ -134,7 +163,7 @@ public sealed class ReplicatedGrainTester : IPbftClient
             );
     }
 
-    private OperationResult Run(byte[] call, ClientId client, bool isOrdered)
+    private OperationResult Run(byte[] call, ClientId client, bool isOrdered, string? import = null)
     {
         if (call.Length > _first.Options.MaxRequestBytes)
             throw new ArgumentException(
@@ -143,7 +172,7 @@ public sealed class ReplicatedGrainTester : IPbftClient
             );
         lock (_gate)
         {
-            var operation = new TestOperation(call, client.Value, Microseconds, isOrdered ? ++_sequence : 0);
+            var operation = new TestOperation(call, client.Value, Microseconds, isOrdered ? ++_sequence : 0, import);
             var (first, second) = (_first.Run(operation), _second(operation));
             var difference =
                 !first.Results.AsSpan().SequenceEqual(second.Results)

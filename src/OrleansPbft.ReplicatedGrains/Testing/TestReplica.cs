@@ -1,11 +1,23 @@
+using System.Buffers;
+using System.Text;
+using System.Text.Encodings.Web;
+using System.Text.Json;
 using OrleansPbft.Core;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>An operation for the replicas of a tester.</summary>
 /// <param name="Microseconds">The agreed time.</param>
 /// <param name="Sequence">Its sequence number; 0 for a read that is not ordered.</param>
-internal sealed record TestOperation(byte[] Operation, UInt128 Client, long Microseconds, long Sequence);
+/// <param name="Import">The lines of an export that replace the state first; null for none.</param>
+internal sealed record TestOperation(
+    byte[] Operation,
+    UInt128 Client,
+    long Microseconds,
+    long Sequence,
+    string? Import = null
+);
 
 /// <summary>Everything about an operation that replicas must agree on.</summary>
 /// <param name="Work">What it cost, mostly in steps.</param>
@@ -41,6 +53,63 @@ internal sealed class TestReplica : IGrainServiceObserver
 
     public ProtocolOptions Options => _state.Options;
 
+    /// <summary>The sequence number of the newest event.</summary>
+    public long LastPublished =>
+        EventLog
+            .PublishersIn(_service.Values)
+            .Select(grain => new EventLog(_service.Values, grain).Latest.Sequence)
+            .DefaultIfEmpty()
+            .Max();
+
+    /// <summary>Makes the table of the grains from the lines of an export.</summary>
+    /// <exception cref="InvalidDataException">A line is malformed, or of another format.</exception>
+    public StateTable Parse(string lines)
+    {
+        var (table, revision) = (new StateTable(), 0L);
+        foreach (
+            var (index, line) in lines
+                .Split('\n', StringSplitOptions.TrimEntries)
+                .Index()
+                .Where(static one => one.Item.Length > 0)
+        )
+        {
+            try
+            {
+                var (service, entry) = ExportedEntry.Parse(line);
+                if (service.Split('/')[0] != _service.Name.Split('/')[0])
+                    continue;
+                if (service != _service.Name)
+                    throw new InvalidDataException(
+                        $"It has the format {service}, and this version reads {_service.Name}."
+                    );
+                table.Make(entry);
+                revision = Math.Max(revision, entry.Version);
+            }
+            catch (InvalidDataException bad)
+            {
+                throw new InvalidDataException($"Line {index + 1} cannot be imported. {bad.Message}", bad);
+            }
+        }
+
+        table.SetHeader(BitConverter.GetBytes(revision));
+        return table;
+    }
+
+    public string Export()
+    {
+        var lines = new ArrayBufferWriter<byte>();
+        using var json = new Utf8JsonWriter(lines, new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping });
+        foreach (var entry in _service.State.Scan(KeyRange.All))
+        {
+            new ExportedEntry(_service.Name, entry).WriteTo(json);
+            json.Flush();
+            json.Reset();
+            lines.Write("\n"u8);
+        }
+
+        return Encoding.UTF8.GetString(lines.WrittenSpan);
+    }
+
     public void OnFailed(string call, Exception failure) => Failure = failure;
 
     public void OnEnded(GrainOperationTrace operation) { }
@@ -50,6 +119,8 @@ internal sealed class TestReplica : IGrainServiceObserver
     public TestOutcome Run(TestOperation operation)
     {
         Failure = null;
+        if (operation.Import is { } lines)
+            _service.Restore(Parse(lines));
         var context = new OperationContext(
             new(operation.Client),
             new(operation.Microseconds),

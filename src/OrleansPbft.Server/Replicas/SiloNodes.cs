@@ -110,7 +110,10 @@ internal sealed class SiloNodes : IDisposable
                 _metrics,
                 _clock,
                 _log
-            );
+            )
+            {
+                Calls = services.OfType<ICallRecorder>().FirstOrDefault(),
+            };
             if (journal is not null)
                 observer.OnRecovered(began, _clock.Now);
             return observer;

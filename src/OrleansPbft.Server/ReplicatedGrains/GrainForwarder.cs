@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Reflection;
 using Orleans.Metadata;
 using OrleansPbft.Client;
@@ -12,10 +13,12 @@ namespace OrleansPbft.Server;
 internal class GrainForwarder : DispatchProxy, IIncomingGrainCallFilter, IGrainReferenceFactory
 {
     private IServiceProvider _services = null!;
+    private Type _interface = null!;
     private GrainPath _path;
 
     Task IIncomingGrainCallFilter.Invoke(IIncomingGrainCallContext context) =>
-        context.InterfaceMethod.DeclaringType!.IsAssignableTo(typeof(IReplicatedGrain))
+        context.InterfaceMethod.DeclaringType!.IsAssignableFrom(_interface)
+        && !TypeNames.IsOfPlatform(context.InterfaceMethod.DeclaringType)
             ? ForwardAsync(context)
             : context.Invoke();
 
@@ -25,7 +28,10 @@ internal class GrainForwarder : DispatchProxy, IIncomingGrainCallFilter, IGrainR
         var (found, path) = _services.GetRequiredService<GrainClasses>().Resolve(grain, contract);
         return _services
             .GetRequiredService<IGrainFactory>()
-            .GetGrain(found.Interface.Type, found.Interface.ToIdSpan(path.Key));
+            .GetGrain(
+                found.Interface.Type.IsAssignableTo(contract) ? found.Interface.Type : contract,
+                found.Interface.ToIdSpan(path.Key)
+            );
     }
 
     protected override object Invoke(MethodInfo? targetMethod, object?[]? args) =>
@@ -54,6 +60,8 @@ internal class GrainForwarder : DispatchProxy, IIncomingGrainCallFilter, IGrainR
     /// <summary>Has Orleans make forwarders for the classes of replicated grains.</summary>
     internal sealed class Activator(GrainClassMap classes) : IConfigureGrainTypeComponents, IGrainActivator
     {
+        private readonly ConcurrentDictionary<Type, (GrainInterface Named, Type Whole)> _interfaces = new();
+
         public void Configure(GrainType grainType, GrainProperties properties, GrainTypeSharedContext shared)
         {
             if (classes.TryGetGrainClass(grainType, out var type) && type.IsAssignableTo(typeof(ReplicatedGrain)))
@@ -63,9 +71,12 @@ internal class GrainForwarder : DispatchProxy, IIncomingGrainCallFilter, IGrainR
         public object CreateInstance(IGrainContext context)
         {
             classes.TryGetGrainClass(context.GrainId.Type, out var type);
-            var contract = GrainInterface.Of(GrainInterface.LeavesOf(type!)[0]);
-            var forwarder = (GrainForwarder)Create(contract.Type, typeof(GrainForwarder));
-            (forwarder._services, forwarder._path) = (context.ActivationServices, contract.PathOf(context.GrainId.Key));
+            var (contract, whole) = _interfaces.GetOrAdd(type!, static type =>
+                (GrainInterface.OfClass(type), GrainInterface.UnionOf(type))
+            );
+            var forwarder = (GrainForwarder)Create(whole, typeof(GrainForwarder));
+            (forwarder._services, forwarder._interface) = (context.ActivationServices, whole);
+            forwarder._path = contract.PathOf(context.GrainId.Key);
             return forwarder;
         }
 

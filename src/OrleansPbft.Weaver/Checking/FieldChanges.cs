@@ -9,8 +9,7 @@ namespace OrleansPbft.Weaver;
 /// It follows each loaded value through the stack, variables, parameters and results, until something stores into it.
 /// A change that it misses is safe: the build then asks for [Id] or [NonSerialized].
 /// </remarks>
-/// <param name="modules">The modules whose code can refer to the fields.</param>
-internal sealed class FieldChanges(TypeHierarchy types, IEnumerable<ModuleDefinition> modules)
+internal sealed class FieldChanges(TypeHierarchy types, MemberUses uses)
 {
     private static readonly string[] Mutators =
     [
@@ -40,40 +39,25 @@ internal sealed class FieldChanges(TypeHierarchy types, IEnumerable<ModuleDefini
         "Where",
     ];
 
-    private readonly ILookup<string, InstructionSite> _uses = modules
-        .SelectMany(static module => module.UserTypes())
-        .SelectMany(static type => type.Methods)
-        .Where(static method => method.HasBody)
-        .SelectMany(static method => method.Body.Instructions.Select(one => new InstructionSite(method, one)))
-        .Where(static place => place.Instruction.Operand is FieldReference or MethodReference)
-        .ToLookup(static place => ((MemberReference)place.Instruction.Operand).Name);
-
-    /// <summary>The instructions that name a field or a method.</summary>
-    public IEnumerable<InstructionSite> UsesOf(IMemberDefinition member) =>
-        UsesOf(member.Name).Where(use => ((MemberReference)use.Instruction.Operand).Resolve() == member);
-
-    /// <summary>The instructions that name any field or method with this name.</summary>
-    public IEnumerable<InstructionSite> UsesOf(string name) => _uses[name];
-
     /// <summary>True for the constructor of a grain, and for its helpers and setters that nothing else calls.</summary>
     public bool IsConstruction(MethodDefinition method) => IsConstruction(method, []);
 
     public bool IsChanged(FieldDefinition field)
     {
-        var uses = UsesInCalls(field).ToList();
-        if (uses.Exists(static use => use.Instruction.OpCode == OpCodes.Stfld))
+        var accesses = UsesInCalls(field).ToList();
+        if (accesses.Exists(static use => use.Instruction.OpCode == OpCodes.Stfld))
             return true;
-        var pending = new Stack<Value>(uses.Select(Value.ResultOf));
-        HashSet<Value> seen = [];
+        var pending = new Stack<InstructionSite>(accesses);
+        HashSet<InstructionSite> seen = [];
         while (pending.TryPop(out var value))
         {
-            if (!seen.Add(value))
-                continue;
-            var index = Pops(value.Next) - 1 - value.Depth; // which operand of the next instruction it is
-            if (index >= 0 && StoresInto(value.Next, index))
-                return true;
-            foreach (var next in index < 0 ? Skip(value) : Follow(value, index))
-                pending.Push(next);
+            foreach (var (consumer, index) in seen.Add(value) ? OperandStack.ConsumersOf(value.Instruction) : [])
+            {
+                if (StoresInto(consumer, index))
+                    return true;
+                foreach (var next in Follow(new(value.Method, consumer), index))
+                    pending.Push(next);
+            }
         }
 
         return false;
@@ -86,13 +70,13 @@ internal sealed class FieldChanges(TypeHierarchy types, IEnumerable<ModuleDefini
             || !callees.Add(method)
             || (
                 !method.IsVirtual
-                && UsesOf(method)
+                && uses.Of(method)
                     .All(use => use.Instruction.OpCode != OpCodes.Ldftn && IsConstruction(use.Method, callees))
             )
         );
 
     private IEnumerable<InstructionSite> UsesInCalls(IMemberDefinition member) =>
-        UsesOf(member).Where(use => !IsConstruction(use.Method));
+        uses.Of(member).Where(use => !IsConstruction(use.Method));
 
     private static bool StoresInto(Instruction instruction, int index) =>
         instruction.Operand is MethodReference called
@@ -117,34 +101,19 @@ internal sealed class FieldChanges(TypeHierarchy types, IEnumerable<ModuleDefini
                     )
                 );
 
-    /// <summary>Passes an instruction that leaves the value on the stack.</summary>
-    private static IEnumerable<Value> Skip(Value value)
-    {
-        var instruction = value.Next;
-        var fallsThrough =
-            instruction.OpCode.FlowControl is not (FlowControl.Branch or FlowControl.Return or FlowControl.Throw);
-        var depth = value.Depth - Pops(instruction) + Pushes(instruction);
-        return instruction
-            .Targets()
-            .Concat(fallsThrough ? [instruction.Next] : [])
-            .Select(next => new Value(value.Method, next, depth));
-    }
-
     /// <summary>Where the value, or a part of it, goes when an instruction takes it.</summary>
-    private IEnumerable<Value> Follow(Value value, int index)
+    private IEnumerable<InstructionSite> Follow(InstructionSite value, int index)
     {
         value.Method.Body.SimplifyMacros();
-        var instruction = value.Next;
-        var result = Value.ResultOf(new(value.Method, instruction));
+        var instruction = value.Instruction;
         return (instruction.OpCode.Name.Split('.')[0], instruction.Operand) switch
         {
-            ("dup", _) => [result, result with { Depth = 1 }],
-            ("ldfld" or "ldflda" or "ldelem" or "ldelema" or "castclass", _) when index == 0 => [result],
-            ("stloc", var variable) => Loads(value.Method, one =>
+            ("ldfld" or "ldflda" or "ldelem" or "ldelema" or "castclass", _) when index == 0 => [value],
+            ("stloc", var variable) => OperandStack.Find(value.Method, one =>
                 one.Operand == variable && (one.OpCode == OpCodes.Ldloc || IsAddressOfCursor(one))
             ),
             ("stfld", FieldReference hoisted) when hoisted.DeclaringType.IsUnspeakable() => LoadsOf(hoisted),
-            ("ret", _) => UsesInCalls(value.Method).Select(Value.ResultOf),
+            ("ret", _) => UsesInCalls(value.Method),
             ("call" or "callvirt", MethodReference called) => FollowCall(called, index, value),
             _ => [],
         };
@@ -160,14 +129,14 @@ internal sealed class FieldChanges(TypeHierarchy types, IEnumerable<ModuleDefini
                 or "Span";
 
     /// <summary>Where a method of .NET hands out an element of its first argument.</summary>
-    private IEnumerable<Value> FollowElement(MethodReference called, Value value)
+    private IEnumerable<InstructionSite> FollowElement(MethodReference called, InstructionSite value)
     {
         if (Views.Contains(called.Name) || called.ReturnType.IsGenericParameter)
-            return [Value.ResultOf(new(value.Method, value.Next))];
+            return [value];
         // The last argument is the address of a variable, or of the field that an async method has for it.
-        return (called.Name, value.Next.Previous?.Operand) switch
+        return (called.Name, value.Instruction.Previous?.Operand) switch
         {
-            ("TryGetValue" or "Deconstruct", VariableDefinition variable) => Loads(value.Method, one =>
+            ("TryGetValue" or "Deconstruct", VariableDefinition variable) => OperandStack.Find(value.Method, one =>
                 one.OpCode == OpCodes.Ldloc && one.Operand == variable
             ),
             ("TryGetValue" or "Deconstruct", FieldReference hoisted) => LoadsOf(hoisted),
@@ -175,12 +144,11 @@ internal sealed class FieldChanges(TypeHierarchy types, IEnumerable<ModuleDefini
         };
     }
 
-    private IEnumerable<Value> LoadsOf(FieldReference hoisted) =>
-        UsesOf(hoisted.Resolve())
-            .Where(static use => use.Instruction.OpCode == OpCodes.Ldfld || IsAddressOfCursor(use.Instruction))
-            .Select(Value.ResultOf);
+    private IEnumerable<InstructionSite> LoadsOf(FieldReference hoisted) =>
+        uses.Of(hoisted.Resolve())
+            .Where(static use => use.Instruction.OpCode == OpCodes.Ldfld || IsAddressOfCursor(use.Instruction));
 
-    private IEnumerable<Value> FollowCall(MethodReference called, int index, Value value)
+    private IEnumerable<InstructionSite> FollowCall(MethodReference called, int index, InstructionSite value)
     {
         var method = called.DeclaringType.IsArray ? null : called.Resolve();
         if (method is null || method.Module.IsPlatform())
@@ -188,43 +156,9 @@ internal sealed class FieldChanges(TypeHierarchy types, IEnumerable<ModuleDefini
         return (method.IsVirtual ? types.ImplementationsOf(method) : [method])
             .Where(static target => target.HasBody)
             .SelectMany(target =>
-                Loads(target, one =>
+                OperandStack.Find(target, one =>
                     one.OpCode == OpCodes.Ldarg && ((ParameterDefinition)one.Operand).Sequence == index
                 )
             );
     }
-
-    private static IEnumerable<Value> Loads(MethodDefinition method, Func<Instruction, bool> isLoad)
-    {
-        method.Body.SimplifyMacros();
-        return method.Body.Instructions.Where(isLoad).Select(one => Value.ResultOf(new(method, one)));
-    }
-
-    private static int Pops(Instruction instruction) =>
-        instruction.OpCode.StackBehaviourPop switch
-        {
-            StackBehaviour.Pop0 => 0,
-            StackBehaviour.Varpop when instruction.Operand is IMethodSignature called => called.Parameters.Count
-                + (called.HasThis && instruction.OpCode != OpCodes.Newobj ? 1 : 0),
-            var operands => operands.ToString().Split('_').Length, // such as Popref_pop1
-        };
-
-    private static int Pushes(Instruction instruction) =>
-        instruction.OpCode.StackBehaviourPush switch
-        {
-            StackBehaviour.Push0 => 0,
-            StackBehaviour.Push1_push1 => 2,
-            StackBehaviour.Varpush
-                when ((IMethodSignature)instruction.Operand).ReturnType.GetElementType().MetadataType
-                    == MetadataType.Void => 0,
-            _ => 1,
-        };
-
-    /// <summary>A value on the stack before an instruction, with <c>Depth</c> others above it.</summary>
-    private sealed record Value(MethodDefinition Method, Instruction Next, int Depth)
-    {
-        public static Value ResultOf(InstructionSite place) => new(place.Method, place.Instruction.Next, Depth: 0);
-    }
 }
-
-internal sealed record InstructionSite(MethodDefinition Method, Instruction Instruction);

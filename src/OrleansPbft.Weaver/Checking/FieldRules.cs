@@ -9,6 +9,8 @@ internal sealed class FieldRules(TypeHierarchy types)
     private readonly HashSet<TypeDefinition> _services = [];
     private readonly HashSet<TypeDefinition> _injected = []; // services and options, with all that they hold
 
+    private ConstantTables Tables => field ??= new(types, type => IsImmutable(type, []));
+
     /// <summary>Notes what dependency injection gives to a constructor, and what that gets in turn.</summary>
     public void AddServicesOf(TypeDefinition consumer)
     {
@@ -51,6 +53,8 @@ internal sealed class FieldRules(TypeHierarchy types)
     {
         var isInitializing =
             user.IsConstructor && user.IsStatic == field.IsStatic && user.DeclaringType == field.DeclaringType;
+        // Another field may become a read-only view of a table that somebody changes.
+        isInitializing &= access.OpCode != OpCodes.Ldsfld || !Tables.IsTable(field.FieldType);
         if (isInitializing || field.IsTrusted() || field.DeclaringType.IsUnspeakable())
             return null;
         return field.IsStatic ? CheckStatic(field)
@@ -70,13 +74,24 @@ internal sealed class FieldRules(TypeHierarchy types)
             );
         }
 
-        return IsLogMessage(field) || IsImmutable(field.FieldType, [])
-            ? null
-            : new(
-                Rules.StaticState,
-                $"The static '{Rules.NameOf(field)}' holds a {ListedMembers.NameOf(field.FieldType)} that can change, {Problem}. "
-                    + "Use an immutable type, such as ImmutableArray or ImmutableSortedDictionary, or keep the value in State."
-            );
+        if (IsLogMessage(field) || IsImmutable(field.FieldType, []))
+            return null;
+        var holds = $"The static '{Rules.NameOf(field)}' holds a {ListedMembers.NameOf(field.FieldType)}";
+        if (Tables.IsTable(field.FieldType))
+            return Tables.FindChanger(field) is not { } changer
+                ? null
+                : new(
+                    Rules.StaticState,
+                    $"{holds} that '{Rules.NameOf(changer)}' may change or passes on, {Problem}. "
+                        + "Declare it as IReadOnlyList, IReadOnlySet or IReadOnlyDictionary, or keep the value in State."
+                );
+        return new(
+            Rules.StaticState,
+            $"{holds} that can change, {Problem}. Use an immutable type, such as a record without setters, or keep the value in State."
+        )
+        {
+            Source = field.FieldType.UserParts().Take(1).SelectMany(types.ClassesOf).LastOrDefault()?.Module,
+        };
     }
 
     private static Violation? CheckService(Instruction access, FieldDefinition field)
@@ -136,6 +151,8 @@ internal sealed class FieldRules(TypeHierarchy types)
     {
         if (type is GenericParameter)
             return assumed.Count > 0; // the type around it has checked its type arguments
+        if (!type.IsArray && type.Resolve()?.Module.IsTrusted() == true)
+            return true;
         if (
             type.IsArray
             || type.Resolve() is not { } definition
@@ -157,10 +174,13 @@ internal sealed class FieldRules(TypeHierarchy types)
     }
 
     private bool HasImmutableFields(TypeDefinition type, HashSet<TypeDefinition> assumed) =>
-        type.Module.IsPlatform()
-            ? type.FullName is "System.Object" or "System.ValueType"
-            : !type.IsDelegate()
-                && type.BaseType.TypeArguments().All(argument => IsImmutable(argument, assumed))
-                && type.InstanceFields()
-                    .All(field => (field.IsInitOnly || type.IsValueType) && IsImmutable(field.FieldType, assumed));
+        type.Module.IsTrusted() ? true
+        : type.Module.IsPlatform() ? type.FullName is "System.Object" or "System.ValueType"
+        : !type.IsDelegate()
+            && (
+                type.BaseType.Resolve()?.Module.IsTrusted() == true
+                || type.BaseType.TypeArguments().All(argument => IsImmutable(argument, assumed))
+            )
+            && type.InstanceFields()
+                .All(field => (field.IsInitOnly || type.IsValueType) && IsImmutable(field.FieldType, assumed));
 }

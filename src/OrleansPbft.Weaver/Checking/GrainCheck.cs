@@ -1,5 +1,6 @@
 using Mono.Cecil;
 using Mono.Cecil.Cil;
+using Mono.Cecil.Rocks;
 
 namespace OrleansPbft.Weaver;
 
@@ -21,6 +22,7 @@ internal sealed class GrainCheck(
     private readonly StaticConstructorRules _staticConstructors = new();
     private readonly UnwovenCode _unwoven = new(project, types, runtime);
     private readonly Dictionary<(SourceLocation, string), BuildError> _errors = [];
+    private readonly Dictionary<ModuleDefinition, List<(Origin, Violation)>> _libraries = [];
 
     public bool Reaches(MethodDefinition method) => _code.Methods.ContainsKey(method);
 
@@ -40,7 +42,7 @@ internal sealed class GrainCheck(
             Report(method, OriginOf(method), _staticConstructors.Check(method, _calls));
         }
 
-        return _errors.Values;
+        return _errors.Values.Concat(_libraries.Select(static one => UnwovenCode.Summarize(one.Key, one.Value)));
     }
 
     private void CheckClass(TypeDefinition grain)
@@ -61,10 +63,18 @@ internal sealed class GrainCheck(
         foreach (var type in types.AncestorsOf(grain).Where(static type => !type.Module.IsPlatform()))
         {
             // Lambdas and local functions are checked with the method that has them, which may be trusted.
-            foreach (var method in type.Methods.Where(static method => !method.Name.StartsWith('<')))
+            foreach (
+                var method in type.Methods.Where(static method =>
+                    !method.Name.StartsWith('<') && !RegexRules.IsGenerated(method)
+                )
+            )
                 _code.Add(method, origin);
             foreach (var data in DataOf(type).Where(data => !_fields.IsService(data) && data.PlainName() != "ILogger"))
+            {
                 _code.AddData(data, origin);
+                if (types.Inherits(grain, $"{RuntimeLibrary.PublicNamespace}.ReplicatedJournaledGrain`2"))
+                    _code.AddReflected(data, static method => method.Name == "Apply", origin);
+            }
         }
     }
 
@@ -85,9 +95,16 @@ internal sealed class GrainCheck(
         Report(method, OriginOf(method), PlatformRules.CheckEquality(method));
         foreach (var parameter in method.Parameters)
             Report(method, OriginOf(method), PlatformRules.CheckType(parameter.ParameterType));
-        foreach (var instruction in method.Body.Instructions)
+        method.Body.SimplifyMacros();
+        foreach (var instruction in method.Body.Instructions.ToList())
         {
-            if (instruction.Operand is not (MemberReference or CallSite) || instruction.OpCode == OpCodes.Ldtoken)
+            if (LookupRules.Check(method, instruction) is { } shown)
+                Report(method, OriginOf(method, instruction), shown);
+            // The token of a method or a field is part of an expression, which a trusted library may run.
+            if (
+                instruction.Operand is not (MemberReference or CallSite)
+                || instruction is { OpCode.Code: Code.Ldtoken, Operand: TypeReference }
+            )
                 continue;
             var origin = OriginOf(method, instruction);
             var violation = instruction.Operand switch
@@ -114,11 +131,15 @@ internal sealed class GrainCheck(
                 _staticConstructors.AddEnvironmentRead(user, called);
             return PlatformRules.Check(user, called)
                 ?? _platform.CheckRewriting(call)
+                ?? RegexRules.Check(user, call, called)
+                ?? _storedFields.CheckCollection(call, called)
                 ?? PlatformRules.CheckType(called.ReturnType);
         }
 
         if (call.OpCode == OpCodes.Newobj)
             _code.AddInstance(called.DeclaringType, origin);
+        if (RegexRules.IsGenerated(called))
+            return RegexRules.CheckGenerated(called);
         if (called.IsTrusted())
             return PlatformRules.CheckType(called.ReturnType);
         var violation = _userCalls.Check(user, called);
@@ -143,7 +164,14 @@ internal sealed class GrainCheck(
             .Concat(reference.DeclaringType.TypeArguments().Zip(called.DeclaringType.GenericParameters));
         foreach (var (argument, parameter) in pairs)
         {
-            if (isOurs || parameter.HasDefaultConstructorConstraint)
+            var isSerialized = called.DeclaringType.FullName == "System.Text.Json.JsonSerializer";
+            if (isSerialized)
+                _code.AddReflected(
+                    argument,
+                    static one => !one.IsStatic && (one.IsGetter || one.IsSetter || one.IsConstructor),
+                    origin
+                );
+            if (isOurs || isSerialized || parameter.HasDefaultConstructorConstraint)
                 _code.AddData(argument, origin);
             else
                 _code.AddStructs(argument, origin);
@@ -194,6 +222,17 @@ internal sealed class GrainCheck(
     {
         if (violation is null)
             return;
+        if (
+            (violation.Source ?? method.Module) is var source
+            && _unwoven.Contains(source)
+            && violation.Rule != Rules.LostValue
+        )
+        {
+            _libraries.TryAdd(source, []);
+            _libraries[source].Add((origin, violation));
+            return;
+        }
+
         var isForeign = method.Module != project;
         var context =
             isForeign

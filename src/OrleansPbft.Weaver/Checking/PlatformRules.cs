@@ -55,6 +55,15 @@ internal sealed class PlatformRules(RuntimeLibrary runtime)
     /// <summary>Refuses the rare uses of an allowed method that cannot be rewritten.</summary>
     public Violation? CheckRewriting(Instruction call)
     {
+        if (
+            call.OpCode == OpCodes.Ldtoken
+            && ListedMembers.Find(((MethodReference)call.Operand).Resolve())?.Has("use") == true
+        )
+            return Rules.Refuse(
+                Rules.Uncounted,
+                (MethodReference)call.Operand,
+                "Use it outside of the expression, where the build can replace it."
+            );
         if (CallPlan.Of(call, runtime) is not { } plan)
             return null;
         var called = (MethodReference)call.Operand;

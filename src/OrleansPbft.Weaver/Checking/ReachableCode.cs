@@ -33,10 +33,14 @@ internal sealed class ReachableCode(TypeHierarchy types)
     {
         if (!_instantiated.Add(type))
             return;
-        var ancestors = types.AncestorsOf(type).ToLookup(static ancestor => ancestor.Module.IsPlatform());
+        var ancestors = types
+            .AncestorsOf(type)
+            .ToLookup(static ancestor => ancestor.Module.IsPlatform() || ancestor.Module.IsTrusted());
         var slots = ancestors[true]
             .Where(static one =>
-                one.Module.Assembly.Name.Name == RuntimeLibrary.Name || AllowList.IsKnown(ListedMembers.TypeOf(one))
+                one.Module.Assembly.Name.Name == RuntimeLibrary.Name
+                || one.Module.IsTrusted()
+                || AllowList.IsKnown(ListedMembers.TypeOf(one))
             )
             .SelectMany(static ancestor => ancestor.Methods)
             .Where(static slot => slot.IsVirtual)
@@ -76,6 +80,19 @@ internal sealed class ReachableCode(TypeHierarchy types)
                     AddData(part, origin);
             }
         }
+    }
+
+    /// <summary>Adds the methods of a type, and of those that it holds, that somebody calls by reflection.</summary>
+    public void AddReflected(TypeReference data, Func<MethodDefinition, bool> isCalled, Origin origin)
+    {
+        foreach (
+            var method in types
+                .HeldBy([data])
+                .SelectMany(types.ClassesOf)
+                .SelectMany(static one => one.Methods)
+                .Where(isCalled)
+        )
+            Add(method, origin);
     }
 
     /// <summary>The static constructor that .NET runs before a member is used, if any.</summary>

@@ -31,7 +31,7 @@ internal static class Rules
         ["PBFT006"] = ("rounds differently on other processors", "Use integers, decimal or BigInteger."),
         [HashOrder] = (
             "depends on hash codes, which differ between processes",
-            "Use Dictionary, HashSet or ImmutableSortedDictionary for a collection, and SHA256.HashData for a hash."
+            "Use Dictionary, HashSet or a sorted one for a collection, and SHA256.HashData for a hash."
         ),
         ["PBFT008"] = (
             "depends on the machine's ICU library",
@@ -70,4 +70,8 @@ internal static class Rules
 }
 
 /// <summary>Something that replicated code must not do.</summary>
-internal sealed record Violation(string Rule, string Message);
+internal sealed record Violation(string Rule, string Message)
+{
+    /// <summary>The module whose type causes it; null for that of the code in which it was found.</summary>
+    public ModuleDefinition? Source { get; init; }
+}

@@ -9,19 +9,36 @@ internal sealed class StoredFieldRules
     private static readonly string[] Infrastructure = ["IGrainFactory", "IGrainContext", "TimeProvider", "ILogger"];
 
     private readonly TypeHierarchy _types;
+    private readonly MemberUses _uses;
     private readonly FieldChanges _changes;
+    private readonly HashSet<FieldDefinition> _storedFields;
     private readonly HashSet<TypeDefinition> _stored;
 
     public StoredFieldRules(TypeHierarchy types, IReadOnlyList<TypeDefinition> grains)
     {
         _types = types;
-        _changes = new(types, grains.SelectMany(types.ClassesOf).Select(static one => one.Module).Distinct());
+        _uses = new(grains.SelectMany(types.ClassesOf).Select(static one => one.Module).Distinct());
+        _changes = new(types, _uses);
         _stored = types.HeldBy(grains.SelectMany(StoredTypesOf));
+        _storedFields =
+        [
+            .. grains.SelectMany(StoredFieldsOf),
+            .. _stored
+                .SelectMany(types.ClassesOf)
+                .SelectMany(static one => one.InstanceFields())
+                .Where(static one => !one.IsNotSerialized && !HasJsonIgnore(one)),
+        ];
     }
 
     /// <summary>True for a state or a durable collection.</summary>
     public static bool IsFacet(TypeReference type) =>
-        type.PlainName() is "IPersistentState" or "ITransactionalState" or "IDurableList" or "IDurableDictionary";
+        type.PlainName()
+            is "IPersistentState"
+                or "ITransactionalState"
+                or "IDurableList"
+                or "IDurableDictionary"
+                or "IDurableQueue"
+                or "IDurableSet";
 
     /// <summary>Checks a class that is not abstract.</summary>
     public IEnumerable<(InstructionSite Site, Violation Violation)> Check(TypeDefinition grain)
@@ -29,8 +46,8 @@ internal sealed class StoredFieldRules
         var fields = StoredFieldsOf(grain).ToList();
         foreach (var field in fields.Where(static field => !HasId(field)))
         {
-            var assignment = _changes
-                .UsesOf(field)
+            var assignment = _uses
+                .Of(field)
                 .FirstOrDefault(use => use.Instruction.OpCode == OpCodes.Stfld && IsRunByConstructor(use.Method));
             if (assignment is not null && !_changes.IsChanged(field))
                 yield return (assignment, RefuseAmbiguous(field));
@@ -38,8 +55,8 @@ internal sealed class StoredFieldRules
 
         if (fields.Count == 0)
             yield break;
-        var deactivations = _changes
-            .UsesOf("DeactivateOnIdle")
+        var deactivations = _uses
+            .Of("DeactivateOnIdle")
             .Where(use => _types.ClassesOf(grain).Contains(Rules.Speakable(use.Method.DeclaringType)));
         foreach (var use in deactivations)
         {
@@ -63,8 +80,41 @@ internal sealed class StoredFieldRules
             )
             : null;
 
+    /// <summary>Refuses a new collection that goes straight into a stored field, and would be read back as another.</summary>
+    public Violation? CheckCollection(Instruction creation, MethodDefinition constructor)
+    {
+        var type = constructor.DeclaringType;
+        if (type.Namespace != "System.Collections.Generic" || !constructor.IsConstructor)
+            return null;
+        var field = OperandStack
+            .ConsumersOf(creation)
+            .Where(static one => one is { Index: 1, Instruction.OpCode.Code: Code.Stfld })
+            .Select(static one => ((FieldReference)one.Instruction.Operand).Resolve())
+            .FirstOrDefault(_storedFields.Contains);
+        if (field is null)
+            return null;
+        if (creation.Previous?.Operand is MethodReference { Name: "get_OrdinalIgnoreCase" })
+            return new(
+                Rules.LostValue,
+                $"Use the default comparer for '{Rules.NameOf(field)}', and normalize its keys. It is stored, and a comparer is not."
+            );
+        var readBack = field.FieldType.PlainName() switch
+        {
+            "ICollection" or "IList" => "List",
+            "IDictionary" => "Dictionary",
+            "ISet" => "HashSet",
+            _ => null,
+        };
+        return readBack is null || readBack == type.PlainName()
+            ? null
+            : new(
+                Rules.LostValue,
+                $"Declare '{Rules.NameOf(field)}' as a {type.PlainName()}. It is stored, and an {field.FieldType.PlainName()} is read back as a {readBack}."
+            );
+    }
+
     private bool IsRunByConstructor(MethodDefinition method) =>
-        _changes.IsConstruction(method) && (method.IsConstructor || _changes.UsesOf(method).Any());
+        _changes.IsConstruction(method) && (method.IsConstructor || _uses.Of(method).Any());
 
     private bool HasIdentity(TypeDefinition type)
     {

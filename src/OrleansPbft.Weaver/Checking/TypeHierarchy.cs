@@ -7,7 +7,9 @@ internal sealed class TypeHierarchy(ModuleDefinition project)
 {
     private readonly Dictionary<TypeDefinition, HashSet<TypeDefinition>> _ancestors = [];
     private readonly Dictionary<TypeDefinition, TypeDefinition[]> _descendants = [];
-    private List<ModuleDefinition>? _modules;
+
+    /// <summary>The project, and the libraries that it uses at any depth.</summary>
+    public IReadOnlyList<ModuleDefinition> Modules => field ??= FindModules();
 
     /// <summary>True for a class that derives from ReplicatedGrain.</summary>
     public bool IsGrainClass(TypeDefinition type) =>
@@ -40,7 +42,7 @@ internal sealed class TypeHierarchy(ModuleDefinition project)
         if (_descendants.TryGetValue(type, out var descendants))
             return descendants;
         return _descendants[type] = [
-            .. (_modules ??= FindModules())
+            .. Modules
                 .SelectMany(static module => module.UserTypes())
                 .Where(other => AncestorsOf(other).Contains(type)),
         ];

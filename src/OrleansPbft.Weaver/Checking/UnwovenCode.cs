@@ -9,6 +9,31 @@ namespace OrleansPbft.Weaver;
 /// </summary>
 internal sealed class UnwovenCode(ModuleDefinition project, TypeHierarchy types, RuntimeLibrary runtime)
 {
+    public bool Contains(ModuleDefinition module) => module != project && !ModuleRewriter.IsRewritten(module);
+
+    /// <summary>Makes one error of all that is wrong in a library.</summary>
+    public static BuildError Summarize(
+        ModuleDefinition library,
+        IReadOnlyList<(Origin Origin, Violation Violation)> found
+    )
+    {
+        var name = library.Assembly.Name.Name;
+        var examples = found
+            .Select(static one => one.Violation)
+            .DistinctBy(static one => one.Rule)
+            .OrderBy(static one => one.Rule, StringComparer.Ordinal)
+            .Take(3)
+            .Select(static one => one.Message.Split(". ")[0].TrimEnd('.'));
+        var first = found.Select(static one => one.Origin).MinBy(static one => (one.Location.File, one.Location.Line))!;
+        return new(
+            first.Location,
+            Rules.Uncounted,
+            $"Add [assembly: TrustedAssembly(\"{name}\")] to this project, if all that your grains use of {name} has the same result at every replica and ends soon. "
+                + "The build then neither checks nor counts that library. If it is a project of your own, let it reference the package OrleansPbft and set <PbftWeave>true</PbftWeave> instead. "
+                + $"In what {first.Grain.PlainName()} uses of it, the build has found: {string.Join("; ", examples)}."
+        );
+    }
+
     public bool Contains(MethodDefinition method) =>
         method.Module != project
         && method.HasBody
@@ -28,12 +53,7 @@ internal sealed class UnwovenCode(ModuleDefinition project, TypeHierarchy types,
             : method.Body.Instructions.Select(FindReason).FirstOrDefault(static reason => reason is not null);
         return reason is null
             ? null
-            : new(
-                Rules.Uncounted,
-                $"'{Rules.NameOf(method)}' {reason}, but the build of {method.Module.Assembly.Name.Name} has not woven it. "
-                    + "Let that project reference the package OrleansPbft and set <PbftWeave>true</PbftWeave>, "
-                    + "or mark the calling method [Trusted]."
-            );
+            : new(Rules.Uncounted, $"'{Rules.NameOf(method)}' {reason}, which the build cannot count.");
     }
 
     private string? FindReason(Instruction instruction) =>

@@ -1,4 +1,5 @@
 using Mono.Cecil;
+using Mono.Cecil.Cil;
 using Mono.Cecil.Rocks;
 
 namespace OrleansPbft.Weaver;
@@ -31,9 +32,17 @@ internal sealed class ModuleRewriter(ModuleDefinition module, RuntimeLibrary run
         method.Body.SimplifyMacros(); // short jumps may become long ones
         foreach (var instruction in method.Body.Instructions.ToList())
         {
-            if (CallPlan.Of(instruction, runtime) is not { } plan)
+            if (
+                instruction is { OpCode.Code: Code.Ldsfld, Operand: FieldReference field }
+                && FindReplacement(field) is { } getter
+            )
+                (instruction.OpCode, instruction.Operand) = (
+                    OpCodes.Call,
+                    module.ImportReference(getter).Instantiate(field.DeclaringType.TypeArguments())
+                );
+            else if (CallPlan.Of(instruction, runtime) is not { } plan)
                 continue;
-            if (!MethodGroups.IsMethodGroup(instruction))
+            else if (!MethodGroups.IsMethodGroup(instruction))
                 new CallRewriter(method.Body, plan, runtime).Rewrite(instruction);
             else if (MethodGroups.CanWrap(instruction, plan))
                 Rewrite(MethodGroups.Wrap(method, instruction, plan), isUsedByGrains);
@@ -47,6 +56,14 @@ internal sealed class ModuleRewriter(ModuleDefinition module, RuntimeLibrary run
             );
         method.Body.OptimizeMacros();
     }
+
+    private MethodDefinition? FindReplacement(FieldReference reference) =>
+        AllowList.IsKnown(ListedMembers.TypeOf(reference.DeclaringType))
+        && reference.Resolve() is { } field
+        && ListedMembers.Find(field)?.Terms.FirstOrDefault(static term => term.Name == "use")
+            is { Arguments: [var name] }
+            ? runtime.Method(name)
+            : null;
 
     /// <summary>True for generated regular expressions and JSON contracts, whose first use takes more steps.</summary>
     private static bool IsGenerated(TypeDefinition type) =>

@@ -37,4 +37,29 @@ internal static class SlotSpans
         Spans.End(span, new Instant(phase.Ended).ToDateTimeOffset());
         return span;
     }
+
+    /// <summary>Writes a span for each call of a grain, below that of its caller or of the execution.</summary>
+    /// <remarks>They have neither keys nor messages, which may be personal data.</remarks>
+    public static void WriteCalls(ReplicaId replica, Activity execution, IEnumerable<GrainCallTrace> calls, Instant now)
+    {
+        List<ActivityContext> parents = [execution.Context];
+        foreach (var call in calls.Where(call => call.Depth < parents.Count))
+        {
+            var began = now.ToDateTimeOffset() - Stopwatch.GetElapsedTime(call.Began);
+            var span = Spans.Begin(
+                PbftTelemetry.SourceOf(replica),
+                $"{call.Grain}.{call.Method}",
+                ActivityKind.Internal,
+                parents[call.Depth],
+                began
+            );
+            if (span is null)
+                return;
+            parents = [.. parents[..(call.Depth + 1)], span.Context];
+            span.SetTag(PbftTelemetry.Replica, replica.Index).SetTag(PbftTelemetry.Steps, call.Steps);
+            if (call.Error is not null)
+                span.SetStatus(ActivityStatusCode.Error);
+            Spans.End(span, began + Stopwatch.GetElapsedTime(call.Began, call.Ended));
+        }
+    }
 }

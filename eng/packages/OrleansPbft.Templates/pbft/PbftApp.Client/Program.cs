@@ -1,5 +1,12 @@
+using Microsoft.Extensions.Configuration;
 using OrleansPbft;
 using PbftApp.Grains;
+
+var settings = new ConfigurationBuilder()
+    .AddJsonFile("appsettings.json")
+    .AddEnvironmentVariables()
+    .AddCommandLine(args)
+    .Build();
 
 // This program plays three people, each with a key file of its own. Start it in the same folder as the silo.
 await using var authority = await ConnectAsync("authority.pem");
@@ -18,5 +25,5 @@ await File.WriteAllTextAsync("deposit.tlog-proof", receipt.ToString());
 await File.WriteAllTextAsync("cluster.json", teller.Cluster.ToJson());
 Console.WriteLine($"\nThe receipt deposit.tlog-proof proves this:\n{receipt.Verify(teller.Cluster)}");
 
-static Task<PbftClient> ConnectAsync(string keyFile) =>
-    PbftClient.ConnectAsync("http://127.0.0.1:5080", new() { KeyFile = keyFile });
+Task<PbftClient> ConnectAsync(string keyFile) =>
+    PbftClient.ConnectAsync(settings["Pbft:Client:Endpoint"]!, new() { KeyFile = keyFile });

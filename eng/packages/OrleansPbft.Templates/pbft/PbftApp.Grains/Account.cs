@@ -7,7 +7,7 @@ namespace PbftApp.Grains;
 /// <summary>An account. It belongs to the client whose name is its key.</summary>
 public interface IAccount : IReplicatedGrain, IGrainWithStringKey
 {
-    /// <summary>Pays cash in, and returns the balance.</summary>
+    /// <summary>Pays cash in, and returns the balance. The first deposit opens the account.</summary>
     [Authorize(Roles = "teller")]
     Task<long> Deposit(long cents);
 
@@ -27,6 +27,7 @@ public interface IAccount : IReplicatedGrain, IGrainWithStringKey
 /// All replicas execute the same calls in the same order. They store the fields after each call, and a call that throws
 /// changes nothing.
 /// </summary>
+[AllowRead(GrainData.History, OwnerOnly = true)]
 public sealed class Account : ReplicatedGrain, IAccount
 {
     private long _cents;
@@ -42,7 +43,8 @@ public sealed class Account : ReplicatedGrain, IAccount
         return to.Receive(cents);
     }
 
-    public Task Receive(long cents) => Task.FromResult(Add(cents));
+    public Task Receive(long cents) =>
+        Exists ? Task.FromResult(Add(cents)) : throw new InvalidOperationException($"There is no account {Key}.");
 
     public Task<long> Balance()
     {

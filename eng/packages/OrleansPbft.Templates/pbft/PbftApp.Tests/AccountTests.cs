@@ -16,18 +16,18 @@ public class AccountTests
     [Fact]
     public async Task A_transfer_changes_both_accounts()
     {
-        await GiveAliceAsync(100);
+        await OpenAccountsAsync();
         await Alice.Transfer(Bob, 30);
 
         Assert.Equal(70, await Alice.Balance());
         _grains.SignInAs("bob");
-        Assert.Equal(30, await Bob.Balance());
+        Assert.Equal(40, await Bob.Balance());
     }
 
     [Fact]
     public async Task Nobody_pays_more_than_they_have_or_less_than_a_cent()
     {
-        await GiveAliceAsync(100);
+        await OpenAccountsAsync();
 
         await Assert.ThrowsAsync<InvalidOperationException>(() => Alice.Transfer(Bob, 101));
         await Assert.ThrowsAsync<ArgumentException>(() => Alice.Transfer(Bob, -1));
@@ -35,21 +35,31 @@ public class AccountTests
     }
 
     [Fact]
+    public async Task A_transfer_to_a_mistyped_name_changes_nothing()
+    {
+        await OpenAccountsAsync();
+
+        await Assert.ThrowsAsync<InvalidOperationException>(() => Alice.Transfer(_grains.GetGrain<IAccount>("bbo"), 1));
+        Assert.Equal(100, await Alice.Balance());
+    }
+
+    [Fact]
     public async Task Nobody_takes_or_invents_money()
     {
-        await GiveAliceAsync(100);
+        await OpenAccountsAsync();
         _grains.SignInAs("bob");
 
         await Assert.ThrowsAsync<UnauthorizedAccessException>(() => Alice.Transfer(Bob, 1));
         await Assert.ThrowsAsync<UnauthorizedAccessException>(() => Bob.Deposit(1));
         await Assert.ThrowsAsync<UnauthorizedAccessException>(() => Bob.Receive(1));
-        Assert.Equal(0, await Bob.Balance());
+        Assert.Equal(10, await Bob.Balance());
     }
 
-    private async Task GiveAliceAsync(long cents)
+    private async Task OpenAccountsAsync()
     {
         _grains.SignInAs("tess", "teller");
-        await Alice.Deposit(cents);
+        await Alice.Deposit(100);
+        await Bob.Deposit(10);
         _grains.SignInAs("alice");
     }
 }

@@ -1,0 +1,156 @@
+using System.ComponentModel;
+using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+
+namespace OrleansPbft.ReplicatedGrains.CompilerServices;
+
+/// <summary>Replaces the methods of System.Text.Json, with settings that no machine changes, and charges for them.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
+[Experimental("PBFT903")]
+public static class JsonReplacements
+{
+    private const int BytesPerParsedChar = 32; // "{}," makes an object
+
+    private static readonly ConditionalWeakTable<JsonSerializerOptions, JsonSerializerOptions> Portable = [];
+    private static readonly IJsonTypeInfoResolver Resolver = new DefaultJsonTypeInfoResolver { Modifiers = { Check } };
+
+    private static readonly JsonConverter[] Times =
+    [
+        new TimeConverter<DateTime>(GetDateTime, JsonMetadataServices.DateTimeConverter),
+        new TimeConverter<DateTimeOffset>(GetDateTimeOffset, JsonMetadataServices.DateTimeOffsetConverter),
+    ];
+
+    /// <summary>Replaces an overload of JsonSerializer.Serialize.</summary>
+    public static string Serialize<TValue>(TValue value, JsonSerializerOptions? options) =>
+        GrainMeter.IsReplicated
+            ? Encoding.UTF8.GetString(SerializeToUtf8Bytes(value, options))
+            : JsonSerializer.Serialize(value, options);
+
+    /// <summary>Replaces an overload of JsonSerializer.SerializeToUtf8Bytes.</summary>
+    public static byte[] SerializeToUtf8Bytes<TValue>(TValue value, JsonSerializerOptions? options)
+    {
+        if (!GrainMeter.IsReplicated)
+            return JsonSerializer.SerializeToUtf8Bytes(value, options);
+        using var output = new ChargedStream(); // a small value can hold the same list many times
+        JsonSerializer.Serialize(output, value, ContractOf<TValue>(options));
+        return output.ToArray();
+    }
+
+    /// <summary>Replaces an overload of JsonSerializer.Deserialize.</summary>
+    public static TValue? Deserialize<TValue>(string json, JsonSerializerOptions? options)
+    {
+        Parse(json?.Length ?? 0);
+        return GrainMeter.IsReplicated
+            ? JsonSerializer.Deserialize(json!, ContractOf<TValue>(options))
+            : JsonSerializer.Deserialize<TValue>(json!, options);
+    }
+
+    /// <summary>Replaces an overload of JsonSerializer.Deserialize.</summary>
+    public static TValue? Deserialize<TValue>(ReadOnlySpan<byte> utf8Json, JsonSerializerOptions? options)
+    {
+        Parse(utf8Json.Length);
+        return GrainMeter.IsReplicated
+            ? JsonSerializer.Deserialize(utf8Json, ContractOf<TValue>(options))
+            : JsonSerializer.Deserialize<TValue>(utf8Json, options);
+    }
+
+    /// <summary>Charges for parsing JSON.</summary>
+    public static void Parse(long size)
+    {
+        Costs.Copy(size, BytesPerParsedChar);
+        Costs.Scan(size);
+    }
+
+    /// <summary>Replaces <see cref="JsonElement.GetDateTime"/>, which converts an offset to the machine's zone.</summary>
+    public static DateTime GetDateTime(JsonElement json) =>
+        json.GetDateTime() is var time && time.Kind == DateTimeKind.Local && GrainMeter.IsReplicated
+            ? json.GetDateTimeOffset().UtcDateTime
+            : time;
+
+    /// <summary>Replaces <see cref="JsonElement.GetDateTimeOffset"/>, which takes a missing offset from the machine.</summary>
+    public static DateTimeOffset GetDateTimeOffset(JsonElement json) =>
+        json.GetDateTime() is { Kind: DateTimeKind.Unspecified } time && GrainMeter.IsReplicated
+            ? new(time, TimeSpan.Zero)
+            : json.GetDateTimeOffset();
+
+    /// <summary>Only the first use in a process makes it, so that is not charged.</summary>
+    private static JsonTypeInfo<T> ContractOf<T>(JsonSerializerOptions? options) =>
+        GrainMeter.Paused(() =>
+            (JsonTypeInfo<T>)Portable.GetValue(options ?? JsonSerializerOptions.Default, Derive).GetTypeInfo(typeof(T))
+        );
+
+    private static JsonSerializerOptions Derive(JsonSerializerOptions options)
+    {
+        options.MakeReadOnly(populateMissingResolver: true); // as its first use would
+        var portable = new JsonSerializerOptions(options) { NewLine = "\n", TypeInfoResolver = Resolver };
+        Array.ForEach(Times, portable.Converters.Add);
+        portable.MakeReadOnly();
+        return portable;
+    }
+
+    private static void Check(JsonTypeInfo contract)
+    {
+        var type = contract.Type;
+        if (
+            type.Namespace?.StartsWith("System.Collections", StringComparison.Ordinal) == true
+            && (
+                (string[])
+                    [
+                        "Sorted",
+                        "ImmutableDictionary",
+                        "ImmutableHashSet",
+                        "ImmutableSet",
+                        "Frozen",
+                        "Concurrent",
+                        "Hashtable",
+                    ]
+            ).Any(type.Name.Contains)
+        )
+            throw new OperationRejectedException(
+                $"As JSON, a {TypeNames.Describe(type)} would have another order on other machines. Use a Dictionary or a List."
+            );
+        var converters = contract.Properties.Select(static one => one.CustomConverter).Append(contract.Converter);
+        if (
+            converters.FirstOrDefault(static one =>
+                one is not null && !Times.Contains(one) && !TypeNames.IsOfPlatform(one.GetType())
+            ) is
+            { } own
+        )
+            throw new OperationRejectedException(
+                $"The build cannot check the JSON converter {own.GetType().Name}. Convert the value in the grain's own code."
+            );
+    }
+
+    private sealed class TimeConverter<T>(Func<JsonElement, T> read, JsonConverter<T> standard) : JsonConverter<T>
+        where T : struct
+    {
+        public override T Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)
+        {
+            standard.Read(ref reader, typeToConvert, options); // for its errors
+            return read(JsonElement.ParseValue(ref reader));
+        }
+
+        public override T ReadAsPropertyName(
+            ref Utf8JsonReader reader,
+            Type typeToConvert,
+            JsonSerializerOptions options
+        ) => read(JsonSerializer.SerializeToElement(reader.GetString()));
+
+        public override void Write(Utf8JsonWriter writer, T value, JsonSerializerOptions options) =>
+            standard.Write(writer, value, options);
+    }
+
+    private sealed class ChargedStream : MemoryStream
+    {
+        public override void Write(byte[] buffer, int offset, int count)
+        {
+            Costs.Text(count);
+            Costs.Scan(count);
+            base.Write(buffer, offset, count);
+        }
+    }
+}

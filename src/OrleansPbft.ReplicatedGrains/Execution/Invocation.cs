@@ -1,0 +1,87 @@
+using OrleansPbft.Client;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>A call of a method, or a reminder.</summary>
+/// <param name="sender">The grain that makes it; null if none does.</param>
+internal abstract class Invocation(GrainClass grain, GrainPath path, string name, GrainPath? sender)
+{
+    public GrainClass Class => grain;
+
+    public GrainPath Path => path;
+
+    public string Name => name;
+
+    public GrainPath? Sender => sender;
+
+    public virtual bool IsReadOnly => false;
+
+    /// <summary>True if it may run while another call of the grain waits.</summary>
+    public virtual bool Interleaves => false;
+
+    /// <summary>Null until the grain's constructor has returned.</summary>
+    public GrainActivation? Grain { get; set; }
+
+    /// <summary>Checks the call before the grain is loaded.</summary>
+    public virtual void Prepare(GrainTransaction transaction) { }
+
+    public abstract Task Invoke(ReplicatedGrain instance);
+
+    /// <summary>Takes the result of the call, before the grain can change it.</summary>
+    public virtual void Complete(Task done) { }
+
+    public override string ToString() => $"{Path.Name}.{Name}";
+}
+
+internal sealed class ReminderInvocation(GrainClass grain, GrainPath path, string name, TickStatus status)
+    : Invocation(grain, path, name, sender: null)
+{
+    public override Task Invoke(ReplicatedGrain instance) =>
+        ((IRemindable)instance).ReceiveReminder(Name, status, CancellationToken.None);
+}
+
+internal abstract class MethodInvocation(
+    GrainClass grain,
+    GrainPath path,
+    (GrainMethod Method, AccessRule Rule) target,
+    GrainPath? sender
+) : Invocation(grain, path, target.Method.Name, sender)
+{
+    public GrainMethod Method => target.Method;
+
+    public AccessRule Rule => target.Rule;
+
+    public override bool IsReadOnly => Method.IsReadOnly;
+
+    public override bool Interleaves => Method.Interleaves;
+
+    public object?[] Arguments { get; set; } = [];
+
+    public override void Prepare(GrainTransaction transaction) => transaction.Authorize(this);
+
+    public override Task Invoke(ReplicatedGrain instance) => Method.Invoke(instance, Arguments);
+}
+
+/// <summary>A call that begins a transaction. Its arguments and its result are JSON.</summary>
+internal sealed class RootInvocation(GrainClass grain, GrainPath path, GrainCall call, GrainPath? sender)
+    : MethodInvocation(grain, path, grain.Get(call.Call), sender)
+{
+    public ReadOnlyMemory<byte> Result { get; private set; }
+
+    public override void Prepare(GrainTransaction transaction)
+    {
+        base.Prepare(transaction);
+        Arguments = Method.ReadArguments(call.Args, transaction.Reader);
+    }
+
+    public override void Complete(Task done) => Result = Method.WriteResult(done);
+}
+
+/// <summary>A call between grains. Its arguments and its result are copies.</summary>
+internal sealed class NestedInvocation(GrainClass grain, GrainPath path, string method, GrainPath sender)
+    : MethodInvocation(grain, path, grain.Get(method), sender)
+{
+    public object? Result { get; private set; }
+
+    public override void Complete(Task done) => Result = Method.CopyResult(done, Grain!.Transaction.Reader);
+}

@@ -1,0 +1,172 @@
+using System.Diagnostics.CodeAnalysis;
+using OrleansPbft.ReplicatedGrains;
+
+namespace OrleansPbft;
+
+/// <summary>A replicated grain whose state follows from its events, in place of Orleans' <c>JournaledGrain</c>.</summary>
+/// <remarks>
+/// An event commits with its transaction: one that is not confirmed by the end of the call is confirmed then. The state
+/// is stored too, so a call costs the same after any number of events. Unlike in Orleans, an exception in
+/// <see cref="TransitionState"/> fails the call.
+/// </remarks>
+/// <typeparam name="TState">Its new instance is the state before the first event.</typeparam>
+/// <typeparam name="TEvent">The base type of the events. They must be declared beside it, or beside the grain.</typeparam>
+[SuppressMessage("Naming", "CA1716", Justification = "Named as in Orleans, whose overrides are ported.")]
+[SuppressMessage("Design", "CA1030", Justification = "Named as in Orleans.")]
+public abstract class ReplicatedJournaledGrain<TState, TEvent> : ReplicatedGrain
+    where TState : class, new()
+    where TEvent : class
+{
+    private readonly Queue<TEvent> _unconfirmed = [];
+    private TState? _tentative;
+    private bool _isHalfApplied;
+
+    /// <summary>The events that this call has raised, and not confirmed yet.</summary>
+    public IEnumerable<TEvent> UnconfirmedEvents => [.. _unconfirmed];
+
+    /// <summary>The state after the confirmed events. Change it only by raising events.</summary>
+    protected TState State => Storage.State;
+
+    /// <summary>How many events are confirmed.</summary>
+    protected int Version => Journal.Count;
+
+    /// <summary>The state after all raised events. While some are not confirmed, it is a copy.</summary>
+    protected TState TentativeState
+    {
+        get
+        {
+            if (_unconfirmed.Count == 0 || _tentative is not null)
+                return _tentative ?? State;
+            var copy = Activation.Copy(State);
+            foreach (var @event in _unconfirmed)
+                TransitionState(copy, @event);
+            return _tentative = copy;
+        }
+    }
+
+    private IPersistentState<TState> Storage => (IPersistentState<TState>)Activation.Facet(GrainFacet.DefaultState);
+
+    private EventJournal<TEvent> Journal => (EventJournal<TEvent>)Activation.Facet(GrainFacet.Journal);
+
+    /// <summary>Raises an event. <see cref="TentativeState"/> has it at once, and <see cref="State"/> once it is confirmed.</summary>
+    /// <exception cref="OperationRejectedException">The call is read-only.</exception>
+    protected virtual void RaiseEvent<T>(T @event)
+        where T : TEvent => RaiseEvents([@event]);
+
+    /// <summary>Raises several events.</summary>
+    /// <inheritdoc cref="RaiseEvent"/>
+    protected virtual void RaiseEvents<T>(IEnumerable<T> events)
+        where T : TEvent
+    {
+        ArgumentNullException.ThrowIfNull(events);
+        Activation.RequireWriter("raise an event");
+        foreach (var @event in events)
+        {
+            ArgumentNullException.ThrowIfNull(@event);
+            GrainMeter.Charge(GrainTransaction.StepsPerEntry);
+            var tentative = Interlocked.Exchange(ref _tentative, null); // it is made anew if this throws
+            if (tentative is not null)
+                TransitionState(tentative, @event);
+            _unconfirmed.Enqueue(@event);
+            _tentative = tentative;
+        }
+
+        OnTentativeStateChanged();
+    }
+
+    /// <summary>Raises and confirms an event. The result is always true, because nobody else writes this grain.</summary>
+    /// <inheritdoc cref="RaiseEvent"/>
+    protected virtual Task<bool> RaiseConditionalEvent<T>(T @event)
+        where T : TEvent => RaiseConditionalEvents([@event]);
+
+    /// <summary>Raises and confirms several events. The result is always true.</summary>
+    /// <inheritdoc cref="RaiseEvent"/>
+    protected virtual Task<bool> RaiseConditionalEvents<T>(IEnumerable<T> events)
+        where T : TEvent
+    {
+        RaiseEvents(events);
+        Confirm();
+        return Task.FromResult(true);
+    }
+
+    /// <summary>Appends the raised events to the journal, and applies them to <see cref="State"/>.</summary>
+    /// <exception cref="OperationRejectedException">An event cannot be kept.</exception>
+    protected Task ConfirmEvents()
+    {
+        Confirm();
+        return Task.CompletedTask;
+    }
+
+    /// <summary>The same as <see cref="ConfirmEvents"/>, because no other instance can have newer events.</summary>
+    protected Task RefreshNow() => ConfirmEvents();
+
+    /// <summary>Reads a page of past events. It costs only what it returns, and changes to them are not kept.</summary>
+    /// <param name="fromVersion">The index of the first one; the oldest has 0.</param>
+    /// <param name="toVersion">The index after the last one; at most <see cref="Version"/>.</param>
+    /// <exception cref="ArgumentOutOfRangeException">There are no such events.</exception>
+    protected Task<IReadOnlyList<TEvent>> RetrieveConfirmedEvents(int fromVersion, int toVersion)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(fromVersion);
+        ArgumentOutOfRangeException.ThrowIfLessThan(toVersion, fromVersion);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(toVersion, Version);
+        List<TEvent> page = [];
+        for (var index = fromVersion; index < toVersion; index++)
+            page.Add(Journal[index]);
+        return Task.FromResult<IReadOnlyList<TEvent>>(page);
+    }
+
+    /// <summary>Deletes all events, at the same cost for any number, and resets the state.</summary>
+    /// <param name="cancellationToken">Not used.</param>
+    /// <inheritdoc cref="RaiseEvent"/>
+    protected Task ClearLogAsync(CancellationToken cancellationToken = default)
+    {
+        Journal.Clear();
+        _unconfirmed.Clear();
+        _tentative = null;
+        return Storage.ClearStateAsync(CancellationToken.None);
+    }
+
+    /// <summary>Applies an event to a state. By default it calls the state's public <c>Apply</c> for that event.</summary>
+    /// <exception cref="OperationRejectedException">The state has no such method.</exception>
+    protected virtual void TransitionState(TState state, TEvent @event)
+    {
+        ArgumentNullException.ThrowIfNull(@event);
+        ApplyMethods.Invoke(state, @event);
+    }
+
+    /// <summary>Called after events were confirmed.</summary>
+    protected virtual void OnStateChanged() { }
+
+    /// <summary>Called after events were raised.</summary>
+    protected virtual void OnTentativeStateChanged() { }
+
+    internal sealed override void OnCallEnding()
+    {
+        do Confirm();
+        while (_unconfirmed.Count > 0); // OnStateChanged may raise more
+    }
+
+    private void Confirm()
+    {
+        if (_isHalfApplied)
+            throw new OperationRejectedException(
+                $"{Activation.Path} cannot go on after one of its events has failed. Let the exception pass."
+            );
+        if (_unconfirmed.Count == 0)
+            return;
+        (_tentative, _isHalfApplied) = (null, true);
+        while (_unconfirmed.TryDequeue(out var @event))
+        {
+            Journal.Append(@event);
+            TransitionState(State, @event);
+        }
+
+        _isHalfApplied = false;
+        OnStateChanged();
+    }
+}
+
+/// <summary>A journaled grain whose events are the types for which its state has an <c>Apply</c> method.</summary>
+/// <typeparam name="TState">Its new instance is the state before the first event.</typeparam>
+public abstract class ReplicatedJournaledGrain<TState> : ReplicatedJournaledGrain<TState, object>
+    where TState : class, new();

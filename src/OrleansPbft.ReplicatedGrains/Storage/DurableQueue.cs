@@ -1,0 +1,37 @@
+using System.Diagnostics.CodeAnalysis;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Stores each element under an index that only grows.</summary>
+internal sealed class DurableQueue<T>(GrainActivation activation, GrainFacet facet)
+    : EntryTable(activation, facet),
+        IDurableQueue<T>,
+        IReversible<T>
+{
+    public void Enqueue(T item) => Put(OrderedKey.Encode(Header.Head + Count), item);
+
+    public T Dequeue() => TryDequeue(out var item) ? item : throw Empty();
+
+    public bool TryDequeue([MaybeNullWhen(false)] out T item)
+    {
+        if (!TryPeek(out item))
+            return false;
+        RemoveEntry(OrderedKey.Encode(Header.Head));
+        Header = Header with { Head = Header.Head + 1 };
+        return true;
+    }
+
+    public T Peek() => TryPeek(out var item) ? item : throw Empty();
+
+    public bool TryPeek([MaybeNullWhen(false)] out T item)
+    {
+        var entry = Find(OrderedKey.Encode(Header.Head));
+        item = entry is null ? default : (T)entry.Value!;
+        return entry is not null;
+    }
+
+    public IEnumerable<T> Enumerate(bool isDescending) =>
+        KeysIn("", null, isDescending).Select(key => (T)Find(key)!.Value!);
+
+    private Exception Empty() => CreateException(static name => new InvalidOperationException($"{name} is empty."));
+}

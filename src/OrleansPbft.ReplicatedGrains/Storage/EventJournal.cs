@@ -1,0 +1,9 @@
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>The events of a journaled grain, each under its index. What was appended never changes.</summary>
+internal sealed class EventJournal<TEvent>(GrainActivation activation, GrainFacet facet) : EntryTable(activation, facet)
+{
+    public TEvent this[int index] => (TEvent)Find(OrderedKey.Encode(index), isTracked: false)!.Value!;
+
+    public void Append(TEvent @event) => Put(OrderedKey.Encode(Count), @event, isTracked: false);
+}

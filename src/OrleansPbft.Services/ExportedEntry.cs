@@ -1,0 +1,91 @@
+using System.Text;
+using System.Text.Json;
+using System.Text.Unicode;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Services;
+
+/// <summary>One line of an export, which is JSON Lines (docs/reference/cluster-file.md).</summary>
+/// <param name="Service">The name of its table.</param>
+internal readonly record struct ExportedEntry(string Service, Row Entry)
+{
+    /// <exception cref="InvalidDataException">It is no such line.</exception>
+    public static ExportedEntry Parse(string line)
+    {
+        try
+        {
+            var json = JsonElement.Parse(line);
+            var key = ReadBytes(json, "key");
+            var value = json.TryGetProperty("json", out var raw)
+                ? JsonSerializer.SerializeToUtf8Bytes(raw)
+                : ReadBytes(json, "value");
+            StateEntry.RequireFit(key, value);
+            return new(
+                json.GetProperty("service").GetString()!,
+                new(key, json.GetProperty("version").GetInt64(), value)
+            );
+        }
+        catch (Exception problem)
+            when (problem
+                    is JsonException
+                        or KeyNotFoundException
+                        or InvalidOperationException
+                        or FormatException
+                        or ArgumentException
+            )
+        {
+            throw new InvalidDataException(
+                $"It needs a service, a key, a version, and json or a value. {problem.Message}",
+                problem
+            );
+        }
+    }
+
+    public void WriteTo(Utf8JsonWriter json)
+    {
+        json.WriteStartObject();
+        json.WriteString("service", Service);
+        WriteBytes(json, "key", Entry.KeySpan);
+        json.WriteNumber("version", Entry.Version);
+        // The values of the key-value store are bytes, even if they look like JSON.
+        if (
+            !Service.StartsWith(nameof(KeyValueStore), StringComparison.Ordinal)
+            && TryParse(Entry.Value.Span) is { } value
+        )
+        {
+            json.WritePropertyName("json");
+            value.WriteTo(json);
+        }
+        else
+        {
+            WriteBytes(json, "value", Entry.Value.Span);
+        }
+
+        json.WriteEndObject();
+    }
+
+    private static byte[] ReadBytes(JsonElement json, string name) =>
+        json.TryGetProperty(name + "Base64", out var base64)
+            ? base64.GetBytesFromBase64()
+            : Encoding.UTF8.GetBytes(json.GetProperty(name).GetString()!);
+
+    private static void WriteBytes(Utf8JsonWriter json, string name, ReadOnlySpan<byte> bytes)
+    {
+        if (Utf8.IsValid(bytes))
+            json.WriteString(name, bytes);
+        else
+            json.WriteBase64String(name + "Base64", bytes);
+    }
+
+    private static JsonElement? TryParse(ReadOnlySpan<byte> bytes)
+    {
+        try
+        {
+            return Utf8.IsValid(bytes) ? JsonElement.Parse(bytes) : null;
+        }
+        catch (JsonException)
+        {
+            return null; // a service may store anything
+        }
+    }
+}

@@ -1,0 +1,25 @@
+using Mono.Cecil;
+using Mono.Cecil.Cil;
+
+namespace OrleansPbft.Weaver;
+
+/// <summary>Knows where the code of some modules names a field or a method.</summary>
+internal sealed class MemberUses(IEnumerable<ModuleDefinition> modules)
+{
+    private readonly ILookup<string, InstructionSite> _uses = modules
+        .SelectMany(static module => module.UserTypes())
+        .SelectMany(static type => type.Methods)
+        .Where(static method => method.HasBody)
+        .SelectMany(static method => method.Body.Instructions.Select(one => new InstructionSite(method, one)))
+        .Where(static place => place.Instruction.Operand is FieldReference or MethodReference)
+        .ToLookup(static place => ((MemberReference)place.Instruction.Operand).Name);
+
+    /// <summary>The instructions that name a field or a method.</summary>
+    public IEnumerable<InstructionSite> Of(IMemberDefinition member) =>
+        Of(member.Name).Where(use => ((MemberReference)use.Instruction.Operand).Resolve() == member);
+
+    /// <summary>The instructions that name any field or method with this name.</summary>
+    public IEnumerable<InstructionSite> Of(string name) => _uses[name];
+}
+
+internal sealed record InstructionSite(MethodDefinition Method, Instruction Instruction);

@@ -1,0 +1,91 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using Microsoft.AspNetCore.Authorization;
+using Microsoft.Extensions.DependencyInjection;
+using OrleansPbft.Testing;
+
+namespace OrleansPbft.ReplicatedGrains.Tests;
+
+/// <summary>A grain can have ordinary interfaces and several of its own, and can let other grains in.</summary>
+public sealed class InterfaceTests
+{
+    [Fact]
+    public async Task A_reminder_passes_a_role_where_its_grain_is_allowed()
+    {
+        var grains = new ReplicatedGrainTester(typeof(Meter));
+        var meter = grains.GetGrain<IMeter>("a");
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(meter.Reset);
+        await grains.GetGrain<IMeter>("b").Tick();
+        await meter.ResetLater();
+
+        grains.RunReminders();
+
+        Assert.Equal(0, await grains.GetGrain<IMeterDisplay>("b").Read());
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task Orleans_calls_all_interfaces_of_one_grain_and_nested_calls_are_spans()
+    {
+        ConcurrentQueue<Activity> spans = [];
+        using var listener = new ActivityListener
+        {
+            ShouldListenTo = static source => source.Name.StartsWith("OrleansPbft", StringComparison.Ordinal),
+            Sample = static (ref _) => ActivitySamplingResult.AllDataAndRecorded,
+            ActivityStopped = spans.Enqueue,
+        };
+        ActivitySource.AddActivityListener(listener);
+        using var silo = await HostTests.StartAsync(typeof(Meter));
+        var grains = silo.Services.GetRequiredService<IGrainFactory>();
+
+        await grains.GetGrain<IMeter>("a").Tick();
+
+        Assert.Equal(1, await grains.GetGrain<IMeterDisplay>("a").Read());
+        Assert.Equal(1, await grains.GetGrain<IMeter>("b").ReadOther(grains.GetGrain<IMeter>("a")));
+        using var deadline = new CancellationTokenSource(TimeSpan.FromMinutes(1));
+        while (!spans.Any(one => one.OperationName == "Meter.Read" && IsNested(one)))
+            await Task.Delay(10, deadline.Token);
+        await silo.StopAsync(deadline.Token);
+
+        bool IsNested(Activity span) =>
+            spans.Any(one => one.SpanId == span.ParentSpanId && one.OperationName == "Meter.ReadOther");
+    }
+}
+
+public interface ITicking
+{
+    Task Tick();
+}
+
+public interface IMeter : IReplicatedGrain, IGrainWithStringKey, ITicking
+{
+    [Authorize(Roles = "engineer")]
+    [AllowGrains(typeof(IMeter))]
+    Task Reset();
+
+    Task ResetLater();
+
+    Task<int> ReadOther(IMeter other);
+}
+
+public interface IMeterDisplay : IReplicatedGrain, IGrainWithStringKey
+{
+    Task<int> Read();
+}
+
+public sealed class Meter : ReplicatedGrain, IMeterDisplay, IMeter, IRemindable
+{
+    private int _ticks;
+
+    public Task Tick() => Task.FromResult(++_ticks);
+
+    public Task Reset() => Task.FromResult(_ticks = 0);
+
+    public Task ResetLater() => RegisterOrUpdateReminder("reset", TimeSpan.Zero, Timeout.InfiniteTimeSpan);
+
+    public Task ReceiveReminder(string reminderName, TickStatus status) => GrainFactory.GetGrain<IMeter>("b").Reset();
+
+    public Task<int> ReadOther(IMeter other) => other.AsReference<IMeterDisplay>().Read();
+
+    public Task<int> Read() => Task.FromResult(_ticks);
+}

@@ -1,0 +1,222 @@
+using System.Buffers;
+using System.Text.Json;
+using Microsoft.Extensions.DependencyInjection;
+using OrleansPbft.Client;
+using OrleansPbft.Testing;
+
+namespace OrleansPbft.ReplicatedGrains.Tests;
+
+/// <summary>What a call does with a durable collection costs the same whatever its size.</summary>
+public sealed class LargeCollectionTests
+{
+    private readonly ReplicatedGrainService _service = new(
+        new([typeof(Depot)], new ServiceCollection().BuildServiceProvider())
+    );
+
+    [Fact]
+    public void Keys_have_their_order_and_equal_ones_are_one()
+    {
+        object[][] sorted =
+        [
+            [decimal.MinValue, -1.5m, -1e-28m, 0m, 1e-28m, 2m, 10.25m, decimal.MaxValue],
+            [DayOfWeek.Sunday, DayOfWeek.Monday, DayOfWeek.Saturday, (DayOfWeek)100],
+            [new Bin("a", 2), new Bin("a", 10), new Bin("ab", 0)],
+            [
+                NodaTime.Instant.FromUnixTimeSeconds(5),
+                NodaTime.Instant.FromUnixTimeMilliseconds(5001),
+                NodaTime.Instant.FromUnixTimeSeconds(6),
+            ],
+        ];
+
+        Assert.All(sorted.Select(static keys => keys.Select(OrderedKey.Encode)), static keys =>
+            Assert.Equal(keys.Distinct().Order(StringComparer.Ordinal), keys)
+        );
+        Assert.Equal(
+            [OrderedKey.Encode(1m), OrderedKey.Encode(0m)],
+            [OrderedKey.Encode(1.000m), OrderedKey.Encode(-0.0m)]
+        );
+        Assert.All([typeof(double), typeof(Caseless), typeof(Version)], static type =>
+            Assert.False(OrderedKey.Supports(type))
+        );
+    }
+
+    [Fact]
+    public async Task Queue_and_set_behave_like_those_of_dotnet()
+    {
+        var depot = new ReplicatedGrainTester(typeof(Depot)).GetGrain<IDepot>("d");
+
+        for (var seed = 0; seed < 5; seed++)
+            Assert.Equal(200, await depot.CompareWithDotNet(seed, steps: 200));
+    }
+
+    [Theory]
+    [InlineData(nameof(IDepot.Tails))]
+    [InlineData(nameof(IDepot.Clear))]
+    [InlineData(nameof(IDepot.Delete))]
+    public void It_takes_as_many_steps_for_many_entries_as_for_few(string method)
+    {
+        Apply("a", nameof(IDepot.Fill), 1000, 100);
+        Apply("b", nameof(IDepot.Fill), 1000, 3000);
+
+        var (few, many) = (Apply("a", method).Steps, Apply("b", method).Steps);
+
+        Assert.InRange(many, few, few + 50); // the counts have more digits
+    }
+
+    [Fact]
+    public void The_last_entries_come_from_the_end()
+    {
+        Apply("a", nameof(IDepot.Fill), 0, 100);
+
+        Assert.Equal("[99,98,99,49,48,9,97,98,99,99,98]", Apply("a", nameof(IDepot.Tails)).Result);
+    }
+
+    [Fact]
+    public void A_cleared_collection_is_filled_again_at_once_and_its_old_entries_go_in_steps()
+    {
+        Apply("a", nameof(IDepot.Fill), 0, 1000);
+        Apply("a", nameof(IDepot.Clear), isFull: true);
+        Apply("a", nameof(IDepot.Fill), 5000, 3);
+
+        Assert.StartsWith("[5002,5001,5002,", Apply("a", nameof(IDepot.Tails)).Result);
+        var batches = 0;
+        for (; _service.State.Count > 1 + (4 * 3); batches++)
+        {
+            Assert.InRange(batches, 0, 10);
+            ((IStateMachine)_service).EndBatch();
+        }
+
+        Assert.InRange(batches, 3, 10);
+        Assert.Empty(
+            StoredStateCheck.FindLosses(
+                new([typeof(Depot)], new ServiceCollection().BuildServiceProvider()),
+                _service.State
+            )
+        );
+    }
+
+    private (string Result, int Steps) Apply(string key, string method, params int[] arguments) =>
+        Apply(key, method, isFull: false, arguments);
+
+    private (string Result, int Steps) Apply(string key, string method, bool isFull, params int[] arguments)
+    {
+        var result = new ArrayBufferWriter<byte>();
+        var call = new GrainCall(
+            "Depot",
+            key,
+            method,
+            Array.ConvertAll(arguments, static one => JsonSerializer.SerializeToElement(one))
+        );
+        _service.BeginRequest();
+        _service.Apply(call.Encode(), default(OperationContext) with { IsStateFull = isFull }, result);
+        return (JsonElement.Parse(result.WrittenSpan).GetRawText(), _service.Steps);
+    }
+
+    private readonly record struct Caseless(string Name)
+    {
+        public bool Equals(Caseless other) => string.Equals(Name, other.Name, StringComparison.OrdinalIgnoreCase);
+
+        public override int GetHashCode() => 0;
+    }
+}
+
+public readonly record struct Bin(string Aisle, int Number);
+
+public interface IDepot : IReplicatedGrain, IGrainWithStringKey
+{
+    Task Fill(int from, int count);
+
+    Task<int[]> Tails();
+
+    Task Clear();
+
+    Task Delete();
+
+    Task<int> CompareWithDotNet(int seed, int steps);
+}
+
+public sealed class Depot(
+    [FromKeyedServices("bins")] IDurableDictionary<Bin, int> bins,
+    [FromKeyedServices("log")] IDurableList<int> log,
+    [FromKeyedServices("queue")] IDurableQueue<int> queue,
+    [FromKeyedServices("set")] IDurableSet<int> set
+) : ReplicatedGrain, IDepot
+{
+    public Task Fill(int from, int count)
+    {
+        foreach (var number in Enumerable.Range(from, count))
+        {
+            bins[new("a", number)] = number;
+            log.Add(number);
+            queue.Enqueue(number);
+            set.Add(number);
+        }
+
+        return Task.CompletedTask;
+    }
+
+    public Task<int[]> Tails() =>
+        Task.FromResult<int[]>([
+            .. bins.Values.Reverse().Take(2),
+            bins.Last().Value,
+            .. bins.Range(new("a", 10), new("a", 50)).Reverse().Take(2).Select(static one => one.Value),
+            set.Before(10).LastOrDefault(),
+            .. log.TakeLast(3),
+            queue.Last(),
+            set.Last(static one => one % 2 == 0),
+        ]);
+
+    public Task Clear()
+    {
+        bins.Clear();
+        log.Clear();
+        queue.Clear();
+        set.Clear();
+        return Task.CompletedTask;
+    }
+
+    public Task Delete()
+    {
+        DeleteGrain();
+        return Task.CompletedTask;
+    }
+
+    /// <returns>The first step after which they differ.</returns>
+    public Task<int> CompareWithDotNet(int seed, int steps)
+    {
+        var (random, plainQueue, plainSet) = (new Random(seed), new Queue<int>(queue), new SortedSet<int>(set));
+        var step = 0;
+        for (; step < steps && queue.SequenceEqual(plainQueue) && set.SequenceEqual(plainSet); step++)
+        {
+            int[] some = [random.Next(4), random.Next(4), random.Next(4)];
+            var isQueueEqual =
+                queue.TryDequeue(out var oldest) == plainQueue.TryDequeue(out var expected) && oldest == expected;
+            foreach (var one in some.Take(random.Next(3)))
+            {
+                queue.Enqueue(one);
+                plainQueue.Enqueue(one);
+            }
+
+            var change = random.Next(4);
+            if (!isQueueEqual || Change(set, change, some) != Change(plainSet, change, some))
+                break;
+        }
+
+        return Task.FromResult(step);
+    }
+
+    private static string Change(ISet<int> one, int change, int[] some)
+    {
+        var before =
+            $"{one.IsSubsetOf(some)} {one.IsProperSubsetOf(some)} {one.IsSupersetOf(some)} {one.IsProperSupersetOf(some)} {one.SetEquals(some)} {one.Overlaps(some)}";
+        if (change == 0)
+            one.UnionWith(some);
+        else if (change == 1)
+            one.ExceptWith(some);
+        else if (change == 2)
+            one.IntersectWith(some);
+        else
+            one.SymmetricExceptWith(some);
+        return $"{before} {one.Count}";
+    }
+}
