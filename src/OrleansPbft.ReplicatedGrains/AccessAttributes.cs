@@ -16,7 +16,7 @@ public sealed class GrainsOnlyAttribute(params Type[] callers) : Attribute
 /// Lets other replicated grains call a method although its <c>[Authorize]</c> would refuse the client, or although there
 /// is none, as in a reminder. Clients themselves still need their roles.
 /// </summary>
-/// <remarks>Those grains must check who calls them, because whoever can make them call gets this right too.</remarks>
+/// <remarks>Those grains must check who calls them, because whoever can make them call gets this right too. On a class or an interface, it lifts only the <c>[Authorize]</c> of such a type.</remarks>
 /// <param name="callers">The interfaces of the grains that may call. Without any, all grains may.</param>
 [AttributeUsage(AttributeTargets.Method | AttributeTargets.Class | AttributeTargets.Interface)]
 public sealed class AllowGrainsAttribute(params Type[] callers) : Attribute

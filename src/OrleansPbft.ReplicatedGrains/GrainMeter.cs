@@ -189,6 +189,9 @@ internal sealed class CallBudget(int stepsTaken = 0)
     /// <summary>The part of <see cref="Steps"/> that was charged for JSON.</summary>
     public int JsonSteps { get; set; }
 
+    /// <summary>How often the call has used an entry of a durable collection.</summary>
+    public int Entries { get; set; }
+
     /// <summary>All memory that the call has allocated.</summary>
     public long Bytes { get; set; }
 

@@ -37,9 +37,9 @@ public abstract class ReplicatedJournaledGrain<TState, TEvent> : ReplicatedGrain
         {
             if (_unconfirmed.Count == 0 || _tentative is not null)
                 return _tentative ?? State;
-            var copy = Activation.Copy(State);
+            var copy = (TState)Activation.Copy(Activation.Class.Codecs.Of(typeof(TState)), State)!;
             foreach (var @event in _unconfirmed)
-                TransitionState(copy, @event);
+                TransitionState(copy, Journal.Copy(@event)); // the state may keep parts of an event, and change them
             return _tentative = copy;
         }
     }
@@ -66,7 +66,7 @@ public abstract class ReplicatedJournaledGrain<TState, TEvent> : ReplicatedGrain
             GrainMeter.Charge(GrainTransaction.StepsPerEntry);
             var tentative = Interlocked.Exchange(ref _tentative, null); // it is made anew if this throws
             if (tentative is not null)
-                TransitionState(tentative, @event);
+                TransitionState(tentative, Journal.Copy(@event));
             _unconfirmed.Enqueue(@event);
             _tentative = tentative;
         }

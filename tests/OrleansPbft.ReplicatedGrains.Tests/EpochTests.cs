@@ -27,7 +27,7 @@ public sealed class EpochTests : IAsyncDisposable
 
     public EpochTests()
     {
-        var builder = new InProcessTestClusterBuilder((short)Founders.Length);
+        var builder = HostTests.Builder((short)Founders.Length);
         builder.ConfigureSiloHost(static (_, host) => host.Logging.ClearProviders());
         builder.ConfigureSilo((_, silo) => Configure(silo));
         _cluster = builder.Build();

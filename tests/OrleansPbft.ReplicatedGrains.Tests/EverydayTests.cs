@@ -96,6 +96,12 @@ public sealed class EverydayTests : IClassFixture<EverydayTests.TwoProcesses>
         "\"2030-03-01T10:00:00\"",
         "2030-03-01T10:00:00.0000000+00:00 2030-03-01T10:00:00.0000000+00:00"
     )]
+    [InlineData(
+        "json",
+        "\"0001-01-01T00:00:00\"",
+        "0001-01-01T00:00:00.0000000+00:00 0001-01-01T00:00:00.0000000+00:00"
+    )]
+    [InlineData("days", "", "3000 3000")]
     [InlineData("sorted", "alice,Bob", "Bob,alice")]
     [InlineData("set", "b,a,b", "a,b")]
     [InlineData("hash", "abc", "BA7816BF")]
@@ -129,12 +135,32 @@ public sealed class EverydayTests : IClassFixture<EverydayTests.TwoProcesses>
         Assert.Equal("False", await workshop.Try("rsa", usual.ExportSubjectPublicKeyInfoPem()));
         Assert.Equal("False", await workshop.Try("ecdsa", larger.ExportSubjectPublicKeyInfoPem()));
         Assert.Equal("False", await workshop.Try("ecdsa", largest.ExportSubjectPublicKeyInfoPem()));
-        foreach (var pem in (string[])[weak.ExportSubjectPublicKeyInfoPem(), usual.ExportPkcs8PrivateKeyPem()])
+        var offCurve = larger.ExportSubjectPublicKeyInfo();
+        offCurve[^1] ^= 1;
+        foreach (
+            var pem in (string[])
+                [
+                    weak.ExportSubjectPublicKeyInfoPem(),
+                    usual.ExportPkcs8PrivateKeyPem(),
+                    PemEncoding.WriteString("PUBLIC KEY", offCurve),
+                ]
+        )
             Assert.Contains(
-                "must be of P-256",
+                "must be a valid one of P-256",
                 (await Assert.ThrowsAsync<CryptographicException>(() => workshop.Try("rsa", pem))).Message
             );
     }
+
+    [Theory]
+    [InlineData("task", "Is an await missing?")]
+    [InlineData("no key", "Import a public key first.")]
+    public async Task What_only_a_call_can_notice_ends_it_alike_everywhere(string what, string problem) =>
+        Assert.Contains(
+            problem,
+            (
+                await Assert.ThrowsAsync<PbftOperationException>(() => _grains.GetGrain<IWorkshop>("w").Try(what, ""))
+            ).Message
+        );
 
     [Fact]
     public async Task A_failed_test_shows_where_the_grain_has_thrown()
@@ -157,6 +183,8 @@ public sealed class EverydayTests : IClassFixture<EverydayTests.TwoProcesses>
         public void Dispose() => _second.Dispose();
     }
 }
+
+public sealed record Visit<T>(T Value);
 
 public interface IWorkshop : IReplicatedGrain, IGrainWithStringKey
 {
@@ -190,6 +218,11 @@ public sealed class Workshop : ReplicatedGrain, IWorkshop
                 "set" => string.Join(',', text.Split(',').ToImmutableHashSet().Order()),
                 "squares" => $"{Square(new BigInteger(3), times: 40).IsEven}",
                 "number" => $"{int.Parse(text, CultureInfo.InvariantCulture)}",
+                "days" =>
+                    $"{Enumerable.Range(0, 3000).Select(i => new Visit<NodaTime.LocalDate>(new NodaTime.LocalDate(2030, 1, 1).PlusDays(i))).ToHashSet().Count} {Enumerable.Range(0, 3000).Select(i => new Visit<Uri>(new($"https://example.com/{i}"))).ToHashSet().Count}",
+                "task" => JsonSerializer.Serialize(new { Forgotten = Task.FromResult(text) }),
+                "no key" =>
+                    $"{RSA.Create().VerifyData(new byte[1], new byte[256], HashAlgorithmName.SHA256, RSASignaturePadding.Pss)}",
                 "assert" => RequireText(text),
                 "hash" => Hash(text),
                 _ => $"{Verify(what == "rsa", text)}",

@@ -39,7 +39,7 @@ public sealed class HostTests
     [Fact]
     public async Task An_orleans_client_calls_a_replicated_grain()
     {
-        var builder = new InProcessTestClusterBuilder(1);
+        var builder = Builder(1);
         builder.ConfigureSilo(static (_, silo) => AddGrain(silo.AddPbftLocalCluster(), typeof(Kettle)));
         await using var cluster = builder.Build();
         await cluster.DeployAsync(TestContext.Current.CancellationToken);
@@ -172,6 +172,10 @@ public sealed class HostTests
             StringComparison.Ordinal
         );
     }
+
+    /// <summary>Begins a cluster whose client can carry <see cref="Reading"/>, which has no serializer.</summary>
+    internal static InProcessTestClusterBuilder Builder(short silos) =>
+        new InProcessTestClusterBuilder(silos).ConfigureHost(static host => host.Services.AddPbftSerializer());
 
     internal static Task EventuallyAsync(Func<Task<bool>> condition)
     {

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
+using Ardalis.GuardClauses;
 using Microsoft.AspNetCore.Authorization;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Testing;
@@ -21,6 +22,29 @@ public sealed class InterfaceTests
         grains.RunReminders();
 
         Assert.Equal(0, await grains.GetGrain<IMeterDisplay>("b").Read());
+    }
+
+    [Fact]
+    public async Task What_a_class_allows_does_not_lift_the_rule_of_a_method() =>
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(
+            new ReplicatedGrainTester(typeof(Meter)).GetGrain<IMeter>("a").BreakOther
+        );
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task Orleans_carries_values_and_exceptions_that_have_no_serializer_of_its_own()
+    {
+        using var silo = await HostTests.StartAsync(typeof(Meter));
+        var meter = silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IMeter>("a");
+        var serializer = silo.Services.GetRequiredService<Orleans.Serialization.Serializer>();
+        var reading = new Reading(new(2030, 3, 1), [1, 2], meter);
+
+        var echo = await meter.Echo(reading);
+        var sent = serializer.Deserialize<Reading>(serializer.SerializeToArray(echo))!;
+
+        Assert.Equal((reading.Day, "1 2", meter), (sent.Day, string.Join(' ', sent.Values), sent.Meter));
+        await Assert.ThrowsAsync<NotFoundException>(() => meter.Echo(null));
+        await silo.StopAsync(TestContext.Current.CancellationToken);
     }
 
     [Fact]
@@ -52,6 +76,8 @@ public sealed class InterfaceTests
     }
 }
 
+public sealed record Reading(NodaTime.LocalDate Day, List<int> Values, IMeter Meter);
+
 public interface ITicking
 {
     Task Tick();
@@ -63,6 +89,13 @@ public interface IMeter : IReplicatedGrain, IGrainWithStringKey, ITicking
     [AllowGrains(typeof(IMeter))]
     Task Reset();
 
+    [Authorize(Roles = "engineer")]
+    Task Break();
+
+    Task BreakOther();
+
+    Task<Reading> Echo(Reading? reading);
+
     Task ResetLater();
 
     Task<int> ReadOther(IMeter other);
@@ -73,6 +106,7 @@ public interface IMeterDisplay : IReplicatedGrain, IGrainWithStringKey
     Task<int> Read();
 }
 
+[AllowGrains]
 public sealed class Meter : ReplicatedGrain, IMeterDisplay, IMeter, IRemindable
 {
     private int _ticks;
@@ -80,6 +114,12 @@ public sealed class Meter : ReplicatedGrain, IMeterDisplay, IMeter, IRemindable
     public Task Tick() => Task.FromResult(++_ticks);
 
     public Task Reset() => Task.FromResult(_ticks = 0);
+
+    public Task Break() => Task.CompletedTask;
+
+    public Task BreakOther() => GrainFactory.GetGrain<IMeter>("b").Break();
+
+    public Task<Reading> Echo(Reading? reading) => Task.FromResult(Guard.Against.NotFound(Key, reading));
 
     public Task ResetLater() => RegisterOrUpdateReminder("reset", TimeSpan.Zero, Timeout.InfiniteTimeSpan);
 

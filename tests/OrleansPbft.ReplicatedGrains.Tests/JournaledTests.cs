@@ -25,6 +25,10 @@ public sealed class JournaledTests
     }
 
     [Fact]
+    public async Task Reading_the_tentative_state_changes_neither_events_nor_state() =>
+        Assert.Equal("a,b a,b a", await new ReplicatedGrainTester(typeof(Basket)).GetGrain<IBasket>("b").Fill());
+
+    [Fact]
     public async Task A_call_that_fails_leaves_no_event_even_if_it_catches_the_failure_of_one()
     {
         await Tab.Order(1, 5);
@@ -136,4 +140,35 @@ public sealed class Tab : ReplicatedJournaledGrain<TabState>, ITab
     public Task Cheat() => Order(1, 1);
 
     private string Describe() => $"{State.Cents} {TentativeState.Cents} v{Version} u{UnconfirmedEvents.Count()}";
+}
+
+public interface IBasket : IReplicatedGrain, IGrainWithStringKey
+{
+    Task<string> Fill();
+}
+
+public sealed record BasketOpened(List<string> Items);
+
+public sealed record BasketFilled(string Item);
+
+public sealed class BasketState
+{
+    public List<string> Items { get; private set; } = [];
+
+    public void Apply(BasketOpened opened) => Items = opened.Items;
+
+    public void Apply(BasketFilled filled) => Items.Add(filled.Item);
+}
+
+public sealed class Basket : ReplicatedJournaledGrain<BasketState>, IBasket
+{
+    public async Task<string> Fill()
+    {
+        RaiseEvent(new BasketOpened(["a"]));
+        RaiseEvent(new BasketFilled("b"));
+        var tentative = string.Join(',', TentativeState.Items);
+        await ConfirmEvents();
+        var first = (BasketOpened)(await RetrieveConfirmedEvents(0, 1))[0];
+        return $"{tentative} {string.Join(',', State.Items)} {string.Join(',', first.Items)}";
+    }
 }

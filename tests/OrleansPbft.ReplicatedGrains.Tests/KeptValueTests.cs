@@ -71,7 +71,6 @@ public sealed class KeptValueTests
     [InlineData("shared list", "Drawer.tags is an object that another member holds too")]
     [InlineData("field that holds a part of the state", "Drawer.tags is an object that another member holds too")]
     [InlineData("elements that have become equal", "Drawer.marks has two equal keys")]
-    [InlineData("keys that are written alike", "Drawer.stock has two equal keys")]
     [InlineData("view", "Drawer.view is a query or a view")]
     [InlineData("comparer", "Drawer.names has a comparer")]
     [InlineData("half a character", "Drawer.tags[] is not valid Unicode")]
@@ -197,9 +196,6 @@ public sealed class KeptValueTests
     {
         public List<string>? Alias { get; set; }
 
-        [Trusted]
-        private static Uri Cut(string text) => new(text[..^1], UriKind.Relative);
-
         public Task<int> Change(string change)
         {
             var label = new Label("a", new List<string> { "b" });
@@ -209,11 +205,6 @@ public sealed class KeptValueTests
                 "shared list" => State.View = State.Tags,
                 "field that holds a part of the state" => Alias = State.Tags,
                 "elements that have become equal" => State.Marks.Last().Number = 1,
-                "keys that are written alike" => State.Stock = new()
-                {
-                    [Cut("a\U0001F600")] = 1,
-                    [Cut("a\U0001F914")] = 2,
-                },
                 "view" => State.View = State.Tags.AsReadOnly(),
                 "comparer" => State.Names = new(StringComparer.OrdinalIgnoreCase),
                 "half a character" => State.Tags = ["\U0001F600"[..1]],
@@ -272,8 +263,6 @@ public sealed class KeptValueTests
         public SortedSet<string>? Sorted { get; set; }
 
         public ImmutableList<Label> Labels { get; set; } = [];
-
-        public Dictionary<Uri, int> Stock { get; set; } = [];
     }
 
     public enum Shade

@@ -65,7 +65,7 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
     [Trait("Category", "Long")]
     public async Task An_orleans_client_gets_receipts()
     {
-        var builder = new InProcessTestClusterBuilder(1);
+        var builder = HostTests.Builder(1);
         builder.ConfigureSilo(
             static (_, silo) => HostTests.AddGrain(silo.AddPbftLocalCluster(KeepLedger), typeof(Deed))
         );

@@ -48,6 +48,7 @@ public sealed class OldVersionTests
 
     [Theory]
     [InlineData("""{"$fields":{"2":1}}""", "name it in [Retired]")]
+    [InlineData("""{"note/":[1,1,0]}""", "no longer has the collection 'note'")] // only the field is retired
     [InlineData("""{"points/":[1,1,0]}""", "no longer has the collection 'points'")]
     public void What_is_not_retired_is_refused(string record, string problem) =>
         Assert.Contains(
@@ -81,7 +82,7 @@ public sealed class OldVersionTests
     [Fact]
     public void A_retired_name_cannot_be_used_again() =>
         Assert.Contains(
-            "has retired the name or id of cents",
+            "has the member cents, and also retires",
             Codecs.For(typeof(Reused).Assembly).Of(typeof(Reused)).Problem
         );
 
@@ -109,9 +110,10 @@ public interface IWallet : IReplicatedGrain, IGrainWithStringKey
 [AllowRead(GrainData.Events)]
 [Retired(0)]
 [Retired("_note")]
-[Retired("coupons")]
-[Retired("profile")]
-[Retired("Spent")]
+[RetiredState("coupons")]
+[RetiredState("profile")]
+[RetiredEvent("Spent")]
+[RetiredEvent("Euros")] // no clash with the field
 public sealed class Wallet : ReplicatedGrain, IWallet
 {
     [Id(1)]

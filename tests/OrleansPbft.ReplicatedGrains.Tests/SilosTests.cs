@@ -50,7 +50,7 @@ public sealed class SilosTests : IDisposable
     private async Task<InProcessTestCluster> StartAsync()
     {
         var file = TestMembers.Found(service: "Grains", hasProgram: false);
-        var builder = new InProcessTestClusterBuilder((short)TestMembers.Founders.Length);
+        var builder = HostTests.Builder((short)TestMembers.Founders.Length);
         var started = 0;
         builder.ConfigureSiloHost(static (_, host) => host.Logging.ClearProviders());
         builder.ConfigureSilo(

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -17,7 +18,10 @@ public sealed class TestClusterTests
     public async Task A_TestCluster_of_one_silo_serves_its_own_client_and_clients_with_roles()
     {
         var builder = new TestClusterBuilder(initialSilosCount: 1);
-        await using var cluster = builder.AddSiloBuilderConfigurator<Replicas>().Build();
+        await using var cluster = builder
+            .AddSiloBuilderConfigurator<Replicas>()
+            .AddClientBuilderConfigurator<Replicas>()
+            .Build();
         await cluster.DeployAsync(Cancelled);
         await using var authority = await cluster.Client.CreatePbftClientAsync(Replicas.Authority);
         await authority.SetRolesAsync(authority.Id, "tess", ["teller"], Cancelled);
@@ -46,7 +50,7 @@ public sealed class TestClusterTests
     public async Task Two_silos_that_start_at_once_do_not_both_run()
     {
         var meeting = new Meeting();
-        var builder = new InProcessTestClusterBuilder(0);
+        var builder = HostTests.Builder(0);
         builder.Options.InitializeClientOnDeploy = false;
         builder.ConfigureSiloHost(static (_, host) => host.Logging.ClearProviders());
         builder.ConfigureSilo(
@@ -81,7 +85,7 @@ public sealed class TestClusterTests
 
     private static async Task<InProcessTestCluster> StartAsync(Func<int, bool> hasReplicas)
     {
-        var (builder, started) = (new InProcessTestClusterBuilder(1), 0);
+        var (builder, started) = (HostTests.Builder(1), 0);
         builder.ConfigureSiloHost(static (_, host) => host.Logging.ClearProviders());
         builder.ConfigureSilo(
             (_, silo) => HostTests.AddGrain(hasReplicas(++started) ? silo.AddPbftLocalCluster() : silo, typeof(Kettle))
@@ -91,9 +95,12 @@ public sealed class TestClusterTests
         return cluster;
     }
 
-    private sealed class Replicas : ISiloConfigurator
+    private sealed class Replicas : ISiloConfigurator, IClientBuilderConfigurator
     {
         public static KeyPair Authority { get; } = KeyPair.Create();
+
+        public void Configure(IConfiguration configuration, IClientBuilder clientBuilder) =>
+            clientBuilder.Services.AddPbftSerializer();
 
         public void Configure(ISiloBuilder siloBuilder) =>
             HostTests.AddGrain(

@@ -178,6 +178,54 @@ public sealed class RefusalTests : IDisposable
     }
 
     [Fact]
+    public void A_table_is_not_changed_through_an_address_a_node_or_a_cast() =>
+        _project.Check(
+            """
+            record struct Stat(int Hits);
+            public class Sample : ReplicatedGrain
+            {
+                static readonly Stat[] Read = [new(1)], Stats = [new(1)];
+                static readonly int[] Counters = [1];
+                static readonly char[] Buffer = new char[1];
+                static readonly LinkedList<int> Linked = new([1]);
+                static readonly IReadOnlyList<int> View = new List<int>();
+                static readonly System.Text.Json.JsonSerializerOptions Shared = new() { WriteIndented = true };
+                static void Next(ref int counter) => counter++;
+                int A() => Read[0].Hits;
+                void B() => Stats[0].Hits++; // PBFT009
+                void C() => Next(ref Counters[0]); // PBFT009
+                void D(string text) => text.CopyTo(0, Buffer, 0, 1); // PBFT009
+                int E() => ++Linked.First!.Value; // PBFT009
+                void F() => (View as List<int>)?.Add(1); // PBFT009
+                void G() => Shared.WriteIndented = false; // PBFT009
+                void H() { var own = new System.Text.Json.JsonSerializerOptions(); own.WriteIndented = true; }
+            }
+            """
+        );
+
+    [Fact]
+    public void Hash_order_patterns_and_getters_do_not_get_in_by_a_detour() =>
+        _project.Check(
+            """
+            public class Sample : ReplicatedGrain
+            {
+                static ImmutableHashSet<string> RightsOf(string role) => ImmutableHashSet.Create(role);
+                static string Show<T>(T all) where T : IEnumerable<string> => string.Join(",", all);
+                object A(string[] roles) => roles.SelectMany(RightsOf); // PBFT007
+                object B(string role) => Show(RightsOf(role)); // PBFT007
+                object C(string[] roles) => string.Join(",", roles.Select(RightsOf).ToArray()[0]); // PBFT007
+                object D(string? pattern) => System.Text.RegularExpressions.Regex.IsMatch("a", pattern ?? "a"); // PBFT012
+                object E() => System.Text.Json.JsonSerializer.Serialize(new Dictionary<string, object> { ["s"] = new Stamp() });
+                object F(string json) => System.Text.Json.JsonSerializer.Deserialize<Hooked>(json)!;
+                object G(string json) => System.Text.Json.Nodes.JsonNode.Parse(json)!["a"]!.GetValue<string>(); // PBFT012
+                async IAsyncEnumerable<int> H() { await Task.CompletedTask; yield return 1; } // PBFT011
+                sealed class Stamp { public long At => DateTime.Now.Ticks; } // PBFT001
+                sealed class Hooked : System.Text.Json.Serialization.IJsonOnDeserialized { long _at; public void OnDeserialized() => _at = DateTime.Now.Ticks; } // PBFT001
+            }
+            """
+        );
+
+    [Fact]
     public void Collections_in_the_order_of_hash_codes_are_only_for_look_ups() =>
         _project.Check(
             TestProject.Grain(
@@ -225,7 +273,7 @@ public sealed class RefusalTests : IDisposable
                 "private key",
                 "SHA256",
                 "Use Host",
-                "outside of the expression",
+                "expression tree",
             ]),
             static pair => Assert.Contains(pair.Second, pair.First.Message)
         );

@@ -3,7 +3,7 @@ namespace OrleansPbft;
 /// <summary>A point in time as the host tells it: microseconds since 1970-01-01T00:00:00Z.</summary>
 /// <remarks>The core never asks for the time. A host's instants never go backwards within one process.</remarks>
 /// <param name="Microseconds">May be any value; hosts give wall-clock time, simulations virtual time.</param>
-public readonly record struct Instant(long Microseconds) : IComparable<Instant>
+internal readonly record struct Instant(long Microseconds) : IComparable<Instant>
 {
     /// <summary>Later than every real instant. It stands for "never".</summary>
     internal static Instant Never => new(long.MaxValue);

@@ -322,7 +322,7 @@ internal sealed class ReplicatedState
         LastTimestamp = batch.Timestamp > next ? batch.Timestamp : next;
         _sessions.Expire(LastTimestamp);
 
-        var context = new OperationContext(default, LastTimestamp, LastExecuted, Position: 0, Seed: 0)
+        var context = new OperationContext(default, LastTimestamp, LastExecuted, position: 0, seed: 0)
         {
             IsStateFull = Size >= _options.MaxStateBytes,
         };

@@ -7,8 +7,7 @@ namespace OrleansPbft.ReplicatedGrains;
 internal sealed class AccessRule
 {
     private readonly GrainsOnlyAttribute[] _grains;
-    private readonly AllowGrainsAttribute[] _exempt;
-    private readonly string[][] _roles; // a client needs one role of each list; for an empty list, only a name
+    private readonly (string[] Roles, AllowGrainsAttribute[] Exempt)[] _roles; // a client needs one role of each; for none, only a name
 
     /// <param name="declared">The interface methods that it implements. All their rules apply.</param>
     public AccessRule(Type grain, MethodInfo implemented, MethodInfo[] declared)
@@ -19,9 +18,6 @@ internal sealed class AccessRule
         MemberInfo[] methods = [implemented, .. declared];
         var isOpen = methods.Any(static one => one.IsDefined(typeof(AllowAnonymousAttribute)));
         MemberInfo[] types = [grain, .. contracts];
-        var authorize = (isOpen ? methods : [.. methods, .. types])
-            .SelectMany(static one => one.GetCustomAttributes<AuthorizeAttribute>(inherit: true))
-            .ToArray();
         var joins = declared.Any(static one =>
             one.GetCustomAttribute<TransactionAttribute>()?.Requirement == TransactionOption.Join
         );
@@ -32,13 +28,12 @@ internal sealed class AccessRule
                 .SelectMany(static one => one.GetCustomAttributes<GrainsOnlyAttribute>(inherit: true)),
             .. joins ? [new GrainsOnlyAttribute()] : Array.Empty<GrainsOnlyAttribute>(),
         ];
-        _exempt =
+        // A type's [AllowGrains] does not lift the stricter rule of a method.
+        _roles =
         [
-            .. methods
-                .Concat(types)
-                .SelectMany(static one => one.GetCustomAttributes<AllowGrainsAttribute>(inherit: true)),
+            .. RulesOf(methods, exempting: methods),
+            .. isOpen ? [] : RulesOf(types, exempting: [.. methods, .. types]),
         ];
-        _roles = Array.ConvertAll(authorize, static one => Split(one.Roles));
     }
 
     /// <summary>Finds the access rules of a class that the replicas would not enforce as they are written.</summary>
@@ -87,14 +82,10 @@ internal sealed class AccessRule
                     : $"the grains {string.Join(" and ", rule.Callers.Select(static one => one.Name))}";
         }
 
-        foreach (var rule in _exempt)
+        foreach (var (roles, exempt) in _roles)
         {
-            if (IsAmong(callingGrain, rule.Callers))
-                return null;
-        }
-
-        foreach (var roles in _roles)
-        {
+            if (Array.Exists(exempt, rule => IsAmong(callingGrain, rule.Callers)))
+                continue;
             if (client() is not { } known || (roles.Length > 0 && !roles.Intersect(known.Roles).Any()))
                 return roles.Length == 0
                     ? "clients that the role authority has named"
@@ -102,6 +93,16 @@ internal sealed class AccessRule
         }
 
         return null;
+    }
+
+    private static IEnumerable<(string[], AllowGrainsAttribute[])> RulesOf(MemberInfo[] members, MemberInfo[] exempting)
+    {
+        var exempt = exempting
+            .SelectMany(static one => one.GetCustomAttributes<AllowGrainsAttribute>(inherit: true))
+            .ToArray();
+        return members
+            .SelectMany(static one => one.GetCustomAttributes<AuthorizeAttribute>(inherit: true))
+            .Select(one => (Split(one.Roles), exempt));
     }
 
     private static bool IsAmong(Type? grain, IReadOnlyList<Type> callers) =>

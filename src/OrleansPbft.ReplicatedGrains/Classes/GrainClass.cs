@@ -64,8 +64,13 @@ internal sealed class GrainClass
     /// <summary>An interface that extends all its others.</summary>
     public Type WholeInterface => field ??= GrainInterface.UnionOf(Type);
 
-    /// <summary>The names of the fields, states, collections and events that it no longer has.</summary>
-    public string[] Retired => Fields.Members.Retired;
+    /// <summary>The names of the states and collections that it no longer has.</summary>
+    public string[] RetiredStates =>
+        field ??= [
+            .. Type.GetCustomAttributes<RetiredStateAttribute>(inherit: true)
+                .Select(static one => one.Name)
+                .Order(StringComparer.Ordinal),
+        ];
 
     /// <summary>Its name in calls, and the prefix of its grains' records.</summary>
     public string Name => Interface.Name;

@@ -114,9 +114,9 @@ internal static class GrainClassCheck
         [
             .. GrainInterface.LeavesOf(grain.Type).Select(static one => GrainInterface.Of(one).Problem),
             .. grain
-                .Facets.Where(one => grain.Retired.Contains(one.Name))
+                .Facets.Where(one => grain.RetiredStates.Contains(one.Name))
                 .Select(one =>
-                    $"{grain.Type.Name} has retired the name '{one.Name}', which old values still have. Give that state or collection another one."
+                    $"{grain.Type.Name} has the state or collection '{one.Name}', and also retires it. To keep its data, remove [RetiredState]. To begin empty, give the new one another name."
                 ),
             grain.Fields.Problem is { } clash ? $"{grain.Type.Name} {clash}" : null,
             .. methods.Select(GrainMethod.FindProblem),

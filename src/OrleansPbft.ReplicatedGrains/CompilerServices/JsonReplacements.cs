@@ -18,8 +18,9 @@ public static class JsonReplacements
     private static readonly ConditionalWeakTable<JsonSerializerOptions, JsonSerializerOptions> Portable = [];
     private static readonly IJsonTypeInfoResolver Resolver = new DefaultJsonTypeInfoResolver { Modifiers = { Check } };
 
-    private static readonly JsonConverter[] Times =
+    private static readonly JsonConverter[] Converters =
     [
+        new UriConverter(),
         new TimeConverter<DateTime>(GetDateTime, JsonMetadataServices.DateTimeConverter),
         new TimeConverter<DateTimeOffset>(GetDateTimeOffset, JsonMetadataServices.DateTimeOffsetConverter),
     ];
@@ -87,7 +88,7 @@ public static class JsonReplacements
     {
         options.MakeReadOnly(populateMissingResolver: true); // as its first use would
         var portable = new JsonSerializerOptions(options) { NewLine = "\n", TypeInfoResolver = Resolver };
-        Array.ForEach(Times, portable.Converters.Add);
+        Array.ForEach(Converters, portable.Converters.Add);
         portable.MakeReadOnly();
         return portable;
     }
@@ -113,10 +114,18 @@ public static class JsonReplacements
             throw new OperationRejectedException(
                 $"As JSON, a {TypeNames.Describe(type)} would have another order on other machines. Use a Dictionary or a List."
             );
+        if (
+            !type.IsAssignableTo(typeof(ITuple))
+            && type.Name != typeof(KeyValuePair<,>).Name
+            && contract.Properties.Any(static one => TypeNames.IsOfPlatform(one.DeclaringType))
+        )
+            throw new OperationRejectedException(
+                $"A {TypeNames.Describe(type)} cannot be JSON here, because its properties may differ between replicas. Is an await missing?"
+            );
         var converters = contract.Properties.Select(static one => one.CustomConverter).Append(contract.Converter);
         if (
             converters.FirstOrDefault(static one =>
-                one is not null && !Times.Contains(one) && !TypeNames.IsOfPlatform(one.GetType())
+                one is not null && !Converters.Contains(one) && !TypeNames.IsOfPlatform(one.GetType())
             ) is
             { } own
         )
@@ -130,7 +139,9 @@ public static class JsonReplacements
     {
         public override T Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)
         {
-            standard.Read(ref reader, typeToConvert, options); // for its errors
+            // Unlike the standard converter, this does not apply the machine's offset.
+            if (reader.TokenType != JsonTokenType.String || !reader.TryGetDateTime(out _))
+                throw new JsonException();
             return read(JsonElement.ParseValue(ref reader));
         }
 
@@ -142,6 +153,17 @@ public static class JsonReplacements
 
         public override void Write(Utf8JsonWriter writer, T value, JsonSerializerOptions options) =>
             standard.Write(writer, value, options);
+    }
+
+    private sealed class UriConverter : JsonConverter<Uri>
+    {
+        public override Uri Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
+            Uri.TryCreate(ArgumentFilters.Relative(reader.GetString()), UriKind.RelativeOrAbsolute, out var uri)
+                ? uri
+                : throw new JsonException();
+
+        public override void Write(Utf8JsonWriter writer, Uri value, JsonSerializerOptions options) =>
+            writer.WriteStringValue(value.OriginalString);
     }
 
     private sealed class ChargedStream : MemoryStream

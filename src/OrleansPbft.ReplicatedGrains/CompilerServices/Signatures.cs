@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
 using System.Security.Cryptography;
 
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
@@ -11,6 +12,8 @@ public static class Signatures
 {
     private const int StepsPerKey = 20_000;
     private const int StepsPerVerification = 50_000;
+
+    private static readonly ConditionalWeakTable<object, object?> Imported = [];
 
     /// <summary>How a SubjectPublicKeyInfo begins, its length, and how it ends: P-256, P-384, P-521, and three of RSA.</summary>
     private static readonly (byte[] Start, int Bytes, byte[] End)[] Forms =
@@ -34,7 +37,7 @@ public static class Signatures
                 key.Length == bytes
                 && key.StartsWith(start)
                 && key.EndsWith(end)
-                && (end is [] || key[^(end.Length + 1)] % 2 == 1)
+                && (end is [] ? IsOnCurve(key) : key[^(end.Length + 1)] % 2 == 1)
             )
                 return;
         }
@@ -42,7 +45,7 @@ public static class Signatures
         if (GrainMeter.IsReplicated)
             throw GrainMeter.Throw(
                 new CryptographicException(
-                    "The public key must be of P-256, P-384 or P-521, or of RSA with 2,048, 3,072 or 4,096 bits and the exponent 65,537."
+                    "The public key must be a valid one of P-256, P-384 or P-521, or of RSA with 2,048, 3,072 or 4,096 bits and the exponent 65,537."
                 )
             )!;
     }
@@ -58,8 +61,31 @@ public static class Signatures
         PublicKey(isPublic ? Convert.FromBase64String(pem[fields.Base64Data].ToString()) : []);
     }
 
-    /// <summary>Verifies a signature.</summary>
-    public static void Verify() => GrainMeter.Charge(StepsPerVerification);
+    /// <summary>Notes that an object gets a key.</summary>
+    public static void Imports(object algorithm) => Imported.AddOrUpdate(algorithm, null);
+
+    /// <summary>Verifies a signature. Without a key, .NET would first generate one, which can take seconds.</summary>
+    public static void Verify(object algorithm)
+    {
+        GrainMeter.Charge(StepsPerVerification);
+        if (!Imported.TryGetValue(algorithm, out _))
+            GrainMeter.Refuse("The call has verified a signature without a key. Import a public key first.");
+    }
+
+    /// <summary>Each system has an exception of its own for an invalid point.</summary>
+    private static bool IsOnCurve(ReadOnlySpan<byte> key)
+    {
+        try
+        {
+            using var trial = ECDsa.Create();
+            trial.ImportSubjectPublicKeyInfo(key, out _);
+            return true;
+        }
+        catch (Exception invalid) when (invalid is CryptographicException or PlatformNotSupportedException)
+        {
+            return false;
+        }
+    }
 
     private static (byte[], int, byte[]) Form(string start, int bytes, string end) =>
         (Convert.FromHexString(start), bytes, Convert.FromHexString(end));

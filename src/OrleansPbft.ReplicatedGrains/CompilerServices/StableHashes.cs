@@ -83,6 +83,9 @@ public static class StableHashes
             string text => OfText(text),
             BigInteger number => (int)(uint)(number & uint.MaxValue),
             GrainProxy grain => OfText(grain.Path.ToString()),
+            Uri uri => OfText(
+                Uri.UnescapeDataString(uri.IsAbsoluteUri ? uri.Host + uri.PathAndQuery : uri.OriginalString)
+            ),
             ITuple tuple => Combine([.. Enumerable.Range(0, tuple.Length).Select(i => Of(tuple[i]))]),
             Enum or decimal or DateTime or Guid or DateTimeOffset or DateOnly or TimeOnly or TimeSpan =>
                 value.GetHashCode(),
@@ -102,7 +105,9 @@ public static class StableHashes
         var method = type.GetMethod(nameof(GetHashCode), Type.EmptyTypes)!;
         return type.IsPrimitive || GrainMeter.IsCounted(method.Module.Assembly) ? HashSource.Own
             : method.IsDefined(typeof(CompilerGeneratedAttribute)) ? HashSource.Fields
-            : type.IsValueType && TypeNames.IsOfPlatform(method.DeclaringType!) ? HashSource.Fields
+            : type.IsValueType
+            && (TypeNames.IsOfPlatform(method.DeclaringType!) || type.Namespace == NodaTimeCodec.Library)
+                ? HashSource.Fields
             : method.DeclaringType == typeof(object) ? HashSource.Identity
             : HashSource.None;
     }

@@ -114,7 +114,7 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
         if (transaction.State.FindJson(PathIn(call, grain).ToString()) is not { } stored)
             return Write<object?>(null);
         var members = new GrainRecord(stored)
-            .Members.Where(member => !grain.Retired.Contains(member.Name.TrimEnd('/')))
+            .Members.Where(member => !grain.RetiredStates.Contains(member.Name.TrimEnd('/')))
             .Select(member => (member.Name.TrimEnd('/'), WithNames(grain, member.Name, member.Json)));
         return GrainRecord.ToJson([.. members]);
     }

@@ -84,13 +84,9 @@ internal sealed class GrainActivation
 
     public IGrainStorage Facet(string name) => _facets[Class.FacetNames.IndexOf(name)];
 
-    /// <summary>Makes a deep copy of a state.</summary>
-    public T Copy<T>(T state)
-    {
-        var codec = Class.Codecs.Of(typeof(T));
-        return (T)
-            Transaction.Reader.ReadAll(codec, ValueWriter.ToBytes(codec, state, StateName, new()).Span, StateName)!;
-    }
+    /// <summary>Makes a deep copy of a state or an event.</summary>
+    public object? Copy(Codec codec, object? value) =>
+        Transaction.Reader.ReadAll(codec, ValueWriter.ToBytes(codec, value, StateName, new()).Span, StateName);
 
     public void Deactivate()
     {
@@ -152,7 +148,7 @@ internal sealed class GrainActivation
         }
 
         var owners = new ObjectOwners();
-        foreach (var name in Class.Retired)
+        foreach (var name in Class.RetiredStates)
             DeleteRetired(name);
         if (_isDeactivated || !HasFields)
             Record.Remove(GrainRecord.Fields);

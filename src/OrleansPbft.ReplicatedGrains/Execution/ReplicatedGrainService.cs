@@ -295,6 +295,11 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
                 suffix: budget.Steps < GrainMeter.MaxSteps
                     ? ""
                     : $" {budget.JsonSteps} of them went into reading and writing states, arguments and results."
+                        + (
+                            budget.Entries < 10_000
+                                ? ""
+                                : " It has used many entries of durable collections. They are sorted, so call Range, Reverse or Last directly on one."
+                        )
             );
         }
         finally

@@ -35,7 +35,7 @@ internal sealed class Codecs
         Text<DateTimeOffset>(),
         Text<DateOnly>(),
         Text<TimeOnly>(),
-        Text<Uri>(),
+        new UriCodec(),
         new StringCodec(),
         new CharCodec(),
         new DateTimeCodec(),

@@ -119,7 +119,7 @@ internal sealed class MemberSet
                     $"has the members {clash.Field.Name} and {member.Field.Name} with the same name or id. Give one of them another [JsonPropertyName] or [Id].";
             if (Retired.Contains(member.Name) || Retired.Contains(member.StoredName))
                 Problem =
-                    $"has retired the name or id of {member.Name}, which old values still have. Give that member another one.";
+                    $"has the member {member.Name}, and also retires its name or id. To keep its values, remove [Retired]. To begin empty, give the new member another name and id.";
         }
     }
 

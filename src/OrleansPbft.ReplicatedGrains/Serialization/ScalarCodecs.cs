@@ -5,6 +5,7 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
+using OrleansPbft.ReplicatedGrains.CompilerServices;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -113,6 +114,20 @@ internal sealed class CharCodec() : TextCodec(typeof(char))
     protected override string Format(object value) => ((char)value).ToString();
 
     protected override object? Parse(ValueReader reader, string text) => text is [var only] ? only : null;
+}
+
+/// <summary>A URI that every system reads alike.</summary>
+internal sealed class UriCodec() : TextCodec(typeof(Uri))
+{
+    protected override string Format(object value) =>
+        value.Equals(Parse(((Uri)value).OriginalString))
+            ? ((Uri)value).OriginalString
+            : throw new CodecException("would be read back as another URI, or is that of a file.");
+
+    protected override object? Parse(ValueReader reader, string text) => Parse(text);
+
+    private static Uri? Parse(string text) =>
+        Uri.TryCreate(ArgumentFilters.Relative(text), UriKind.RelativeOrAbsolute, out var uri) ? uri : null;
 }
 
 internal sealed class ClientIdCodec() : TextCodec(typeof(ClientId))

@@ -48,9 +48,12 @@ internal sealed class DurableList<T>(GrainActivation activation, GrainFacet face
 
     public void CopyTo(T[] array, int arrayIndex) => this.CopyInto(array, arrayIndex);
 
-    public IEnumerable<T> Enumerate(bool isDescending)
+    public IEnumerable<T> Enumerate(bool isDescending) =>
+        isDescending ? Unchanged(ByIndex(step: -1)) : ByIndex(step: 1);
+
+    private IEnumerable<T> ByIndex(int step)
     {
-        for (var i = isDescending ? Count - 1 : 0; i >= 0 && i < Count; i += isDescending ? -1 : 1)
+        for (var i = step < 0 ? Count - 1 : 0; i >= 0 && i < Count; i += step)
             yield return this[i];
     }
 

@@ -31,7 +31,9 @@ internal sealed class DurableQueue<T>(GrainActivation activation, GrainFacet fac
     }
 
     public IEnumerable<T> Enumerate(bool isDescending) =>
-        KeysIn("", null, isDescending).Select(key => (T)Find(key)!.Value!);
+        (isDescending ? Unchanged(KeysIn("", null, isDescending)) : KeysIn("", null, isDescending)).Select(key =>
+            (T)Find(key)!.Value!
+        );
 
     private Exception Empty() => CreateException(static name => new InvalidOperationException($"{name} is empty."));
 }

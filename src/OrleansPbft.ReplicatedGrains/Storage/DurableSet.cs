@@ -44,7 +44,10 @@ internal sealed class DurableSet<T>(GrainActivation activation, GrainFacet facet
 
     public void IntersectWith(IEnumerable<T> other)
     {
-        var common = Distinct(other).FindAll(Contains);
+        var common = Distinct(other)
+            .Select(item => Find(OrderedKey.Encode(item), isTracked: false)?.Value)
+            .OfType<T>()
+            .ToList();
         Clear();
         common.ForEach(item => Add(item));
     }

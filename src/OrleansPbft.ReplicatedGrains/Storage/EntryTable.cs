@@ -37,6 +37,10 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
         }
     }
 
+    protected GrainActivation Activation => activation;
+
+    protected Codec Codec => facet.Codec;
+
     private ServiceState State => activation.RequireLoaded().Transaction.State;
 
     private string Prefix => _prefix ??= Header.PrefixIn(activation.Path, facet.Name);
@@ -62,6 +66,20 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
             Header.DeleteEntries(State, activation.Path, facet.Name);
         _loaded.Clear();
         Header = default;
+    }
+
+    /// <summary>LINQ's <c>Reverse</c> takes a copy, so a list or a queue must not change while it is read backwards instead.</summary>
+    protected IEnumerable<T> Unchanged<T>(IEnumerable<T> elements)
+    {
+        var before = Header;
+        foreach (var element in elements)
+        {
+            yield return element;
+            if (Header != before)
+                throw CreateException(static name => new InvalidOperationException(
+                    $"{name} has changed while it was read from its end. Call ToList() first."
+                ));
+        }
     }
 
     /// <summary>Makes an exception whose message reaches the caller, as if the grain had thrown it.</summary>
@@ -136,6 +154,7 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
                 $"The key of an entry has at most {MaxKeyChars} characters, not {key.Length}."
             );
         GrainMeter.Charge(GrainTransaction.StepsPerEntry);
+        GrainMeter.Current?.Entries += 1;
         if (Count == 0)
             return null;
         Costs.Text(Prefix.Length + key.Length);

@@ -5,5 +5,7 @@ internal sealed class EventJournal<TEvent>(GrainActivation activation, GrainFace
 {
     public TEvent this[int index] => (TEvent)Find(OrderedKey.Encode(index), isTracked: false)!.Value!;
 
+    public TEvent Copy(TEvent @event) => (TEvent)Activation.Copy(Codec, @event)!;
+
     public void Append(TEvent @event) => Put(OrderedKey.Encode(Count), @event, isTracked: false);
 }

@@ -85,10 +85,10 @@ internal sealed class StoredStateCheck(GrainTransaction transaction)
         foreach (var (member, json) in record.Members)
         {
             var (name, facet) = (member.TrimEnd('/'), Array.Find(grain.Facets, one => one.Member == member));
-            if (grain.Retired.Contains(name))
+            if (grain.RetiredStates.Contains(name))
                 continue;
             if (member != GrainRecord.Fields && facet is null)
-                return $"its class no longer has the {(name == member ? "state" : "collection")} '{name}'. Ask for it under that name, or drop it with [Retired(\"{name}\")].";
+                return $"its class no longer has the {(name == member ? "state" : "collection")} '{name}'. Ask for it under that name, or drop it with [RetiredState(\"{name}\")].";
             if (facet?.IsCollection != true)
                 Read(facet?.Codec ?? grain.Fields, json, name);
             else if (!FindsAll(facet, path, CollectionHeader.Parse(json.Span)))
@@ -113,11 +113,15 @@ internal sealed class StoredStateCheck(GrainTransaction transaction)
     private string? FindLoss(GrainClass grain, EventLog events)
     {
         Dictionary<(string?, string), Type?> types = [];
-        foreach (var published in events.All.Where(one => !grain.Retired.Contains(one.Name)))
+        var retired = grain
+            .Type.GetCustomAttributes<RetiredEventAttribute>(inherit: true)
+            .Select(static one => one.Name)
+            .ToArray();
+        foreach (var published in events.All.Where(one => !retired.Contains(one.Name)))
         {
             var (key, retire) = (
                 (published.Namespace, published.Name),
-                $"[Retired(\"{published.Name}\")] on {grain.Type.Name}"
+                $"[RetiredEvent(\"{published.Name}\")] on {grain.Type.Name}"
             );
             if (!types.TryGetValue(key, out var type))
                 type = types[key] = TypesKnownTo(grain).FirstOrDefault(one => GrainEvent.IsOf(one, published));

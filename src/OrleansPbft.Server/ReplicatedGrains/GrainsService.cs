@@ -18,6 +18,7 @@ internal static class GrainsService
     public static void AddReplicatedGrains(this IServiceCollection services)
     {
         services.TryAddSingleton(static provider => new GrainClasses(TypesIn(provider), provider));
+        services.AddPbftSerializer();
         services.TryAddSingleton<ReminderClock>();
         services.TryAddSingleton<GrainMonitor>();
         // Before Orleans' own, which would fail on a constructor whose states have no storage provider.

@@ -58,6 +58,7 @@ internal sealed class ConstantTables(TypeHierarchy types, Func<TypeReference, bo
                 type.Namespace is "System.Collections.Generic" or "System.Collections.ObjectModel"
                 && !type.Name.Contains("Comparer", StringComparison.Ordinal)
                 && !type.Name.Contains("Enumerator", StringComparison.Ordinal)
+                && !type.Name.StartsWith("LinkedList", StringComparison.Ordinal) // its nodes can be changed
             )
         ) && ElementsOf(type).All(one => isImmutable(one) || IsTable(one));
 
@@ -72,6 +73,19 @@ internal sealed class ConstantTables(TypeHierarchy types, Func<TypeReference, bo
         type.Namespace.StartsWith("System", StringComparison.Ordinal)
         && (type.Name.Contains("ReadOnly", StringComparison.Ordinal) || type.PlainName() == "IEnumerable");
 
+    /// <summary>True if an instruction does not change the struct whose address it takes.</summary>
+    private static bool OnlyReads(Instruction use) =>
+        use.OpCode.Code is Code.Ldfld or Code.Ldobj
+        || (
+            use is { OpCode.Code: Code.Call, Operand: MethodReference { HasThis: true } called }
+            && called.Resolve() is var method
+            && (
+                method.Has("IsReadOnlyAttribute")
+                || method.DeclaringType.Has("IsReadOnlyAttribute")
+                || method.Module.IsPlatform()
+            )
+        );
+
     private bool HoldsTables(TypeReference type) =>
         !ElementsOf(type).All(one => isImmutable(one) || (IsReadOnly(one) && !HoldsTables(one)));
 
@@ -84,8 +98,19 @@ internal sealed class ConstantTables(TypeHierarchy types, Func<TypeReference, bo
         while (pending.TryPop(out var next))
         {
             var ((method, load), type) = next;
-            if (!seen.Add(next.Load) || isImmutable(type) || (IsReadOnly(type) && !HoldsTables(type)))
+            if (!seen.Add(next.Load) || isImmutable(type))
                 continue;
+            if (IsReadOnly(type) && !HoldsTables(type))
+            {
+                if (
+                    OperandStack
+                        .ConsumersOf(load)
+                        .Any(static one => one.Instruction.OpCode.Code is Code.Castclass or Code.Isinst)
+                )
+                    return method;
+                continue;
+            }
+
             if (load.OpCode.Code is Code.Ldsflda or Code.Ldflda or Code.Ldloca or Code.Ldarga or Code.Ldftn)
                 return method;
             method.Body.SimplifyMacros();
@@ -121,11 +146,7 @@ internal sealed class ConstantTables(TypeHierarchy types, Func<TypeReference, bo
         if (index == 0 && consumer.OpCode.Name.Split('.')[0] == "ldelem")
             return [use];
         if (index == 0 && consumer.OpCode == OpCodes.Ldelema)
-            return OperandStack
-                .ConsumersOf(consumer)
-                .All(static one =>
-                    one.Index == 0 && one.Instruction.OpCode.Code is Code.Ldfld or Code.Call or Code.Ldobj
-                )
+            return OperandStack.ConsumersOf(consumer).All(static one => one.Index == 0 && OnlyReads(one.Instruction))
                 ? []
                 : null;
         if (consumer.Operand is not MethodReference called)
@@ -142,7 +163,7 @@ internal sealed class ConstantTables(TypeHierarchy types, Func<TypeReference, bo
                 : called.Name is "get_Item" or "GetValueOrDefault" ? [use]
                 : [];
         var reads =
-            method.DeclaringType.Name is nameof(String) or nameof(Enumerable)
+            (method.DeclaringType.Name is nameof(String) or nameof(Enumerable) && called.Name != nameof(string.CopyTo))
             || (called.Name == "op_Implicit" && IsReadOnly(method.DeclaringType))
             || (index == 0 && Readers.Any(start => called.Name.StartsWith(start, StringComparison.Ordinal)));
         return reads ? [] : null;

@@ -92,6 +92,20 @@ internal sealed class GrainCheck(
 
     private void Read(MethodDefinition method)
     {
+        if (method.DeclaringType.Fields.Any(static one => one.FieldType.Name == "AsyncIteratorMethodBuilder"))
+        {
+            if (method.Name == "MoveNext")
+                Report(
+                    method,
+                    OriginOf(method),
+                    new(
+                        Rules.Unknown,
+                        "Return a list, or an ordinary iterator. The build cannot check an async iterator."
+                    )
+                );
+            return;
+        }
+
         Report(method, OriginOf(method), PlatformRules.CheckEquality(method));
         foreach (var parameter in method.Parameters)
             Report(method, OriginOf(method), PlatformRules.CheckType(parameter.ParameterType));
@@ -132,6 +146,7 @@ internal sealed class GrainCheck(
             return PlatformRules.Check(user, called)
                 ?? _platform.CheckRewriting(call)
                 ?? RegexRules.Check(user, call, called)
+                ?? PlatformRules.CheckOptions(user, call, called)
                 ?? _storedFields.CheckCollection(call, called)
                 ?? PlatformRules.CheckType(called.ReturnType);
         }
@@ -149,9 +164,21 @@ internal sealed class GrainCheck(
             return violation;
         var isDispatched = called.IsVirtual && (call.OpCode != OpCodes.Call || called.IsStatic);
         foreach (var target in isDispatched ? types.ImplementationsOf(called) : [called])
-            Follow(user, target, origin);
+        {
+            if (IsLambdaForLibrary(call))
+                _code.Add(target, origin); // it does not run now, which matters in a static constructor
+            else
+                Follow(user, target, origin);
+        }
+
         return violation;
     }
+
+    private static bool IsLambdaForLibrary(Instruction load) =>
+        load.OpCode == OpCodes.Ldftn
+        && OperandStack
+            .ConsumersOf(load.Next)
+            .Any(static one => (one.Instruction.Operand as MethodReference)?.Resolve()?.Module.IsTrusted() == true);
 
     private void AddTypeArguments(MethodReference reference, MethodDefinition called, Origin origin)
     {
@@ -166,11 +193,7 @@ internal sealed class GrainCheck(
         {
             var isSerialized = called.DeclaringType.FullName == "System.Text.Json.JsonSerializer";
             if (isSerialized)
-                _code.AddReflected(
-                    argument,
-                    static one => !one.IsStatic && (one.IsGetter || one.IsSetter || one.IsConstructor),
-                    origin
-                );
+                _code.AddSerialized(argument, origin);
             if (isOurs || isSerialized || parameter.HasDefaultConstructorConstraint)
                 _code.AddData(argument, origin);
             else
@@ -241,10 +264,7 @@ internal sealed class GrainCheck(
             : $" (used by {origin.Grain.PlainName()})";
 
         // One call into a library can lead to hundreds of places that break the same rule.
-        var key = (
-            origin.Location,
-            isForeign && violation.Rule != Rules.LostValue ? violation.Rule : violation.Message
-        );
+        var key = (origin.Location, isForeign && violation.Rule != Rules.LostValue ? violation.Rule : violation.Cause);
         _errors.TryAdd(key, new(origin.Location, violation.Rule, violation.Message + context));
     }
 }

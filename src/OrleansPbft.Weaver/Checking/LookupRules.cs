@@ -15,18 +15,51 @@ internal static class LookupRules
             (Code.Ldloc, VariableDefinition variable) => variable.VariableType,
             (Code.Ldarg, ParameterDefinition parameter) => parameter.ParameterType,
             (Code.Ldfld or Code.Ldsfld, FieldReference field) => field.FieldType.At(field),
+            (Code.Call or Code.Callvirt, MethodReference { ReturnType: ArrayType result } called) => new ArrayType(
+                result.ElementType.At(called)
+            ),
             (Code.Call or Code.Callvirt, MethodReference called) => called.ReturnType.At(called),
+            (Code.Castclass or Code.Isinst or Code.Newarr, TypeReference named) => producer.OpCode == OpCodes.Newarr
+                ? new ArrayType(named)
+                : named,
             _ => null,
         };
-        return
+        var shown =
             IsLookup(type)
             && !OperandStack.ConsumersOf(producer).All(one => KeepsOrderHidden(method, one.Instruction, one.Index))
-            ? Rules.Refuse(
+                ? type
+            : type is ArrayType array && IsLookup(array.ElementType) ? array.ElementType // its elements are loaded without their type
+            : FindDisguised(producer);
+        return shown is null
+            ? null
+            : Rules.Refuse(
                 Rules.HashOrder,
-                type!.Outermost(),
-                "Only look up in it, and declare it with its own type. To enumerate, use Dictionary, HashSet or a sorted collection."
-            )
-            : null;
+                shown.Outermost(),
+                "Only look up in it, and declare it with its own type, outside of arrays. To enumerate, use Dictionary, HashSet or a sorted collection."
+            );
+    }
+
+    /// <summary>Finds one that a delegate returns as another type, or that stands for a constrained type parameter.</summary>
+    private static TypeReference? FindDisguised(Instruction use)
+    {
+        if (
+            use.Operand is not MethodReference called
+            || called.DeclaringType.IsArray
+            || called.Resolve() is not { } method
+        )
+            return null;
+        if (
+            use.OpCode.Code is Code.Ldftn or Code.Ldvirtftn
+            && IsLookup(called.ReturnType.At(called))
+            && !((MethodReference)use.Next.Operand).DeclaringType.Parts().Any(IsLookup)
+        )
+            return called.ReturnType.At(called);
+        return called
+            .TypeArguments()
+            .Zip(method.GenericParameters)
+            .Concat(called.DeclaringType.TypeArguments().Zip(method.DeclaringType.GenericParameters))
+            .FirstOrDefault(static one => one.Second.HasConstraints && IsLookup(one.First))
+            .First;
     }
 
     private static bool IsLookup(TypeReference? type) =>

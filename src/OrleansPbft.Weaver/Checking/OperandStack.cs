@@ -33,6 +33,12 @@ internal static class OperandStack
         }
     }
 
+    /// <summary>The instructions whose result can be an operand of another.</summary>
+    public static IEnumerable<Instruction> ProducersOf(MethodDefinition method, Instruction consumer, int index) =>
+        method.Body.Instructions.Where(one =>
+            one.OpCode != OpCodes.Dup && Pushes(one) > 0 && ConsumersOf(one).Contains((consumer, index))
+        );
+
     /// <summary>Finds instructions in their long forms, whose operand is a variable or a parameter.</summary>
     public static IEnumerable<InstructionSite> Find(MethodDefinition method, Func<Instruction, bool> isSought)
     {

@@ -59,10 +59,9 @@ internal sealed class PlatformRules(RuntimeLibrary runtime)
             call.OpCode == OpCodes.Ldtoken
             && ListedMembers.Find(((MethodReference)call.Operand).Resolve())?.Has("use") == true
         )
-            return Rules.Refuse(
+            return new(
                 Rules.Uncounted,
-                (MethodReference)call.Operand,
-                "Use it outside of the expression, where the build can replace it."
+                $"Use '{Rules.NameOf((MethodReference)call.Operand)}' in a lambda that becomes a delegate, such as that of Must. The build must replace it, and cannot do that in an expression tree."
             );
         if (CallPlan.Of(call, runtime) is not { } plan)
             return null;
@@ -75,6 +74,33 @@ internal sealed class PlatformRules(RuntimeLibrary runtime)
         return called.Name == ".ctor"
             ? Rules.Refuse(Rules.Random, called)
             : Rules.Refuse(Rules.Unknown, called, "The build cannot replace a call through 'base'. Call it without.");
+    }
+
+    /// <summary>Refuses a change of JSON options that may be shared, because their first use in a process freezes them.</summary>
+    public static Violation? CheckOptions(MethodDefinition user, Instruction call, MethodDefinition called)
+    {
+        if (
+            called.DeclaringType.Name != "JsonSerializerOptions"
+            || !(called.IsSetter || called.Name == "get_Converters")
+            || user.IsStaticConstructor()
+            || CountedMethod.IsCounted(user)
+        )
+            return null;
+        return OperandStack.ProducersOf(user, call, 0).All(IsNew)
+            ? null
+            : new(
+                Rules.StaticState,
+                "Set the JsonSerializerOptions in their object initializer. Shared ones can change only until a process first uses them."
+            );
+
+        bool IsNew(Instruction one) =>
+            one.OpCode == OpCodes.Newobj
+            || (
+                one.OpCode == OpCodes.Ldloc
+                && user.Body.Instructions.Where(store => store.OpCode == OpCodes.Stloc && store.Operand == one.Operand)
+                    .SelectMany(store => OperandStack.ProducersOf(user, store, 0))
+                    .All(static source => source.OpCode == OpCodes.Newobj)
+            );
     }
 
     /// <summary>Refuses an <c>Equals</c> without a <c>GetHashCode</c>, with which look-ups succeed by chance.</summary>

@@ -9,6 +9,7 @@ internal sealed class ReachableCode(TypeHierarchy types)
     private readonly Queue<MethodDefinition> _pending = [];
     private readonly HashSet<TypeDefinition> _instantiated = [];
     private readonly HashSet<TypeDefinition> _deserialized = [];
+    private bool _serializesAnything;
 
     public IReadOnlyDictionary<MethodDefinition, Origin> Methods => _methods;
 
@@ -53,6 +54,8 @@ internal sealed class ReachableCode(TypeHierarchy types)
 
         foreach (var field in type.InstanceFields())
             AddStructs(field.FieldType, origin);
+        if (_serializesAnything)
+            AddReflected(type, IsCalledBySerializer, origin);
     }
 
     /// <summary>Adds the structs in a type. They need no constructor to exist.</summary>
@@ -95,11 +98,40 @@ internal sealed class ReachableCode(TypeHierarchy types)
             Add(method, origin);
     }
 
+    /// <summary>Adds what System.Text.Json calls of a type. Behind <see cref="object"/>, that may be any type.</summary>
+    public void AddSerialized(TypeReference data, Origin origin)
+    {
+        AddReflected(data, IsCalledBySerializer, origin);
+        var held = types
+            .HeldBy([data])
+            .SelectMany(types.ClassesOf)
+            .SelectMany(static one => one.InstanceFields())
+            .Select(static one => one.FieldType)
+            .Append(data);
+        if (
+            _serializesAnything
+            || !held.SelectMany(static one => one.Parts()).Any(static one => one.MetadataType == MetadataType.Object)
+        )
+            return;
+        _serializesAnything = true;
+        foreach (var type in _instantiated.ToList())
+            AddReflected(type, IsCalledBySerializer, origin);
+    }
+
     /// <summary>The static constructor that .NET runs before a member is used, if any.</summary>
     public static MethodDefinition? StaticConstructorTriggeredBy(IMemberDefinition member) =>
         member is FieldDefinition || !member.DeclaringType.IsBeforeFieldInit
             ? member.DeclaringType.Methods.FirstOrDefault(static method => method.IsStaticConstructor())
             : null;
+
+    private static bool IsCalledBySerializer(MethodDefinition method) =>
+        !method.IsStatic
+        && (
+            method.IsGetter
+            || method.IsSetter
+            || method.IsConstructor
+            || method.Name.Split('.')[^1] is "OnSerializing" or "OnSerialized" or "OnDeserializing" or "OnDeserialized"
+        );
 }
 
 /// <summary>Why code is checked.</summary>

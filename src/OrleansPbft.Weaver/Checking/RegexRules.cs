@@ -25,10 +25,11 @@ internal static class RegexRules
             || CountedMethod.IsCounted(user)
         )
             return null;
-        var literal = user.Body.Instructions.FirstOrDefault(one =>
-            one.OpCode == OpCodes.Ldstr && OperandStack.ConsumersOf(one).Contains((call, pattern.Index))
-        );
-        return literal is not null ? CheckPattern((string)literal.Operand)
+        var sources = OperandStack.ProducersOf(user, call, pattern.Index).ToList();
+        return sources.TrueForAll(static one => one.OpCode == OpCodes.Ldstr)
+                ? sources
+                    .Select(static one => CheckPattern((string)one.Operand))
+                    .FirstOrDefault(static one => one is not null)
             : user.IsStaticConstructor() ? null
             : new(
                 Rules.Uncounted,
@@ -54,7 +55,7 @@ internal static class RegexRules
         {
             return new(
                 Rules.Uncounted,
-                $"Rewrite the regular expression {pattern}, or mark the calling method [Trusted]. It cannot run in linear time: {unsupported.Message}"
+                $"Rewrite the regular expression {pattern}, or mark the calling method [Trusted]. The engine that runs in linear time refuses it: {unsupported.Message}"
             );
         }
         catch (ArgumentException)

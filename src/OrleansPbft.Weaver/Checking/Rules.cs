@@ -45,7 +45,10 @@ internal static class Rules
 
     /// <summary>The rule's reason and advice about a member or a type.</summary>
     public static Violation Refuse(string rule, MemberReference member, string? advice = null) =>
-        new(rule, $"'{NameOf(member)}' {Texts[rule].Reason}. {advice ?? Texts[rule].Advice}");
+        new(rule, $"'{NameOf(member)}' {Texts[rule].Reason}. {advice ?? Texts[rule].Advice}")
+        {
+            Cause = rule + (member.DeclaringType ?? member).FullName,
+        };
 
     /// <summary>The name of a member as the source has it, also for lambdas and the fields behind properties.</summary>
     public static string NameOf(MemberReference member) =>
@@ -74,4 +77,7 @@ internal sealed record Violation(string Rule, string Message)
 {
     /// <summary>The module whose type causes it; null for that of the code in which it was found.</summary>
     public ModuleDefinition? Source { get; init; }
+
+    /// <summary>Violations with the same cause are one error in each statement.</summary>
+    public string Cause { get; init; } = Message;
 }
