@@ -12,7 +12,7 @@ public static class PbftSerializationExtensions
 {
     /// <summary>
     /// Adds a serializer for the types in the interfaces of replicated grains that have none, such as those of NodaTime
-    /// and those without <c>[GenerateSerializer]</c>. It also lets Orleans send any exception with its type and message.
+    /// and those without <c>[GenerateSerializer]</c>. It also lets Orleans send any exception of a namespace with its type and message.
     /// A silo with replicas has this already. An Orleans client, or another silo, needs it.
     /// </summary>
     public static IServiceCollection AddPbftSerializer(this IServiceCollection services)

@@ -22,7 +22,7 @@ public abstract class ReplicatedJournaledGrain<TState, TEvent> : ReplicatedGrain
     private bool _isHalfApplied;
 
     /// <summary>The events that this call has raised, and not confirmed yet.</summary>
-    public IEnumerable<TEvent> UnconfirmedEvents => [.. _unconfirmed];
+    public IEnumerable<TEvent> UnconfirmedEvents => [.. _unconfirmed.Select(Journal.Copy)];
 
     /// <summary>The state after the confirmed events. Change it only by raising events.</summary>
     protected TState State => Storage.State;
@@ -49,7 +49,7 @@ public abstract class ReplicatedJournaledGrain<TState, TEvent> : ReplicatedGrain
     private EventJournal<TEvent> Journal => (EventJournal<TEvent>)Activation.Facet(GrainFacet.Journal);
 
     /// <summary>Raises an event. <see cref="TentativeState"/> has it at once, and <see cref="State"/> once it is confirmed.</summary>
-    /// <exception cref="OperationRejectedException">The call is read-only.</exception>
+    /// <exception cref="OperationRejectedException">The call is read-only, or the event cannot be kept.</exception>
     protected virtual void RaiseEvent<T>(T @event)
         where T : TEvent => RaiseEvents([@event]);
 
@@ -64,10 +64,11 @@ public abstract class ReplicatedJournaledGrain<TState, TEvent> : ReplicatedGrain
         {
             ArgumentNullException.ThrowIfNull(@event);
             GrainMeter.Charge(GrainTransaction.StepsPerEntry);
+            var raised = Journal.Copy(@event); // it may share parts with a state, which changes
             var tentative = Interlocked.Exchange(ref _tentative, null); // it is made anew if this throws
             if (tentative is not null)
-                TransitionState(tentative, Journal.Copy(@event));
-            _unconfirmed.Enqueue(@event);
+                TransitionState(tentative, Journal.Copy(raised));
+            _unconfirmed.Enqueue(raised);
             _tentative = tentative;
         }
 
@@ -90,7 +91,6 @@ public abstract class ReplicatedJournaledGrain<TState, TEvent> : ReplicatedGrain
     }
 
     /// <summary>Appends the raised events to the journal, and applies them to <see cref="State"/>.</summary>
-    /// <exception cref="OperationRejectedException">An event cannot be kept.</exception>
     protected Task ConfirmEvents()
     {
         Confirm();

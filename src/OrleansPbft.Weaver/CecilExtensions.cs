@@ -87,14 +87,25 @@ internal static class CecilExtensions
     public static IList<TypeReference> TypeArguments(this MemberReference member) =>
         member is IGenericInstance generic ? generic.GenericArguments : Array.Empty<TypeReference>();
 
-    /// <summary>What a type parameter in the signature of a member stands for here. Any other type stays.</summary>
-    public static TypeReference At(this TypeReference type, MemberReference use) =>
-        type is GenericParameter open
-            ? (open.Type == GenericParameterType.Method ? use : use.DeclaringType)
-                .TypeArguments()
-                .ElementAtOrDefault(open.Position)
-                ?? open
-            : type;
+    /// <summary>What a type in the signature of a member stands for here.</summary>
+    public static TypeReference At(this TypeReference type, MemberReference use)
+    {
+        switch (type)
+        {
+            case GenericParameter open:
+                var owner = open.Type == GenericParameterType.Method ? use : use.DeclaringType;
+                return owner.TypeArguments().ElementAtOrDefault(open.Position) ?? open;
+            case GenericInstanceType generic:
+                var closed = new GenericInstanceType(generic.ElementType);
+                foreach (var argument in generic.GenericArguments)
+                    closed.GenericArguments.Add(argument.At(use));
+                return closed;
+            case ArrayType array:
+                return new ArrayType(array.ElementType.At(use), array.Rank);
+            default:
+                return type;
+        }
+    }
 
     /// <summary>Substitutes a call's type arguments into a type of its signature, and imports the result.</summary>
     public static TypeReference Close(this TypeReference type, MethodReference call)

@@ -153,7 +153,6 @@ public sealed class EverydayTests : IClassFixture<EverydayTests.TwoProcesses>
 
     [Theory]
     [InlineData("task", "Is an await missing?")]
-    [InlineData("no key", "Import a public key first.")]
     public async Task What_only_a_call_can_notice_ends_it_alike_everywhere(string what, string problem) =>
         Assert.Contains(
             problem,
@@ -221,8 +220,6 @@ public sealed class Workshop : ReplicatedGrain, IWorkshop
                 "days" =>
                     $"{Enumerable.Range(0, 3000).Select(i => new Visit<NodaTime.LocalDate>(new NodaTime.LocalDate(2030, 1, 1).PlusDays(i))).ToHashSet().Count} {Enumerable.Range(0, 3000).Select(i => new Visit<Uri>(new($"https://example.com/{i}"))).ToHashSet().Count}",
                 "task" => JsonSerializer.Serialize(new { Forgotten = Task.FromResult(text) }),
-                "no key" =>
-                    $"{RSA.Create().VerifyData(new byte[1], new byte[256], HashAlgorithmName.SHA256, RSASignaturePadding.Pss)}",
                 "assert" => RequireText(text),
                 "hash" => Hash(text),
                 _ => $"{Verify(what == "rsa", text)}",

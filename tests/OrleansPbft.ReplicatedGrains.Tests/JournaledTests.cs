@@ -26,7 +26,7 @@ public sealed class JournaledTests
 
     [Fact]
     public async Task Reading_the_tentative_state_changes_neither_events_nor_state() =>
-        Assert.Equal("a,b a,b a", await new ReplicatedGrainTester(typeof(Basket)).GetGrain<IBasket>("b").Fill());
+        Assert.Equal("a,b a,b a a,b", await new ReplicatedGrainTester(typeof(Basket)).GetGrain<IBasket>("b").Fill());
 
     [Fact]
     public async Task A_call_that_fails_leaves_no_event_even_if_it_catches_the_failure_of_one()
@@ -167,8 +167,11 @@ public sealed class Basket : ReplicatedJournaledGrain<BasketState>, IBasket
         RaiseEvent(new BasketOpened(["a"]));
         RaiseEvent(new BasketFilled("b"));
         var tentative = string.Join(',', TentativeState.Items);
+        RaiseEvent(new BasketOpened(TentativeState.Items));
+        TentativeState.Items.Clear();
         await ConfirmEvents();
+        var last = (BasketOpened)(await RetrieveConfirmedEvents(2, 3))[0];
         var first = (BasketOpened)(await RetrieveConfirmedEvents(0, 1))[0];
-        return $"{tentative} {string.Join(',', State.Items)} {string.Join(',', first.Items)}";
+        return $"{tentative} {string.Join(',', State.Items)} {string.Join(',', first.Items)} {string.Join(',', last.Items)}";
     }
 }

@@ -6,7 +6,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Orleans.Concurrency;
 using Orleans.Serialization.Configuration;
-using Orleans.TestingHost;
 using OrleansPbft.Client;
 using OrleansPbft.Server;
 using OrleansPbft.Tests;

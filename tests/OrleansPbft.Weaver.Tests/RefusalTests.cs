@@ -204,6 +204,67 @@ public sealed class RefusalTests : IDisposable
         );
 
     [Fact]
+    public void Hash_order_does_not_show_through_variance() =>
+        _project.Check(
+            """
+            public class Sample : ReplicatedGrain
+            {
+                static readonly Dictionary<string, ImmutableHashSet<string>> Rights = new() { ["a"] = ImmutableHashSet.Create("r") };
+                static string Show(IEnumerable<string> all) => string.Join(",", all);
+                static string First(IEnumerable<IEnumerable<string>> all) => Show(all.First());
+                object A() => Rights.Values.Select(Show); // PBFT007
+                object B() => First(Rights.Values); // PBFT007
+                bool C(string role) => Rights[role].Contains("r") && Rights.Values.Any(one => one.Contains("r"));
+                int D() { var sum = 0; foreach (var (_, one) in Rights) sum += one.Count; return sum; }
+                int E() { var sum = 0; foreach (var one in Rights.Values.Take(2)) sum += one.Count; return sum; }
+            }
+            """
+        );
+
+    [Fact]
+    public void The_serializer_calls_no_unchecked_code_through_a_helper_or_a_getter() =>
+        _project.Check(
+            """
+            public class Sample : ReplicatedGrain
+            {
+                static T Parse<T>(string json) => System.Text.Json.JsonSerializer.Deserialize<T>(json)!;
+                object A() => System.Text.Json.JsonSerializer.Serialize(new Outer());
+                object B(string json) => Parse<Stamped>(json);
+                sealed class Outer { public Stamp Inner => new Stamp(); }
+                sealed class Stamp { public long At => DateTime.Now.Ticks; } // PBFT001
+                sealed class Stamped { public long At { get; set => field = DateTime.Now.Ticks; } } // PBFT001
+            }
+            """
+        );
+
+    [Fact]
+    public void A_woven_library_keeps_the_rules_for_patterns_and_options()
+    {
+        _project.AddLibrary(
+            """
+            public static class Texts
+            {
+                static readonly System.Text.Json.JsonSerializerOptions Shared = new();
+                public static void Indent(bool isOn) => Shared.WriteIndented = isOn;
+                public static bool Any(string text, string pattern) => System.Text.RegularExpressions.Regex.IsMatch(text, pattern);
+                public static bool Digits(string text) => System.Text.RegularExpressions.Regex.IsMatch(text, "^[0-9]+$");
+            }
+            """,
+            isWoven: true
+        );
+
+        _project.Check(
+            TestProject.Grain(
+                """
+                _ = Texts.Digits(text);
+                Texts.Indent(true); // PBFT009
+                _ = Texts.Any(text, text); // PBFT012
+                """
+            )
+        );
+    }
+
+    [Fact]
     public void Hash_order_patterns_and_getters_do_not_get_in_by_a_detour() =>
         _project.Check(
             """

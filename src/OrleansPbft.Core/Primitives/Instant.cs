@@ -11,6 +11,10 @@ internal readonly record struct Instant(long Microseconds) : IComparable<Instant
     /// <summary>The same point in time, in UTC.</summary>
 #pragma warning disable RS0030 // The core is told the time. To convert it asks nobody.
     public DateTimeOffset ToDateTimeOffset() => DateTimeOffset.UnixEpoch.AddMicroseconds(Microseconds);
+
+    /// <summary>The same point in time, in whole microseconds.</summary>
+    public static Instant Of(DateTimeOffset time) =>
+        new((time - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond);
 #pragma warning restore RS0030
 
     /// <inheritdoc/>

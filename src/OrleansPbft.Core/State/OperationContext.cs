@@ -13,7 +13,7 @@ public readonly record struct OperationContext
     public DateTimeOffset Time
     {
         get => Timestamp.ToDateTimeOffset();
-        init => Timestamp = new((value - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond);
+        init => Timestamp = Instant.Of(value);
     }
 
     /// <summary>n of the batch.</summary>

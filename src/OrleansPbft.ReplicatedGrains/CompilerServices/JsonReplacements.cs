@@ -162,6 +162,12 @@ public static class JsonReplacements
                 ? uri
                 : throw new JsonException();
 
+        public override Uri ReadAsPropertyName(
+            ref Utf8JsonReader reader,
+            Type typeToConvert,
+            JsonSerializerOptions options
+        ) => Read(ref reader, typeToConvert, options);
+
         public override void Write(Utf8JsonWriter writer, Uri value, JsonSerializerOptions options) =>
             writer.WriteStringValue(value.OriginalString);
     }

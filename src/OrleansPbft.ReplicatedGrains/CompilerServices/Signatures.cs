@@ -1,6 +1,5 @@
 using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
-using System.Runtime.CompilerServices;
 using System.Security.Cryptography;
 
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
@@ -12,8 +11,6 @@ public static class Signatures
 {
     private const int StepsPerKey = 20_000;
     private const int StepsPerVerification = 50_000;
-
-    private static readonly ConditionalWeakTable<object, object?> Imported = [];
 
     /// <summary>How a SubjectPublicKeyInfo begins, its length, and how it ends: P-256, P-384, P-521, and three of RSA.</summary>
     private static readonly (byte[] Start, int Bytes, byte[] End)[] Forms =
@@ -61,16 +58,8 @@ public static class Signatures
         PublicKey(isPublic ? Convert.FromBase64String(pem[fields.Base64Data].ToString()) : []);
     }
 
-    /// <summary>Notes that an object gets a key.</summary>
-    public static void Imports(object algorithm) => Imported.AddOrUpdate(algorithm, null);
-
-    /// <summary>Verifies a signature. Without a key, .NET would first generate one, which can take seconds.</summary>
-    public static void Verify(object algorithm)
-    {
-        GrainMeter.Charge(StepsPerVerification);
-        if (!Imported.TryGetValue(algorithm, out _))
-            GrainMeter.Refuse("The call has verified a signature without a key. Import a public key first.");
-    }
+    /// <summary>Charges for the verification of a signature.</summary>
+    public static void Verify() => GrainMeter.Charge(StepsPerVerification);
 
     /// <summary>Each system has an exception of its own for an invalid point.</summary>
     private static bool IsOnCurve(ReadOnlySpan<byte> key)

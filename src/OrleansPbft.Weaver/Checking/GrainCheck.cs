@@ -107,6 +107,8 @@ internal sealed class GrainCheck(
         }
 
         Report(method, OriginOf(method), PlatformRules.CheckEquality(method));
+        foreach (var noted in ModuleRewriter.ViolationsOf(method))
+            Report(method, OriginOf(method), noted);
         foreach (var parameter in method.Parameters)
             Report(method, OriginOf(method), PlatformRules.CheckType(parameter.ParameterType));
         method.Body.SimplifyMacros();
@@ -145,8 +147,7 @@ internal sealed class GrainCheck(
                 _staticConstructors.AddEnvironmentRead(user, called);
             return PlatformRules.Check(user, called)
                 ?? _platform.CheckRewriting(call)
-                ?? RegexRules.Check(user, call, called)
-                ?? PlatformRules.CheckOptions(user, call, called)
+                ?? (CountedMethod.IsCounted(user) ? null : PlatformRules.CheckArguments(user, call))
                 ?? _storedFields.CheckCollection(call, called)
                 ?? PlatformRules.CheckType(called.ReturnType);
         }
@@ -164,21 +165,9 @@ internal sealed class GrainCheck(
             return violation;
         var isDispatched = called.IsVirtual && (call.OpCode != OpCodes.Call || called.IsStatic);
         foreach (var target in isDispatched ? types.ImplementationsOf(called) : [called])
-        {
-            if (IsLambdaForLibrary(call))
-                _code.Add(target, origin); // it does not run now, which matters in a static constructor
-            else
-                Follow(user, target, origin);
-        }
-
+            Follow(user, target, origin);
         return violation;
     }
-
-    private static bool IsLambdaForLibrary(Instruction load) =>
-        load.OpCode == OpCodes.Ldftn
-        && OperandStack
-            .ConsumersOf(load.Next)
-            .Any(static one => (one.Instruction.Operand as MethodReference)?.Resolve()?.Module.IsTrusted() == true);
 
     private void AddTypeArguments(MethodReference reference, MethodDefinition called, Origin origin)
     {
@@ -194,6 +183,8 @@ internal sealed class GrainCheck(
             var isSerialized = called.DeclaringType.FullName == "System.Text.Json.JsonSerializer";
             if (isSerialized)
                 _code.AddSerialized(argument, origin);
+            else if (!called.Module.IsPlatform())
+                _code.AddTypeArgument(argument, origin);
             if (isOurs || isSerialized || parameter.HasDefaultConstructorConstraint)
                 _code.AddData(argument, origin);
             else

@@ -15,9 +15,7 @@ internal static class LookupRules
             (Code.Ldloc, VariableDefinition variable) => variable.VariableType,
             (Code.Ldarg, ParameterDefinition parameter) => parameter.ParameterType,
             (Code.Ldfld or Code.Ldsfld, FieldReference field) => field.FieldType.At(field),
-            (Code.Call or Code.Callvirt, MethodReference { ReturnType: ArrayType result } called) => new ArrayType(
-                result.ElementType.At(called)
-            ),
+            (Code.Newobj, MethodReference constructor) => constructor.DeclaringType,
             (Code.Call or Code.Callvirt, MethodReference called) => called.ReturnType.At(called),
             (Code.Castclass or Code.Isinst or Code.Newarr, TypeReference named) => producer.OpCode == OpCodes.Newarr
                 ? new ArrayType(named)
@@ -25,10 +23,12 @@ internal static class LookupRules
             _ => null,
         };
         var shown =
-            IsLookup(type)
-            && !OperandStack.ConsumersOf(producer).All(one => KeepsOrderHidden(method, one.Instruction, one.Index))
-                ? type
-            : type is ArrayType array && IsLookup(array.ElementType) ? array.ElementType // its elements are loaded without their type
+            type is ArrayType array && IsLookup(array.ElementType) ? array.ElementType // its elements are loaded without their type
+            : LookupsIn(type).FirstOrDefault() is { } lookup
+            && !OperandStack
+                .ConsumersOf(producer)
+                .All(one => KeepsOrderHidden(method, type!, one.Instruction, one.Index))
+                ? lookup
             : FindDisguised(producer);
         return shown is null
             ? null
@@ -39,7 +39,7 @@ internal static class LookupRules
             );
     }
 
-    /// <summary>Finds one that a delegate returns as another type, or that stands for a constrained type parameter.</summary>
+    /// <summary>Finds one that a delegate passes or returns as another type, or that stands for a constrained type parameter.</summary>
     private static TypeReference? FindDisguised(Instruction use)
     {
         if (
@@ -48,12 +48,18 @@ internal static class LookupRules
             || called.Resolve() is not { } method
         )
             return null;
-        if (
-            use.OpCode.Code is Code.Ldftn or Code.Ldvirtftn
-            && IsLookup(called.ReturnType.At(called))
-            && !((MethodReference)use.Next.Operand).DeclaringType.Parts().Any(IsLookup)
-        )
-            return called.ReturnType.At(called);
+        if (use.OpCode.Code is Code.Ldftn or Code.Ldvirtftn)
+        {
+            var promised = LookupsIn(((MethodReference)use.Next.Operand).DeclaringType).ToList();
+            var declared = called
+                .Parameters.Select(static one => one.ParameterType)
+                .Append(called.ReturnType)
+                .SelectMany(one => LookupsIn(one.At(called)))
+                .ToList();
+            if (promised.Count != declared.Count)
+                return promised.Concat(declared).First();
+        }
+
         return called
             .TypeArguments()
             .Zip(method.GenericParameters)
@@ -66,11 +72,30 @@ internal static class LookupRules
         type is { IsArray: false, IsGenericParameter: false }
         && AllowList.IsLookup(ListedMembers.TypeOf(type.GetElementType()));
 
-    private static bool KeepsOrderHidden(MethodDefinition method, Instruction consumer, int index) =>
+    private static IEnumerable<TypeReference> LookupsIn(TypeReference? type) => type?.Parts().Where(IsLookup) ?? [];
+
+    /// <param name="type">It is one, or has one as a type argument, which variance could turn into a sequence.</param>
+    private static bool KeepsOrderHidden(
+        MethodDefinition method,
+        TypeReference type,
+        Instruction consumer,
+        int index
+    ) =>
         OperandStack.OnlyTests(consumer)
         || consumer.OpCode == OpCodes.Stind_Ref
-        || IsLookup(OperandStack.TargetOf(method, consumer, index))
-        || (consumer.Operand is MethodReference called && index == 0 && IgnoresOrder(called));
+        || (
+            IsLookup(type)
+                ? IsLookup(OperandStack.TargetOf(method, consumer, index))
+                    || (consumer.Operand is MethodReference called && index == 0 && IgnoresOrder(called))
+                : LookupsIn(
+                        OperandStack.TargetOf(method, consumer, index)
+                            ?? (consumer.Operand as MemberReference)?.DeclaringType
+                    )
+                    .Any()
+                    || consumer.Operand
+                        is MethodReference { Name: "MoveNext" or "Dispose" or ".ctor", HasParameters: false }
+                            or MethodReference { DeclaringType.Namespace: $"{RuntimeLibrary.Name}.CompilerServices" }
+        );
 
     private static bool IgnoresOrder(MethodReference called) =>
         (called.HasThis && IsLookup(called.DeclaringType)) // the allow-list decides

@@ -76,14 +76,21 @@ internal sealed class PlatformRules(RuntimeLibrary runtime)
             : Rules.Refuse(Rules.Unknown, called, "The build cannot replace a call through 'base'. Call it without.");
     }
 
+    /// <summary>Checks where the arguments of a call come from. That no longer shows once its method is rewritten.</summary>
+    public static Violation? CheckArguments(MethodDefinition user, Instruction call) =>
+        call.Operand is MethodReference { DeclaringType.Name: "Regex" or "JsonSerializerOptions" } reference
+        && reference.Resolve() is { } called
+        && called.Module.IsPlatform()
+            ? RegexRules.Check(user, call, called) ?? CheckOptions(user, call, called)
+            : null;
+
     /// <summary>Refuses a change of JSON options that may be shared, because their first use in a process freezes them.</summary>
-    public static Violation? CheckOptions(MethodDefinition user, Instruction call, MethodDefinition called)
+    private static Violation? CheckOptions(MethodDefinition user, Instruction call, MethodDefinition called)
     {
         if (
             called.DeclaringType.Name != "JsonSerializerOptions"
             || !(called.IsSetter || called.Name == "get_Converters")
             || user.IsStaticConstructor()
-            || CountedMethod.IsCounted(user)
         )
             return null;
         return OperandStack.ProducersOf(user, call, 0).All(IsNew)

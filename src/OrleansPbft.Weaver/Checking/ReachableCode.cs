@@ -9,7 +9,9 @@ internal sealed class ReachableCode(TypeHierarchy types)
     private readonly Queue<MethodDefinition> _pending = [];
     private readonly HashSet<TypeDefinition> _instantiated = [];
     private readonly HashSet<TypeDefinition> _deserialized = [];
+    private readonly List<(TypeReference Type, Origin Origin)> _typeArguments = [];
     private bool _serializesAnything;
+    private bool _serializesTypeArguments;
 
     public IReadOnlyDictionary<MethodDefinition, Origin> Methods => _methods;
 
@@ -98,24 +100,30 @@ internal sealed class ReachableCode(TypeHierarchy types)
             Add(method, origin);
     }
 
-    /// <summary>Adds what System.Text.Json calls of a type. Behind <see cref="object"/>, that may be any type.</summary>
+    /// <summary>Adds what System.Text.Json calls. A getter can return an object of any class, so all that exist count.</summary>
     public void AddSerialized(TypeReference data, Origin origin)
     {
         AddReflected(data, IsCalledBySerializer, origin);
-        var held = types
-            .HeldBy([data])
-            .SelectMany(types.ClassesOf)
-            .SelectMany(static one => one.InstanceFields())
-            .Select(static one => one.FieldType)
-            .Append(data);
-        if (
-            _serializesAnything
-            || !held.SelectMany(static one => one.Parts()).Any(static one => one.MetadataType == MetadataType.Object)
-        )
+        if (!_serializesAnything)
+        {
+            _serializesAnything = true;
+            foreach (var type in _instantiated.ToList())
+                AddReflected(type, IsCalledBySerializer, origin);
+        }
+
+        if (_serializesTypeArguments || !data.ContainsGenericParameter)
             return;
-        _serializesAnything = true;
-        foreach (var type in _instantiated.ToList())
-            AddReflected(type, IsCalledBySerializer, origin);
+        _serializesTypeArguments = true;
+        _typeArguments.ForEach(one => AddData(one.Type, one.Origin));
+    }
+
+    /// <summary>Notes a type argument of the application's own code, which may hand it on to a serializer.</summary>
+    public void AddTypeArgument(TypeReference type, Origin origin)
+    {
+        if (_serializesTypeArguments)
+            AddData(type, origin);
+        else
+            _typeArguments.Add((type, origin));
     }
 
     /// <summary>The static constructor that .NET runs before a member is used, if any.</summary>

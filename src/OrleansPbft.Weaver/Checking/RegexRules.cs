@@ -18,11 +18,9 @@ internal static class RegexRules
     /// <summary>Checks a call of .NET. Compiling a pattern takes milliseconds, so it must happen once for each.</summary>
     public static Violation? Check(MethodDefinition user, Instruction call, MethodDefinition called)
     {
-        // The build of a woven library has moved the arguments into variables.
         if (
             called.DeclaringType.Name != nameof(Regex)
             || called.Parameters.FirstOrDefault(static one => one.Name == "pattern") is not { } pattern
-            || CountedMethod.IsCounted(user)
         )
             return null;
         var sources = OperandStack.ProducersOf(user, call, pattern.Index).ToList();

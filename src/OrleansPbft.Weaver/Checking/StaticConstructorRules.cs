@@ -22,7 +22,7 @@ internal sealed class StaticConstructorRules
             return new(
                 Rules.StaticState,
                 $"The static fields of '{type}' are initialized once in each process, so '{Rules.NameOf(_environmentReads[reader])}' "
-                    + "gives each replica another value. Use a constant, or keep the value in State."
+                    + "gives each replica another value. Use a constant, keep the value in State, or make the object in the call."
             );
         }
 

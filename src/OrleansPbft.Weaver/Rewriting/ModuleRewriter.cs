@@ -15,6 +15,15 @@ internal sealed class ModuleRewriter(ModuleDefinition module, RuntimeLibrary run
             && attribute.ConstructorArguments is [{ Value: Marker }, _]
         );
 
+    /// <summary>The rules that a method broke before it was rewritten. They count if grains of another project use it.</summary>
+    public static IEnumerable<Violation> ViolationsOf(MethodDefinition method) =>
+        method
+            .CustomAttributes.Where(static one => one.AttributeType.Name == "AssemblyMetadataAttribute")
+            .Select(static one => new Violation(
+                (string)one.ConstructorArguments[0].Value,
+                (string)one.ConstructorArguments[1].Value
+            ));
+
     /// <param name="isUsedByGrains">True for a static constructor that must run alike in and outside of calls.</param>
     public void Rewrite(Func<MethodDefinition, bool> isUsedByGrains)
     {
@@ -24,12 +33,20 @@ internal sealed class ModuleRewriter(ModuleDefinition module, RuntimeLibrary run
             .SelectMany(static type => type.Methods);
         foreach (var method in methods.Where(static method => method.HasBody).ToList())
             Rewrite(method, isUsedByGrains);
-        module.Assembly.CustomAttributes.Add(CreateMarker());
+        module.Assembly.CustomAttributes.Add(CreateMetadata(Marker, ""));
     }
 
     private void Rewrite(MethodDefinition method, Func<MethodDefinition, bool> isUsedByGrains)
     {
         method.Body.SimplifyMacros(); // short jumps may become long ones
+        if (
+            method
+                .Body.Instructions.Select(one => PlatformRules.CheckArguments(method, one))
+                .OfType<Violation>()
+                .FirstOrDefault() is
+            { } violation
+        )
+            method.CustomAttributes.Add(CreateMetadata(violation.Rule, violation.Message));
         foreach (var instruction in method.Body.Instructions.ToList())
         {
             if (
@@ -71,7 +88,7 @@ internal sealed class ModuleRewriter(ModuleDefinition module, RuntimeLibrary run
             is TypeDefinition { Namespace: "System.Text.RegularExpressions.Generated" }
                 or TypeDefinition { BaseType.Name: "JsonSerializerContext" };
 
-    private CustomAttribute CreateMarker()
+    private CustomAttribute CreateMetadata(string key, string value)
     {
         var types = module.TypeSystem;
         var type = new TypeReference("System.Reflection", "AssemblyMetadataAttribute", module, types.CoreLibrary);
@@ -80,6 +97,6 @@ internal sealed class ModuleRewriter(ModuleDefinition module, RuntimeLibrary run
             HasThis = true,
             Parameters = { new(types.String), new(types.String) },
         };
-        return new(constructor) { ConstructorArguments = { new(types.String, Marker), new(types.String, "") } };
+        return new(constructor) { ConstructorArguments = { new(types.String, key), new(types.String, value) } };
     }
 }

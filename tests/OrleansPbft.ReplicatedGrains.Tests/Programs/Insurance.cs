@@ -71,7 +71,6 @@ public sealed class ReportValidator : AbstractValidator<Report>
             .WithMessage("That is no number plate.");
         RuleFor(report => report.Peril).Must(Policy.Covers);
         RuleFor(report => report.Amount).GreaterThan(0).LessThanOrEqualTo(100_000);
-        RuleFor(report => report.Occurred).Must(day => day.Year <= DateTime.UtcNow.Year + 1);
         RuleFor(report => report.Email).EmailAddress();
     }
 }
