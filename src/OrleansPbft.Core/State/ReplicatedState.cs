@@ -458,7 +458,7 @@ internal sealed class ReplicatedState
         using var culture = CommonCulture.Enter();
         return _services
             .Zip(buffer.Tables.Skip(1))
-            .All(static one => one.First.Restore(new(one.Second)) && one.First.State.HasContentOf(one.Second));
+            .All(static one => one.First.Restore(new(one.Second)) && one.First.State.TryMoveTo(one.Second));
     }
 
     private static void ApplyWithoutGrowth(

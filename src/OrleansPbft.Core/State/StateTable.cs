@@ -141,9 +141,14 @@ public sealed class StateTable
             key.Length > StateEntry.MaxKeyBytes ? key[..(StateEntry.MaxKeyBytes + 1)] : key;
     }
 
-    /// <summary>True if a buffer has the same header and entries.</summary>
-    internal bool HasContentOf(TableBuffer buffer) =>
-        Header.SequenceEqual(buffer.Header.AsSpan()) && ChangesTo(buffer).Count == 0;
+    /// <summary>Goes on from a buffer, if that has the same header and entries. It then reads its earlier one no more.</summary>
+    internal bool TryMoveTo(TableBuffer buffer)
+    {
+        if (!Header.SequenceEqual(buffer.Header.AsSpan()) || ChangesTo(buffer).Count > 0)
+            return false;
+        Become(buffer);
+        return true;
+    }
 
     /// <summary>Gives a buffer its content, and goes on from there.</summary>
     /// <inheritdoc cref="IRowReader.Get"/>
@@ -208,7 +213,7 @@ public sealed class StateTable
         var result = new StateTable(buffer);
         foreach (var row in buffer.Count == 0 ? [] : result.Scan(KeyRange.All))
             result.Make(Row.Removal(row.KeySpan));
-        foreach (var row in Fork().Scan(KeyRange.All))
+        foreach (var row in LongCount == 0 ? [] : Fork().Scan(KeyRange.All))
             result.Make(row);
         return result._changes;
     }

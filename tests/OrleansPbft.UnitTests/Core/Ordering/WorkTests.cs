@@ -102,6 +102,21 @@ public sealed class WorkTests
     }
 
     [Fact]
+    public void A_batch_does_not_begin_once_the_changes_before_it_weigh_too_much()
+    {
+        var backup = new ReplicaUnderTest(
+            configure: static o => o with { MaxChangedWeight = 8_000 },
+            secondService: new CountedService(bytesOfWrite: 10_000)
+        ).WithFirstBatch();
+        backup.Execute(Make.PrePrepare(2, [Expensive(1, "steps")]));
+        Assert.Contains(backup.Replies, static reply => reply.Sequence.Value == 2);
+
+        backup.Execute(Make.PrePrepare(3, [Expensive(2, "steps")]));
+
+        Assert.DoesNotContain(backup.Replies, static reply => reply.Sequence.Value == 3);
+    }
+
+    [Fact]
     public void A_batch_ends_early_once_its_own_changes_weigh_far_too_much()
     {
         var backup = new ReplicaUnderTest(

@@ -343,6 +343,19 @@ public sealed class StateTableTests
 
     private void Remove(string key) => Assert.Equal(_model.Remove(key), _table.Remove(Make.Bytes(key)));
 
+    /// <summary>A service may keep its own table when it is restored, and the earlier state's rows are freed.</summary>
+    [Fact]
+    public void A_table_with_the_content_of_a_restored_state_goes_on_from_that_state()
+    {
+        Set("a", "1");
+        var restored = new StateBuffer(Checkpoint()).Tables[0];
+
+        Assert.True(_table.TryMoveTo(restored));
+        restored.Apply(Row.Removal("a"u8));
+
+        Assert.Null(_table.Find("a"u8));
+    }
+
     private void Commit() => _table.CommitTo(_buffer.Tables[0]);
 
     private StateSnapshot TakeSnapshot(Instant? time = null)
