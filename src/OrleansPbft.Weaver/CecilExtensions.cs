@@ -102,6 +102,8 @@ internal static class CecilExtensions
                 return closed;
             case ArrayType array:
                 return new ArrayType(array.ElementType.At(use), array.Rank);
+            case ByReferenceType or IModifierType:
+                return ((TypeSpecification)type).ElementType.At(use);
             default:
                 return type;
         }

@@ -217,6 +217,14 @@ public sealed class RefusalTests : IDisposable
                 bool C(string role) => Rights[role].Contains("r") && Rights.Values.Any(one => one.Contains("r"));
                 int D() { var sum = 0; foreach (var (_, one) in Rights) sum += one.Count; return sum; }
                 int E() { var sum = 0; foreach (var one in Rights.Values.Take(2)) sum += one.Count; return sum; }
+                static readonly System.Collections.Frozen.FrozenDictionary<string, ImmutableHashSet<string>> Frozen = System.Collections.Frozen.FrozenDictionary.ToFrozenDictionary(Rights);
+                object F() => Show(Frozen["a"]); // PBFT007
+                bool G() => Frozen["a"].Contains("r");
+                static Func<IEnumerable<string>, string> Shows => all => Show(all);
+                static string Use(Func<ImmutableHashSet<string>, string> show) => show(Rights["a"]);
+                object H() => Use(Shows); // PBFT007
+                int I() { var sum = Rights.Keys.ToList().Count; foreach (var one in Rights.Keys) sum += one.Length; return sum; }
+                int J((string, ImmutableHashSet<string>)[] all) { ArgumentNullException.ThrowIfNull(all); return all.Length + all[0].Item2.Count; }
             }
             """
         );
@@ -233,6 +241,24 @@ public sealed class RefusalTests : IDisposable
                 sealed class Outer { public Stamp Inner => new Stamp(); }
                 sealed class Stamp { public long At => DateTime.Now.Ticks; } // PBFT001
                 sealed class Stamped { public long At { get; set => field = DateTime.Now.Ticks; } } // PBFT001
+            }
+            """
+        );
+
+    [Fact]
+    public void Only_the_types_that_the_serializer_can_meet_are_checked_for_it() =>
+        _project.Check(
+            """
+            public class Sample : ReplicatedGrain
+            {
+                object A(string json) => System.Text.Json.JsonSerializer.Deserialize<Outer>(json)!;
+                object B() => System.Text.Json.JsonSerializer.Serialize(new Wrapper());
+                int C() => new Unrelated().Size;
+                sealed class Outer { public long At; public Inner Part { set => At = value.At; } }
+                sealed class Inner { public long At { get; set; } = DateTime.Now.Ticks; } // PBFT001
+                sealed record Wrapper { public Stamp Inner => new Stamp(); }
+                sealed class Stamp { public long At => DateTime.Now.Ticks; } // PBFT001
+                sealed class Unrelated { public int Size { get; set; } public long At => DateTime.Now.Ticks; }
             }
             """
         );

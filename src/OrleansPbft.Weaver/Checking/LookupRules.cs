@@ -29,7 +29,7 @@ internal static class LookupRules
                 .ConsumersOf(producer)
                 .All(one => KeepsOrderHidden(method, type!, one.Instruction, one.Index))
                 ? lookup
-            : FindDisguised(producer);
+            : FindDisguised(producer) ?? FindPassed(method, type, producer);
         return shown is null
             ? null
             : Rules.Refuse(
@@ -72,7 +72,25 @@ internal static class LookupRules
         type is { IsArray: false, IsGenericParameter: false }
         && AllowList.IsLookup(ListedMembers.TypeOf(type.GetElementType()));
 
-    private static IEnumerable<TypeReference> LookupsIn(TypeReference? type) => type?.Parts().Where(IsLookup) ?? [];
+    /// <remarks>The keys of a dictionary give no access to its values.</remarks>
+    private static IEnumerable<TypeReference> LookupsIn(TypeReference? type) =>
+        IsKeys(type) || IsKeys(type?.DeclaringType)
+            ? LookupsIn(type!.TypeArguments().FirstOrDefault())
+            : type?.Parts().Where(IsLookup) ?? [];
+
+    private static bool IsKeys(TypeReference? type) =>
+        type is { Name: "KeyCollection", DeclaringType.Namespace: "System.Collections.Generic" };
+
+    /// <summary>Finds one that a delegate would get as another type, by contravariance.</summary>
+    private static TypeReference? FindPassed(MethodDefinition method, TypeReference? type, Instruction producer) =>
+        type is GenericInstanceType
+        && !LookupsIn(type).Any()
+        && type.Resolve()?.GenericParameters.Any(static one => one.IsContravariant) == true
+            ? OperandStack
+                .ConsumersOf(producer)
+                .SelectMany(one => LookupsIn(OperandStack.TargetOf(method, one.Instruction, one.Index)))
+                .FirstOrDefault()
+            : null;
 
     /// <param name="type">It is one, or has one as a type argument, which variance could turn into a sequence.</param>
     private static bool KeepsOrderHidden(
@@ -83,6 +101,16 @@ internal static class LookupRules
     ) =>
         OperandStack.OnlyTests(consumer)
         || consumer.OpCode == OpCodes.Stind_Ref
+        || (
+            consumer.OpCode == OpCodes.Ldind_Ref
+            && OperandStack.ConsumersOf(consumer).All(one => KeepsOrderHidden(method, type, one.Instruction, one.Index))
+        )
+        || (
+            !IsLookup(type)
+            && consumer.OpCode.Code is (Code.Ldlen or Code.Stelem_Any or Code.Ldelem_Any or Code.Ldelema)
+        )
+        || consumer.Operand
+            is MethodReference { Name: "ThrowIfNull", DeclaringType.FullName: "System.ArgumentNullException" }
         || (
             IsLookup(type)
                 ? IsLookup(OperandStack.TargetOf(method, consumer, index))

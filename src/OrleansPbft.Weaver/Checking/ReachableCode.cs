@@ -9,6 +9,7 @@ internal sealed class ReachableCode(TypeHierarchy types)
     private readonly Queue<MethodDefinition> _pending = [];
     private readonly HashSet<TypeDefinition> _instantiated = [];
     private readonly HashSet<TypeDefinition> _deserialized = [];
+    private readonly HashSet<TypeDefinition> _serialized = [];
     private readonly List<(TypeReference Type, Origin Origin)> _typeArguments = [];
     private bool _serializesAnything;
     private bool _serializesTypeArguments;
@@ -57,7 +58,7 @@ internal sealed class ReachableCode(TypeHierarchy types)
         foreach (var field in type.InstanceFields())
             AddStructs(field.FieldType, origin);
         if (_serializesAnything)
-            AddReflected(type, IsCalledBySerializer, origin);
+            AddJsonType(type, origin);
     }
 
     /// <summary>Adds the structs in a type. They need no constructor to exist.</summary>
@@ -100,20 +101,14 @@ internal sealed class ReachableCode(TypeHierarchy types)
             Add(method, origin);
     }
 
-    /// <summary>Adds what System.Text.Json calls. A getter can return an object of any class, so all that exist count.</summary>
+    /// <summary>Adds what System.Text.Json calls of a type. Behind <see cref="object"/>, that may be any type that exists.</summary>
     public void AddSerialized(TypeReference data, Origin origin)
     {
-        AddReflected(data, IsCalledBySerializer, origin);
-        if (!_serializesAnything)
-        {
-            _serializesAnything = true;
-            foreach (var type in _instantiated.ToList())
-                AddReflected(type, IsCalledBySerializer, origin);
-        }
-
+        AddJsonType(data, origin);
         if (_serializesTypeArguments || !data.ContainsGenericParameter)
             return;
         _serializesTypeArguments = true;
+        SerializeAnything(origin);
         _typeArguments.ForEach(one => AddData(one.Type, one.Origin));
     }
 
@@ -131,6 +126,34 @@ internal sealed class ReachableCode(TypeHierarchy types)
         member is FieldDefinition || !member.DeclaringType.IsBeforeFieldInit
             ? member.DeclaringType.Methods.FirstOrDefault(static method => method.IsStaticConstructor())
             : null;
+
+    /// <summary>Follows fields and properties, because a property need not have a field of its type.</summary>
+    private void AddJsonType(TypeReference data, Origin origin)
+    {
+        if (data.Parts().Any(IsUntyped))
+            SerializeAnything(origin);
+        foreach (var type in types.HeldBy([data]).SelectMany(types.ClassesOf).Where(_serialized.Add))
+        {
+            foreach (var method in type.Methods.Where(IsCalledBySerializer))
+                Add(method, origin);
+            var fields = type.InstanceFields().Select(static one => one.FieldType);
+            var properties = type.Properties.Where(static one => one.HasThis).Select(static one => one.PropertyType);
+            foreach (var member in fields.Concat(properties).Concat(type.BaseType.TypeArguments()))
+                AddJsonType(member, origin);
+        }
+    }
+
+    private void SerializeAnything(Origin origin)
+    {
+        if (_serializesAnything)
+            return;
+        _serializesAnything = true;
+        foreach (var type in _instantiated.ToList())
+            AddJsonType(type, origin);
+    }
+
+    private static bool IsUntyped(TypeReference type) =>
+        type.MetadataType == MetadataType.Object || type.Namespace == "System.Collections";
 
     private static bool IsCalledBySerializer(MethodDefinition method) =>
         !method.IsStatic
