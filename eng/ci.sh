@@ -38,8 +38,26 @@ install_programs() {
     DEBIAN_FRONTEND=noninteractive "${as_root[@]}" apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
   fi
 
-  step "OpenTelemetry's decoders, for the OTLP tests"
-  npm ci --prefix tests/OrleansPbft.EndToEnd/otlp-receiver --ignore-scripts --no-audit --no-fund
+  step "OpenTelemetry's decoders, and the generator of a TypeScript client"
+  for project in otlp-receiver typescript-client; do
+    npm ci --prefix "tests/OrleansPbft.EndToEnd/$project" --ignore-scripts --no-audit --no-fund
+  done
+}
+
+# Runs a PostgreSQL server of our own until the script ends, for the tests of projections. It listens only in its folder.
+start_postgres() {
+  local bin
+  bin=$(printf '%s\n' /usr/lib/postgresql/*/bin | sort -V | tail -1)
+  postgres_folder=$(mktemp -d)
+  postgres=("$bin/pg_ctl" --silent --pgdata "$postgres_folder/data")
+  if [ "$(id -u)" -eq 0 ]; then # it refuses to run as root
+    chown postgres "$postgres_folder"
+    postgres=(env --chdir=/ runuser -u postgres -- "${postgres[@]}")
+  fi
+  "${postgres[@]}" initdb -o "--auth=trust --username=postgres --encoding=UTF8 --no-locale --no-sync"
+  "${postgres[@]}" start --log "$postgres_folder/log" -o "-h '' -k $postgres_folder -F"
+  trap '"${postgres[@]}" stop --mode immediate; rm -rf "$postgres_folder" "$results"' EXIT
+  export PBFT_POSTGRES="Host=$postgres_folder;Username=postgres"
 }
 
 count() { grep -ho "<Counters [^>]*" "$results"/*.trx | grep -o " $1=\"[0-9]*" | awk -F'"' '{ n += $2 } END { print n + 0 }'; }

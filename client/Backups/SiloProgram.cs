@@ -7,6 +7,8 @@ namespace OrleansPbft.ClientConsole.Backups;
 /// <summary>Runs a silo's program for an <see cref="OfflineTask"/>, in a private temporary directory.</summary>
 internal sealed class SiloProgram : IDisposable
 {
+    private static readonly TimeSpan ProgressInterval = TimeSpan.FromMilliseconds(250);
+
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("pbft-");
 
     /// <summary>Adds the argument that takes the program's command line.</summary>
@@ -33,15 +35,28 @@ internal sealed class SiloProgram : IDisposable
     {
         task.Save(_directory.FullName);
         io.ShowProgress($"running {command[0]} ...");
-        var (exitCode, output, errors) = await ProcessControl.RunAsync(
+        var running = ProcessControl.RunAsync(
             new(command[0], command[1..]) { Environment = { [OfflineTask.Variable] = _directory.FullName } },
             cancelled
         );
+        while (await Task.WhenAny(running, Task.Delay(ProgressInterval, io.Time, CancellationToken.None)) != running)
+        {
+            if (PathOf(OfflineTask.ProgressFile) is var path && File.Exists(path))
+            {
+                using var progress = new StreamReader(
+                    new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite)
+                );
+                if (await progress.ReadToEndAsync(CancellationToken.None) is { Length: > 0 } line)
+                    io.ShowProgress(line);
+            }
+        }
+
+        var (exitCode, output, errors) = await running;
         io.ShowProgress("");
         return OfflineResult.Load(_directory.FullName) switch
         {
             null => throw new IOException(
-                $"'{string.Join(' ', command)}' ended with exit code {exitCode} and without an answer. It must be a silo's program. "
+                $"'{string.Join(' ', command)}' ended with exit code {exitCode} and without an answer. Either it is not a silo's program, or it has crashed. "
                     + (
                         task.IsRecovery
                             ? "If it names a call that halts the replica, add --skip and that call's sequence number. "
@@ -50,7 +65,8 @@ internal sealed class SiloProgram : IDisposable
                     + $"Its output: {(output + errors).Trim().ReplaceLineEndings(" ")}"
             ),
             { Problems: [_, ..] problems } => throw new InvalidDataException(
-                (task.IsRecovery ? "" : "This build cannot use the data. ") + string.Join(' ', problems)
+                (task.IsRecovery || task.Import is not null ? "" : "This build cannot use the data. ")
+                    + string.Join(' ', problems)
             ),
             var result => result,
         };

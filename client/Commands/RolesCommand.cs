@@ -24,6 +24,7 @@ internal static class RolesCommand
                 return Describe(await grains.ListClientsAsync(cancelled), "No client has a name.");
             }),
             CreateSet(context),
+            CreateUsers(context),
             CreateRemove(context),
         };
 
@@ -37,6 +38,23 @@ internal static class RolesCommand
 
         GrainCall CallOf(ParseResult parse) =>
             GrainCall.SetRoles(parse.GetValue(client)!, parse.GetValue(name)!, parse.GetValue(roles) ?? []);
+    }
+
+    private static Command CreateUsers(CommandContext context)
+    {
+        var command = new Command("users", "Let a named client, such as a web server, call for its users.");
+        var client = command.AddArgument<string>("client", ClientDescription);
+        var grant = command.AddArgument<string[]>(
+            "grant",
+            "The domain of the users' names, and then the roles that it may give them. Nothing, to end that."
+        );
+        return WithCall(context, command, CallOf, isReadOnly: false);
+
+        GrainCall CallOf(ParseResult parse) =>
+            GrainCall.AllowUsers(
+                parse.GetValue(client)!,
+                parse.GetValue(grant) is [var domain, .. var roles] ? new(domain, roles) : null
+            );
     }
 
     private static Command CreateRemove(CommandContext context)
@@ -60,10 +78,13 @@ internal static class RolesCommand
             return Describe(client is null ? [] : [client], "This client has no name and no roles.");
         });
 
+    private static string Describe(IReadOnlyList<string> roles) =>
+        roles.Count == 0 ? "no roles" : string.Join(", ", roles);
+
     private static CommandOutput Describe(IReadOnlyList<ClientInfo> clients, string ifNone)
     {
         var lines = clients.Select(static one =>
-            $"{one.Id}  {one.Name}  {(one.Roles.Count == 0 ? "no roles" : string.Join(", ", one.Roles))}"
+            $"{one.Id}  {one.Name}  {Describe(one.Roles)}{(one.Users is { } users ? $"; calls for *@{users.Domain}, with {Describe(users.Roles)}" : "")}"
         );
         return CommandOutput.Done(lines.DefaultIfEmpty(ifNone), new { clients });
     }

@@ -76,6 +76,14 @@ internal static class StatusView
             yield return FormattableString.Invariant(
                 $"The ledger retains {ledger.Count - ledger.First:N0} of its {ledger.Count:N0} entries, in {ledger.SizeBytes / 1048576.0:N1} of {ledger.RetentionBytes >> 20:N0} MiB."
             );
+        if (
+            states
+                .Select(static one => one.Outbox)
+                .OrderBy(static one => one?.Sum(static member => (long)member.Value))
+                .ElementAtOrDefault(states.Length / 2) is
+            { Count: > 0 } outbox
+        )
+            yield return $"Requests wait in the outbox: {string.Join(", ", outbox.Select(static one => FormattableString.Invariant($"{one.Value:N0} for {one.Key}")))}.";
         foreach (var replica in known)
         {
             if (replica.Health!.Storage is { TransferredBytes: { } present, TransferBytes: { } total and > 0 })

@@ -62,7 +62,7 @@ internal static class KeyDescription
                 ? Array.Empty<string>()
                 :
                 [
-                    $"  recovered from {current.Settings[Setting.RecoveredFrom]}, with the state {current.Recovered.Digest.ToHex()} at {current.Recovered.Sequence}",
+                    $"  {(current.Settings[Setting.RecoveredFrom] is not Setting.Imported and var from ? $"recovered from {from}" : "imported")}, with the state {current.Recovered.Digest.ToHex()} at {current.Recovered.Sequence}",
                 ],
             .. file.Unsigned is [] ? Array.Empty<string>() : [$"  not signed by {string.Join(", ", file.Unsigned)}"],
         ];

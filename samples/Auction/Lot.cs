@@ -23,11 +23,12 @@ public interface ILot : IReplicatedGrain, IGrainWithGuidKey
 
 /// <summary>How a lot stands. It is also the event that says so.</summary>
 /// <param name="Title">What is sold.</param>
-/// <param name="Seller">The name of the client that sells it.</param>
+/// <param name="Seller">The name of the user who sells it.</param>
 /// <param name="ClosesAt">The agreed time at which bidding ends.</param>
 /// <param name="Cents">The highest bid.</param>
-/// <param name="Bidder">The name of the client that made it; null if nobody has bid.</param>
+/// <param name="Bidder">The name of the user who made it; null if nobody has bid.</param>
 /// <param name="IsClosed">True once bidding has ended.</param>
+/// <param name="Payment">What has become of the winner's payment; null if none is due.</param>
 /// <param name="Version">Grows with each change, so that a page can ignore an older standing.</param>
 [GenerateSerializer]
 public sealed record Standing(
@@ -37,8 +38,12 @@ public sealed record Standing(
     long Cents = 0,
     string? Bidder = null,
     bool IsClosed = false,
+    string? Payment = null,
     int Version = 0
 );
+
+/// <summary>Asks a member to move money at its bank, which answers with its reference.</summary>
+public sealed record Payment(string From, string To, long Cents) : IOutboxRequest<string>;
 
 /// <summary>A bid is not above the highest one.</summary>
 [GenerateSerializer]
@@ -50,7 +55,7 @@ public sealed class BidTooLowException(long highestCents) : Exception("The bid i
 }
 
 /// <inheritdoc cref="ILot"/>
-[AllowRead(GrainData.Keys | GrainData.Events)]
+[AllowRead(GrainData.Events | GrainData.Changes)]
 public sealed class Lot : ReplicatedGrain, ILot, IRemindable
 {
     private Standing? _standing;
@@ -87,7 +92,32 @@ public sealed class Lot : ReplicatedGrain, ILot, IRemindable
     /// <inheritdoc/>
     public Task ReceiveReminder(string reminderName, TickStatus status)
     {
-        Update(Standing with { IsClosed = true });
+        Update(
+            Standing with
+            {
+                IsClosed = true,
+                Payment = Standing.Bidder is null ? null : "Waiting for the payment.",
+            }
+        );
+        if (Standing.Bidder is { } winner)
+            Outbox.Send(
+                Outbox.Members[0],
+                new Payment(winner, Standing.Seller, Standing.Cents),
+                OnPaid,
+                TimeSpan.FromHours(1)
+            );
+        return Task.CompletedTask;
+    }
+
+    private Task OnPaid(OutboxResult<string> result)
+    {
+        var outcome = result.Status switch
+        {
+            OutboxStatus.Answered => $"Paid as {result.Answer}, says {result.Members[0]}.",
+            OutboxStatus.Refused => $"Not paid: {result.Error}",
+            _ => $"Nobody knows whether it was paid. Ask the bank for {result.Id}.",
+        };
+        Update(Standing with { Payment = outcome });
         return Task.CompletedTask;
     }
 

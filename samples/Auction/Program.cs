@@ -1,11 +1,25 @@
+using System.Security.Claims;
 using Auction;
+using Microsoft.AspNetCore.DataProtection;
+using Microsoft.AspNetCore.Mvc;
 using OrleansPbft;
 
 // dotnet run --project samples/Auction
 //
-// One process plays everybody: four replicas, the role authority, and three people with a key each. In real life each
-// has its own machine, and only its own key. So this site has no sign-in, and listens only on this machine.
-using var authorityKey = KeyPair.Create();
+// One process plays everybody: four replicas, the role authority, a web site and a bank. In real life each has its own
+// machine. The login asks for no password, where a real site has OpenID Connect, so it listens only on this machine.
+const string Domain = "site";
+Dictionary<string, string> people = new()
+{
+    ["ada"] = "bidder",
+    ["bob"] = "bidder",
+    ["sam"] = "seller",
+};
+using KeyPair authorityKey = KeyPair.Create(),
+    siteKey = KeyPair.Create();
+TaskCompletionSource<PbftClient> connected = new(); // the site's client, once the replicas run
+using var bankClient = new HttpClient(new SocketsHttpHandler { UseProxy = false });
+
 var builder = WebApplication.CreateBuilder(
     new WebApplicationOptions { Args = args, ContentRootPath = AppContext.BaseDirectory }
 );
@@ -21,58 +35,87 @@ builder.UseOrleans(silo =>
         })
         .AddPbftEndpoints(dashboard)
 );
+builder.Services.AddOutboxHandler<Payment, string>((payment, context) => Bank.PayAsync(bankClient, payment, context));
+builder.Services.AddPbftProjection<Catalog>(_ => connected.Task, Catalog.Map);
+builder.Services.AddDataProtection().UseEphemeralDataProtectionProvider(); // logins end with the process, as the data does
+builder.Services.AddAuthentication().AddCookie(static cookie => cookie.Cookie.SameSite = SameSiteMode.Strict);
 await using var app = builder.Build();
 
-Dictionary<string, PbftClient> people = [];
-TaskCompletionSource<ClusterInfo> cluster = new(); // its public keys, once the replicas run
 app.UseDefaultFiles().UseStaticFiles();
-var api = app.MapGroup("/api/{user}").AddEndpointFilter(RequirePersonAsync);
-api.MapGet("/lots", (string user, string? after) => ListAsync(people[user], after));
-api.MapPost("/lots", (string user, Offer offer) =>
-    Receipts.CallAsync(people[user], Guid.NewGuid(), lot => lot.Open(offer.Title, TimeSpan.FromSeconds(offer.Seconds)))
+app.MapPost("/api/login", (Login login) =>
+    people.ContainsKey(login.Name)
+        ? Results.SignIn(PrincipalOf(login.Name))
+        : Results.Problem("There is no such person.", statusCode: StatusCodes.Status404NotFound)
 );
-api.MapPost("/lots/{id}/bids", (string user, Guid id, Bid bid) =>
-    Receipts.CallAsync(people[user], id, lot => lot.Bid(bid.Cents))
+app.MapGet("/api/login", (ClaimsPrincipal user) => new { user.Identity?.Name });
+app.MapGet("/api/lots", SearchAsync);
+var own = app.MapGroup("/api/lots")
+    .AddEndpointFilter(
+        static (request, next) =>
+            request.HttpContext.User.Identity?.IsAuthenticated == true
+                ? next(request)
+                : new(Results.Problem("Log in first.", statusCode: StatusCodes.Status401Unauthorized))
+    );
+own.MapPost("", async (ClaimsPrincipal user, Offer offer) =>
+    await Receipts.CallAsync((await connected.Task).ForUser(user, Domain), Guid.NewGuid(), lot =>
+        lot.Open(offer.Title, TimeSpan.FromSeconds(offer.Seconds))
+    )
 );
-api.MapGet("/changes", (string user) =>
+own.MapPost("/{id}/bids", async (ClaimsPrincipal user, Guid id, Bid bid) =>
+    await Receipts.CallAsync((await connected.Task).ForUser(user, Domain), id, lot => lot.Bid(bid.Cents))
+);
+app.MapGet("/api/changes", async () =>
     TypedResults.ServerSentEvents(
-        people[user]
+        (await connected.Task)
             .WatchAsync<ILot>(cancellationToken: app.Lifetime.ApplicationStopping)
             .Select(static change => new { Id = change.Key, Standing = change.Data })
     )
 );
-app.MapGet("/audit/cluster.json", async () => Results.Text((await cluster.Task).ToJson(), "application/json"));
-app.MapPost("/audit/checks", async (Check check) => Receipts.Verify(check.Receipt ?? "", await cluster.Task));
+app.MapGet("/audit/cluster.json", async () =>
+    Results.Text((await connected.Task).Cluster.ToJson(), "application/json")
+);
+app.MapPost("/audit/checks", async (Check check) =>
+    Receipts.Verify(check.Receipt ?? "", (await connected.Task).Cluster)
+);
+var bank = new Bank();
+app.MapPost("/bank/payments", ([FromHeader(Name = "Idempotency-Key")] Guid id, Payment payment) =>
+    bank.Pay(id, payment)
+);
 await app.StartAsync();
+bankClient.BaseAddress = new(app.Urls.First());
 
 var orleans = app.Services.GetRequiredService<IClusterClient>();
 await using var authority = await orleans.CreatePbftClientAsync(authorityKey);
-cluster.SetResult(authority.Cluster);
-foreach (var (name, role) in new[] { ("sam", "seller"), ("ada", "bidder"), ("bob", "bidder") })
-{
-    var client = await orleans.CreatePbftClientAsync(KeyPair.Create());
-    await authority.SetRolesAsync(client.Id, name, [role]);
-    people = new(people) { [name] = client };
-}
-
-await people["sam"].GetGrain<ILot>(Guid.NewGuid()).Open("A brass lamp", TimeSpan.FromMinutes(30));
+await using var site = await orleans.CreatePbftClientAsync(siteKey);
+await authority.SetRolesAsync(site.Id, "auction-site", []);
+await authority.AllowUsersAsync(site.Id, new(Domain, ["bidder", "seller"]));
+await site.ForUser(PrincipalOf("sam"), Domain)
+    .GetGrain<ILot>(Guid.NewGuid())
+    .Open("A brass lamp", TimeSpan.FromMinutes(30));
+connected.SetResult(site);
 Console.WriteLine($"The replicas' dashboard is at {dashboard}");
 Console.WriteLine($"The auction is at {app.Urls.First()}");
 await app.WaitForShutdownAsync();
 
-static async Task<object> ListAsync(IPbftClient client, string? after)
+ClaimsPrincipal PrincipalOf(string name) =>
+    new(new ClaimsIdentity([new(ClaimTypes.Name, name), new(ClaimTypes.Role, people[name])], "Cookies"));
+
+// SQL finds the lots, and the replicas say how they stand.
+async Task<object> SearchAsync(
+    string? text,
+    Catalog catalog,
+    Projection<Catalog> projection,
+    CancellationToken cancelled
+)
 {
-    var page = await client.ListKeysAsync<ILot>(after, limit: 20);
-    var lots = await Task.WhenAll(
-        page.Keys.Select(async id => new { Id = id, Standing = await client.GetGrain<ILot>(Guid.Parse(id)).Show() })
+    await projection.WaitUntilCurrentAsync(cancelled);
+    var (ids, client) = (await catalog.SearchAsync(text ?? "", cancelled), await connected.Task);
+    return await Task.WhenAll(
+        ids.Select(async id => new { Id = id, Standing = await client.GetGrain<ILot>(Guid.Parse(id)).Show() })
     );
-    return new { Lots = lots, page.Next };
 }
 
-ValueTask<object?> RequirePersonAsync(EndpointFilterInvocationContext request, EndpointFilterDelegate next) =>
-    people.ContainsKey(request.GetArgument<string>(0))
-        ? next(request)
-        : new(Results.Problem("There is no such person.", statusCode: StatusCodes.Status404NotFound));
+internal sealed record Login(string Name);
 
 internal sealed record Offer(string Title, int Seconds);
 

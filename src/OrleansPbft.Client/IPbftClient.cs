@@ -1,3 +1,5 @@
+using OrleansPbft.Client;
+
 namespace OrleansPbft;
 
 /// <summary>
@@ -8,6 +10,16 @@ public interface IPbftClient
 {
     /// <summary>True if its key may change between two calls.</summary>
     internal bool HasTransientKey => false;
+
+    /// <summary>The user for whom it calls grains; null if it calls for itself.</summary>
+    internal GrainUser? User => null;
+
+    /// <summary>The client that this one wraps, or itself.</summary>
+    internal IPbftClient Signer => this;
+
+    /// <summary>Waits until the service answers a read that waits for a change, or for some time.</summary>
+    internal Task WaitAsync(ReadOnlyMemory<byte> operation, CancellationToken cancellationToken) =>
+        Task.Delay(GrainClient.PollInterval, cancellationToken);
 
     /// <summary>
     /// Gets a client of another service of the cluster, in the same session. Without it, operations are for the

@@ -21,6 +21,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     private readonly KeyPair _keyPair;
     private readonly RequestDispatcher _requests;
     private readonly ReadDispatcher _reads;
+    private readonly LongPollDispatcher _polls;
     private readonly ReceiptCollector _receipts;
 
     // Both are replaced with each epoch, under the follower's lock.
@@ -63,6 +64,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         _context = new(_route, keyPair, options, new(time ?? TimeProvider.System));
         _requests = new(_context);
         _reads = new(_context);
+        _polls = new(_context);
         _receipts = new(this, () => _context, follower.Sources);
         follower.Add(Enter);
     }
@@ -273,6 +275,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         await _receipts.DisposeAsync();
         await _requests.DisposeAsync();
         await _reads.DisposeAsync();
+        _polls.Dispose();
         _route.Mailboxes.Return(_keyPair);
         if (_ownConnection is null)
             return;
@@ -288,6 +291,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         _context = new(route, _keyPair, _context.Options, _context.Clock);
         _requests.Enter(_context);
         _reads.Enter(_context);
+        _polls.Enter(_context);
         _route.Mailboxes.Return(_keyPair);
         _route = route;
     }
@@ -378,6 +382,9 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     private sealed class OfService(PbftClient client, int service) : IPbftClient
     {
         public IPbftClient For(string service) => client.For(service);
+
+        Task IPbftClient.WaitAsync(ReadOnlyMemory<byte> operation, CancellationToken cancellationToken) =>
+            client._polls.WaitAsync(client.Prepare(service, [operation], Timeout.InfiniteTimeSpan), cancellationToken);
 
         public Task<BundleOutcome> SubmitAsync(
             IReadOnlyList<ReadOnlyMemory<byte>> operations,

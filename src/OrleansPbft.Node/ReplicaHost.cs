@@ -451,6 +451,7 @@ internal sealed class ReplicaHost : ILoopObserver, IDisposable
             SizeBytes = stats.StateSize,
             QuotaBytes = _options.MaxStateBytes,
             Ledger = _ledgerDocument,
+            Outbox = Services.OfType<IOutboxCounts>().FirstOrDefault()?.Waiting,
             IsDamaged = stats.IsStateDamaged,
             Repairs = Volatile.Read(ref _repairs),
             TransferredBytes = stats.Transfer?.Done,

@@ -45,6 +45,12 @@ public enum GrainData
     /// The ledger's entries that changed each grain, and the arguments and results of the calls that others made to it.
     /// </summary>
     History = 8,
+
+    /// <summary>
+    /// All states and collections, and a feed of their changes, for projections. The replicas keep that feed only for
+    /// classes that allow this.
+    /// </summary>
+    Changes = 16,
 }
 
 /// <summary>

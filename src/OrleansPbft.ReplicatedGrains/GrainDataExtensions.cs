@@ -51,7 +51,7 @@ public static class GrainDataExtensions
 
     /// <summary>
     /// Streams the events of a grain type in order, each once. Their class must allow <see cref="GrainData.Events"/>.
-    /// It polls every 200 ms, and retries for at least a minute if the cluster does not answer.
+    /// The replicas tell it when there are new ones. It retries for at least a minute if the cluster does not answer.
     /// </summary>
     /// <param name="client">The client that signs the read.</param>
     /// <param name="key">Only the events of the grain with this key; null for all.</param>
@@ -105,7 +105,19 @@ public static class GrainDataExtensions
         CancellationToken cancellationToken = default
     ) => ChangeAsync(authority, GrainCall.SetRoles($"{client}", name, [.. roles]), cancellationToken);
 
-    /// <summary>Removes the name and all roles of a client. Only the role authority can.</summary>
+    /// <summary>Lets a named client call for users, with <see cref="UserClientExtensions.ForUser"/>.</summary>
+    /// <param name="authority">A client with the key of the cluster's role authority.</param>
+    /// <param name="client">The client, such as a web server.</param>
+    /// <param name="users">It replaces an earlier grant. Null takes that away.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    public static Task AllowUsersAsync(
+        this IPbftClient authority,
+        ClientId client,
+        UserGrant? users,
+        CancellationToken cancellationToken = default
+    ) => ChangeAsync(authority, GrainCall.AllowUsers($"{client}", users), cancellationToken);
+
+    /// <summary>Removes the name, the roles and the users of a client. Only the role authority can.</summary>
     public static Task RemoveRolesAsync(
         this IPbftClient authority,
         ClientId client,

@@ -51,8 +51,17 @@ public abstract class ReplicatedGrain : IGrainBase
     protected ClientId Caller =>
         Transaction.Caller ?? throw new OperationRejectedException("Nobody signs a reminder, so it has no caller.");
 
-    /// <summary>The name that the role authority gave to <see cref="Caller"/>; null if it has none.</summary>
+    /// <summary>
+    /// The name of the user for whom <see cref="Caller"/> calls, such as <c>ada@bank-a</c>, or else its
+    /// <see cref="ClientName"/>. No user has the name of a client.
+    /// </summary>
     protected string? CallerName => Transaction.CallerInfo?.Name;
+
+    /// <summary>The name that the role authority gave to <see cref="Caller"/> itself; null if it has none.</summary>
+    protected string? ClientName => Transaction.ClientInfo?.Name;
+
+    /// <summary>Asks the members of the cluster to do something outside of it, such as a payment.</summary>
+    protected GrainOutbox Outbox => new(Activation);
 
     /// <summary>The replicated grain that makes this call; null if it comes from a client or is a reminder.</summary>
     protected IReplicatedGrain? CallingGrain => Transaction.CallingGrain;
@@ -135,12 +144,12 @@ public abstract class ReplicatedGrain : IGrainBase
     protected void DeactivateOnIdle() => Activation.Deactivate();
 
     /// <summary>
-    /// Deletes the grain's fields, states, collections and reminders when this call ends. That costs the same at any
+    /// Deletes the grain's fields, states, collections, reminders and subscriptions when this call ends. That costs the same at any
     /// size. The events that it has published stay.
     /// </summary>
     protected void DeleteGrain() => Activation.Delete();
 
-    /// <summary>True if the role authority has given <see cref="Caller"/> this role.</summary>
+    /// <summary>True if <see cref="Caller"/> has this role, or the user for whom it calls.</summary>
     protected bool IsInRole(string role) => Transaction.CallerInfo?.Roles.Contains(role) == true;
 
     /// <summary>Publishes an event. Subscribers get it if the transaction commits, and only then.</summary>

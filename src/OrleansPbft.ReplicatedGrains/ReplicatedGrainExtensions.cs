@@ -1,3 +1,5 @@
+using Microsoft.Extensions.Logging;
+using Orleans.Streams;
 using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft;
@@ -41,10 +43,22 @@ public static class ReplicatedGrainExtensions
     /// Gets Orleans' interface for replicated grains with any kind of key, whose calls this client signs. So code that
     /// takes an <see cref="IGrainFactory"/> works without an Orleans client.
     /// </summary>
-    public static IGrainFactory GetGrainFactory(this IPbftClient client)
+    /// <param name="client">The client that signs the calls.</param>
+    /// <param name="log">
+    /// Where the client's observers report a gap. Without it, the next call that passes an observer throws that instead.
+    /// </param>
+    public static IGrainFactory GetGrainFactory(this IPbftClient client, ILogger? log = null)
     {
         ArgumentNullException.ThrowIfNull(client);
-        return new ClientGrainFactory(client);
+        return new ClientGrainFactory(client) { Log = log };
+    }
+
+    /// <summary>Gets the streams of replicated grains, to subscribe to them (docs/guides/streams.md).</summary>
+    /// <remarks>The classes that publish must allow this client to read <see cref="GrainData.Events"/>.</remarks>
+    public static IStreamProvider GetStreamProvider(this IPbftClient client)
+    {
+        ArgumentNullException.ThrowIfNull(client);
+        return new ClientStreamProvider(() => Task.FromResult(client), services: null);
     }
 
     /// <summary>

@@ -14,6 +14,26 @@ internal static partial class Log
         bool durable
     );
 
+    [LoggerMessage(
+        1410,
+        LogLevel.Warning,
+        "Attempt {Attempt} of the request {Request} {Id} of the outbox has failed. It is retried while it waits."
+    )]
+    public static partial void OutboxAttemptFailed(
+        this ILogger log,
+        Exception reason,
+        string request,
+        Guid id,
+        int attempt
+    );
+
+    [LoggerMessage(
+        1411,
+        LogLevel.Warning,
+        "The request {Request} {Id} of the outbox was handled, but no longer waited. It has expired, or an earlier answer was taken"
+    )]
+    public static partial void OutboxAnswerLate(this ILogger log, string request, Guid id);
+
     [LoggerMessage(1020, LogLevel.Critical, "This silo stops. {Reason}")]
     public static partial void StopsBesideAnotherSilo(this ILogger log, string reason);
 

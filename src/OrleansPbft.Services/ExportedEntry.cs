@@ -14,16 +14,33 @@ internal readonly record struct ExportedEntry(string Service, Row Entry)
     {
         try
         {
-            var json = JsonElement.Parse(line);
+            var json = JsonElement.Parse(line, new() { AllowDuplicateProperties = false });
             var key = ReadBytes(json, "key");
             var value = json.TryGetProperty("json", out var raw)
                 ? JsonSerializer.SerializeToUtf8Bytes(raw)
                 : ReadBytes(json, "value");
-            StateEntry.RequireFit(key, value);
-            return new(
-                json.GetProperty("service").GetString()!,
-                new(key, json.GetProperty("version").GetInt64(), value)
-            );
+            StateEntry.RequireFit(key, value.Length <= ServiceState.MaxBytes ? [] : value); // a grain's large value is split
+            if (
+                json.EnumerateObject()
+                    .FirstOrDefault(static one =>
+                        one.Name
+                            is not (
+                                "service"
+                                or "key"
+                                or "keyBase64"
+                                or "version"
+                                or "json"
+                                or "value"
+                                or "valueBase64"
+                            )
+                    ) is
+                { Value.ValueKind: not JsonValueKind.Undefined } unknown
+            )
+                throw new FormatException($"'{unknown.Name}' is none of these.");
+            var version = json.TryGetProperty("version", out var given) ? given.GetInt64() : 1;
+            ArgumentOutOfRangeException.ThrowIfNegative(version);
+            ArgumentOutOfRangeException.ThrowIfGreaterThan(version, WireLimits.MaxNumber);
+            return new(json.GetProperty("service").GetString() ?? "", new(key, version, value));
         }
         catch (Exception problem)
             when (problem
@@ -35,7 +52,7 @@ internal readonly record struct ExportedEntry(string Service, Row Entry)
             )
         {
             throw new InvalidDataException(
-                $"It needs a service, a key, a version, and json or a value. {problem.Message}",
+                $"It needs a service, a key, and json or a value, and may have a version. {problem.Message}",
                 problem
             );
         }

@@ -25,7 +25,7 @@ internal sealed class OrderedStore
     private bool _mayHaveHidden; // it only saves searches, which are not charged
 
     /// <summary>The revision of the last write; 0 in a new store.</summary>
-    public long Revision { get; private set; }
+    public long Revision { get; set; }
 
     public long Count => _table.LongCount;
 

@@ -13,7 +13,7 @@ internal sealed class ServiceState(OrderedStore store)
     // A large value is split, because the size of an entry is limited. All parts but the last have
     // PartBytes. The first is at the key. The keys of the others begin with FurtherPart, which is never valid UTF-8.
     private const int PartBytes = 128 << 10;
-    private const byte FurtherPart = 0xFF;
+    public const byte FurtherPart = 0xFF;
 
     // Their last byte numbers them. It cannot follow a whole character in UTF-8, so no other key's prefix has it.
     private const byte FirstPartByte = 0x7F;

@@ -25,7 +25,11 @@ public sealed partial class LayerTests
         ["Security"] = ("Core", "Files | . | Keys | Signatures | SessionKeys | Envelopes"),
         ["Services"] = ("Core Security", ". | KeyValue | Clients | Ledger | Configuration"),
         ["Client"] = ("Core Security Services", ". Connections Grains Ledger Requests Telemetry | Configuration"),
-        ["ReplicatedGrains"] = (Client, ". Calls Classes CompilerServices Execution Serialization Storage | Testing"),
+        ["ReplicatedGrains"] = (
+            Client,
+            ". Calls Classes CompilerServices Execution Serialization Storage Streams | Testing"
+        ),
+        ["Projections"] = ($"{Client} ReplicatedGrains", "."),
         ["Admin"] = (Client, "Exporters | Documents | ."),
         ["Storage"] = ("Core Security Services", "Backups | Files Journal Rows | . | Recovery"),
         ["Node"] = ($"{Client} Admin Storage", "Faults | EventLoop | Telemetry | . Epochs"),

@@ -30,8 +30,8 @@ public sealed class ContractTests
         "Box.state.value is of the type ICook, which cannot be kept. Only a reference to a replicated grain can."
     )]
     [InlineData(
-        typeof(Grain<Holder<IGrainObserver>>),
-        "Box.state.value is of the type IGrainObserver, which cannot be kept. Call Publish"
+        typeof(Grain<Holder<IGrain>>),
+        "Box.state.value is of the type IGrain, which cannot be kept. Only a reference to a replicated grain can"
     )]
     [InlineData(
         typeof(Grain<Holder<Three>>),

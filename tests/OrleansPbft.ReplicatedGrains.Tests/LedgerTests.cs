@@ -186,7 +186,7 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
 
     private static void KeepLedger(PbftOptions options) => options.Protocol = options.Protocol with { LedgerMiB = 64 };
 
-    private static async Task<LedgerEntry[]> HistoryAsync(IPbftClient reader, string grain, string key) =>
+    internal static async Task<LedgerEntry[]> HistoryAsync(IPbftClient reader, string grain, string key) =>
         await new LedgerClient(reader)
             .GetGrainHistoryAsync(grain, key, cancellationToken: Cancelled)
             .ToArrayAsync(Cancelled);

@@ -5,7 +5,7 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 /// <summary>A test loads what an earlier version has stored. What that would lose must be retired on purpose.</summary>
 public sealed class OldVersionTests
 {
-    private const string Line = """{"service":"ReplicatedGrains/3","key":"KEY","version":1,"json":JSON}""";
+    private const string Line = """{"service":"ReplicatedGrains/4","key":"KEY","version":1,"json":JSON}""";
 
     private readonly ReplicatedGrainTester _grains = new(typeof(Wallet));
 

@@ -81,7 +81,10 @@ public sealed class TransactionTests
     [InlineData("changes its state", "Till.Read is [ReadOnly], but changed its state.")]
     [InlineData("clears its state", "Till.Read is [ReadOnly], so it cannot clear a state.")]
     [InlineData("calls a writer", "Till.Read is [ReadOnly], so it cannot call Till.Add")]
-    [InlineData("sets a reminder", "Till.Read is [ReadOnly], so it cannot change a reminder.")]
+    [InlineData(
+        "sets a reminder",
+        "Till.Read is [ReadOnly], so it cannot change a reminder, a subscription or the outbox."
+    )]
     public async Task A_read_only_method_that_writes_fails_alone_and_inside_a_transaction(string how, string problem)
     {
         var grains = Tester();

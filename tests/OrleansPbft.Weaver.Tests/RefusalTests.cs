@@ -75,17 +75,40 @@ public sealed class RefusalTests : IDisposable
             public class Sample : ReplicatedGrain
             {
                 Task Call(IOrdinary other) => other.Call(); // PBFT014
-                void Notify(IWatcher watcher) => watcher.Notify(); // PBFT014
+                void Notify(IWatcher watcher) => watcher.Notify();
                 object Context() => RequestContext.Get("user"); // PBFT014
                 object Timer(IGrainBase grain) => grain.RegisterGrainTimer(() => Task.CompletedTask, default, default); // PBFT014
             }
             """
         );
 
-        Assert.All(errors.Zip(["IReplicatedGrain", "Publish", "Caller", "RegisterOrUpdateReminder"]), static pair =>
+        Assert.All(errors.Zip(["IReplicatedGrain", "Caller", "RegisterOrUpdateReminder"]), static pair =>
             Assert.Contains(pair.Second, pair.First.Message)
         );
     }
+
+    [Fact]
+    public void An_observer_is_checked_unless_only_a_client_can_have_it() =>
+        _project.Check(
+            """
+            public interface IWatcher : IGrainObserver
+            {
+                void Notify();
+                void Default() => _ = DateTime.Now; // PBFT001
+                static void Shared() => _ = DateTime.Now; // PBFT001
+            }
+            public class OfClient : IWatcher { public void Notify() => _ = DateTime.Now; }
+            public class Created : IWatcher { public void Notify() => _ = DateTime.Now; } // PBFT001
+            public class Generic : IWatcher { public void Notify() => _ = DateTime.Now; } // PBFT001
+            public class Injected : IWatcher { public void Notify() => _ = DateTime.Now; } // PBFT001
+            public class Sample(Injected service) : ReplicatedGrain
+            {
+                static IWatcher Make<T>() where T : IWatcher, new() => new T();
+                static void Call(IWatcher watcher) { watcher.Notify(); watcher.Default(); IWatcher.Shared(); }
+                void Run() { Call(new Created()); Call(Make<Generic>()); Call(service); }
+            }
+            """
+        );
 
     [Fact]
     public void Static_fields_must_be_deeply_immutable() =>

@@ -73,6 +73,9 @@ public sealed record StateStorageDocument
     /// <summary>The ledger, which does not count against the quota. Null if the cluster keeps none.</summary>
     public LedgerDocument? Ledger { get; init; }
 
+    /// <summary>How many requests of the outbox wait for each member that has any. Null if there are no grains.</summary>
+    public IReadOnlyDictionary<string, int>? Outbox { get; init; }
+
     /// <summary>
     /// True from when it finds damage, until it has verified all rows and saved those that it lacked.
     /// </summary>

@@ -16,8 +16,16 @@ namespace OrleansPbft.Client;
 /// <param name="Id">
 /// The client's name for this call. If the client repeats it within a day, it gets the first result again.
 /// </param>
+/// <param name="User">The user for whom the client calls; null if it calls for itself.</param>
 [JsonConverter(typeof(GrainCallJson))]
-internal sealed record GrainCall(string Grain, string Key, string Call, JsonElement[] Args, string? Id = null)
+internal sealed record GrainCall(
+    string Grain,
+    string Key,
+    string Call,
+    JsonElement[] Args,
+    string? Id = null,
+    GrainUser? User = null
+)
 {
     /// <summary>The name of the service that runs replicated grains.</summary>
     public const string Service = "Grains";
@@ -74,12 +82,36 @@ internal sealed record GrainCall(string Grain, string Key, string Call, JsonElem
     /// <summary>Asks for an object with a grain's fields and states; null if it does not exist.</summary>
     public static GrainCall GetState(string grain, string key) => With(nameof(GetState), grain, key);
 
-    /// <summary>Asks for an <see cref="EventPage"/>: of one grain, or of all if the key is null.</summary>
-    public static GrainCall ReadEvents(string grain, string? key, EventPosition? after) =>
-        With(nameof(ReadEvents), grain, key, after);
+    /// <summary>Asks for an <see cref="EventPage"/>: of one key, or of all if the key is null.</summary>
+    /// <param name="log">The name of a grain type, or of another log of events.</param>
+    public static GrainCall ReadEvents(string log, string? key, EventPosition? after) =>
+        With(nameof(ReadEvents), log, key, after);
 
-    /// <summary>Asks for the <see cref="EventPosition"/> of the newest event of a grain type.</summary>
-    public static GrainCall LatestEvent(string grain) => With(nameof(LatestEvent), grain);
+    /// <summary>A read whose answer waits until there may be such events. The answer is null.</summary>
+    public static GrainCall WaitForEvents(string log, string? key, EventPosition after) =>
+        With(nameof(WaitForEvents), log, key, after);
+
+    /// <summary>Asks for the <see cref="EventPosition"/> of the newest event of a log.</summary>
+    public static GrainCall LatestEvent(string log) => With(nameof(LatestEvent), log);
+
+    /// <summary>Asks for a <see cref="ChangePage"/> with the values that have changed after a position.</summary>
+    /// <param name="sources">Each is a grain type, a slash, and a member of its records.</param>
+    public static GrainCall ReadChanges(string[] sources, EventPosition after) =>
+        With(nameof(ReadChanges), sources, after);
+
+    /// <summary>Asks for the next <see cref="StoredValue"/>s after a location; none after the last.</summary>
+    /// <inheritdoc cref="ReadChanges"/>
+    public static GrainCall ScanValues(string[] sources, string after) => With(nameof(ScanValues), sources, after);
+
+    /// <summary>Asks for a part of a large <see cref="StoredValue"/>.</summary>
+    public static GrainCall ReadValue(string location, int offset) => With(nameof(ReadValue), location, offset);
+
+    /// <summary>Asks whether a request of the outbox still waits for a member.</summary>
+    public static GrainCall IsWaiting(Guid request, string member) => With(nameof(IsWaiting), request, member);
+
+    /// <summary>Answers a request of the outbox. The result is false if it no longer waits for that member.</summary>
+    public static GrainCall Answer(Guid request, MemberAnswer answer, byte[] signature) =>
+        With(nameof(Answer), request, answer, signature);
 
     /// <summary>Asks for the <see cref="ClientInfo"/> of some clients after an id; none after the last.</summary>
     public static GrainCall ListClients(string after) => With(nameof(ListClients), after);
@@ -87,6 +119,9 @@ internal sealed record GrainCall(string Grain, string Key, string Call, JsonElem
     /// <summary>Replaces the name and the roles of a client.</summary>
     public static GrainCall SetRoles(string client, string name, string[] roles) =>
         With(nameof(SetRoles), client, name, roles);
+
+    /// <summary>Replaces the users for whom a client may call; null for none.</summary>
+    public static GrainCall AllowUsers(string client, UserGrant? users) => With(nameof(AllowUsers), client, users);
 
     /// <summary>Takes the name and all roles from a client.</summary>
     public static GrainCall RemoveRoles(string client) => With(nameof(RemoveRoles), client);

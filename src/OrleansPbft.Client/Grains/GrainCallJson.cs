@@ -17,6 +17,7 @@ internal sealed class GrainCallJson : JsonConverter<GrainCall>
             call = null,
             id = null;
         JsonElement[]? args = null;
+        GrainUser? user = null;
         var hasId = false;
         while (reader.Read() && reader.TokenType != JsonTokenType.EndObject)
         {
@@ -30,13 +31,15 @@ internal sealed class GrainCallJson : JsonConverter<GrainCall>
                 args = NextArguments(ref reader, options);
             else if (!hasId && reader.ValueTextEquals("id"u8))
                 (id, hasId) = (NextString(ref reader), true);
+            else if (user is null && reader.ValueTextEquals("user"u8))
+                Require((user = JsonSerializer.Deserialize<GrainUser>(ref reader, options)) is not null);
             else
                 throw new JsonException("A name in a call is unknown, or there twice.");
         }
 
         return grain is null || key is null || call is null || args is null
             ? throw new JsonException("A call needs grain, key, call and args.")
-            : new(grain, key, call, args, id);
+            : new(grain, key, call, args, id, user);
     }
 
     public override void Write(Utf8JsonWriter writer, GrainCall value, JsonSerializerOptions options)
@@ -51,6 +54,12 @@ internal sealed class GrainCallJson : JsonConverter<GrainCall>
         writer.WriteEndArray();
         if (value.Id is not null)
             writer.WriteString("id"u8, value.Id);
+        if (value.User is not null)
+        {
+            writer.WritePropertyName("user"u8);
+            JsonSerializer.Serialize(writer, value.User, options);
+        }
+
         writer.WriteEndObject();
     }
 

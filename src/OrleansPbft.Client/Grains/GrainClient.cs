@@ -32,10 +32,12 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
     private const int DescribeAttempts = 5;
     private const int WatchAttempts = 60;
 
-    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
     private readonly IPbftClient _service = client.For(GrainCall.Service);
+
+    /// <summary>How often a subscriber asks while the replicas have no room for its long poll.</summary>
+    public static TimeSpan PollInterval { get; } = TimeSpan.FromMilliseconds(200);
 
     public IPbftClient Client => client;
 
@@ -75,8 +77,8 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
     {
         var outcome = await (
             isReadOnly
-                ? _service.QueryAsync([call.Encode()], cancellationToken)
-                : _service.SubmitAsync([call.Encode()], cancellationToken)
+                ? _service.QueryAsync([Encode(call)], cancellationToken)
+                : _service.SubmitAsync([Encode(call)], cancellationToken)
         );
         try
         {
@@ -118,20 +120,44 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
     /// </summary>
     /// <exception cref="PbftEventsExpiredException">The next events are no longer kept.</exception>
     public async IAsyncEnumerable<EventPage> WatchAsync(
-        string grain,
+        string log,
         string? key,
         EventPosition? after,
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
-        while (true)
+        for (var hasWaited = false; ; )
         {
-            var page = await ReadPatientlyAsync(GrainCall.ReadEvents(grain, key, after), cancellationToken);
-            yield return page.IsExpired ? throw new PbftEventsExpiredException(grain, page.Position) : page;
+            var page = await ReadPatientlyAsync<EventPage>(GrainCall.ReadEvents(log, key, after), cancellationToken);
+            yield return page.IsExpired
+                ? throw new PbftEventsExpiredException(log.TrimStart('~'), page.Position)
+                : page;
             after = page.Position;
             if (!page.HasMore)
-                await Task.Delay(PollInterval, cancellationToken);
+                await WaitAsync(
+                    log,
+                    key,
+                    page.Position,
+                    wasInVain: hasWaited && page.Events.Count == 0,
+                    cancellationToken
+                );
+            hasWaited = !page.HasMore;
         }
+    }
+
+    /// <summary>Waits until a log may have events after a position.</summary>
+    /// <param name="wasInVain">True if there were none after the last wait. It then pauses first.</param>
+    public async Task WaitAsync(
+        string log,
+        string? key,
+        EventPosition after,
+        bool wasInVain,
+        CancellationToken cancellationToken
+    )
+    {
+        if (wasInVain)
+            await Task.Delay(PollInterval, cancellationToken);
+        await _service.WaitAsync(Encode(GrainCall.WaitForEvents(log, key, after)), cancellationToken);
     }
 
     async Task<JsonElement> IGrainCaller.CallAsync(
@@ -141,13 +167,13 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
     ) => (await AskAsync(call, isReadOnly, cancellationToken)).Value;
 
     /// <summary>Outlasts a restart or a view change. The last failure goes to the caller.</summary>
-    private async Task<EventPage> ReadPatientlyAsync(GrainCall call, CancellationToken cancellationToken)
+    public async Task<T> ReadPatientlyAsync<T>(GrainCall call, CancellationToken cancellationToken)
     {
         for (var attempt = 1; ; attempt++)
         {
             try
             {
-                return await ReadAsync<EventPage>(call, cancellationToken);
+                return await ReadAsync<T>(call, cancellationToken);
             }
             catch (PbftException failure)
                 when (attempt < WatchAttempts
@@ -158,4 +184,6 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
             }
         }
     }
+
+    private byte[] Encode(GrainCall call) => (client.User is { } user ? call with { User = user } : call).Encode();
 }

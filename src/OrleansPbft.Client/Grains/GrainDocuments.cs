@@ -13,7 +13,50 @@ public sealed record KeyPage(IReadOnlyList<string> Keys, string? Next);
 /// <param name="Id">The client's id, in 32 hexadecimal digits.</param>
 /// <param name="Name">Its name, which no other client has.</param>
 /// <param name="Roles">Its roles, in ordinal order.</param>
-public sealed record ClientInfo(string Id, string Name, IReadOnlyList<string> Roles);
+public sealed record ClientInfo(string Id, string Name, IReadOnlyList<string> Roles)
+{
+    /// <summary>The users for whom it may call; null if there are none.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public UserGrant? Users { get; init; }
+}
+
+/// <summary>The users for whom a client, such as a web server, may call.</summary>
+/// <param name="Domain">Their names end with <c>@</c> and this. It has 1 to 64 ASCII letters, digits and the signs <c>- _ . :</c>.</param>
+/// <param name="Roles">The roles that it may give them, up to 32.</param>
+public sealed record UserGrant(string Domain, IReadOnlyList<string> Roles);
+
+/// <summary>The user for whom a client calls, as that client says.</summary>
+/// <param name="Name">With its domain, such as <c>ada@bank-a</c>.</param>
+/// <param name="Roles">Only those count that the client may give.</param>
+internal sealed record GrainUser(string Name, string[] Roles);
+
+/// <summary>What a member says to a request of the outbox.</summary>
+/// <param name="Json">Its answer; null if it refuses.</param>
+/// <param name="Error">Why it refuses; null if it does not.</param>
+internal sealed record MemberAnswer(string Member, string? Json, string? Error);
+
+/// <summary>A service that has an outbox.</summary>
+internal interface IOutboxCounts
+{
+    /// <summary>How many requests wait for each member that has any. Any thread may read it.</summary>
+    IReadOnlyDictionary<string, int> Waiting { get; }
+}
+
+/// <summary>A grain's record or an entry of a collection, as it is stored now.</summary>
+/// <param name="Location">Its key in the replicated state.</param>
+/// <param name="Json">Its bytes, or a part of them; null if it does not exist.</param>
+/// <param name="Length">The length of all its bytes.</param>
+/// <param name="Digest">In the first part of a large value, the SHA-256 of all its bytes.</param>
+internal sealed record StoredValue(string Location, byte[]? Json, int Length, string? Digest);
+
+/// <summary>The values that have changed up to a position. They may have later changes too.</summary>
+/// <inheritdoc cref="EventPage" path="/param"/>
+internal sealed record ChangePage(
+    IReadOnlyList<StoredValue> Values,
+    EventPosition Position,
+    bool HasMore,
+    bool IsExpired
+);
 
 /// <summary>An event that a grain has published.</summary>
 /// <param name="Namespace">That of its class; null if the name is an alias, or the class has none.</param>
@@ -24,7 +67,12 @@ internal sealed record GrainEventDocument(
     string Name,
     JsonElement Data,
     string? Namespace = null
-);
+)
+{
+    /// <summary>In a stream, the type of the grain that has published it.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? Publisher { get; init; }
+}
 
 /// <summary>The next events for a subscriber.</summary>
 /// <param name="Position">Where to go on. It is after the last event if those of other grains were skipped.</param>

@@ -129,7 +129,8 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
                 return null;
             var grain = call.Grain.Length == 0 ? "" : $"{call.Grain}[{JsonSerializer.Serialize(call.Key, Readable)}].";
             var id = call.Id is null ? "" : $" with the id {JsonSerializer.Serialize(call.Id, Readable)}";
-            return $"{grain}{call.Call}({string.Join(", ", call.Args.Select(static one => JsonSerializer.Serialize(one, Readable)))}){id}";
+            var user = call.User is null ? "" : $" for the user {JsonSerializer.Serialize(call.User.Name, Readable)}";
+            return $"{grain}{call.Call}({string.Join(", ", call.Args.Select(static one => JsonSerializer.Serialize(one, Readable)))}){user}{id}";
         }
         catch (Exception malformed) when (malformed is JsonException or InvalidOperationException)
         {

@@ -30,6 +30,10 @@ public sealed class ReceiptClient : IPbftClient
 
     bool IPbftClient.HasTransientKey => _client.HasTransientKey;
 
+    IPbftClient IPbftClient.Signer => _client.Signer;
+
+    GrainUser? IPbftClient.User => _client.User;
+
     /// <summary>Gets the receipt of the last operation.</summary>
     /// <inheritdoc cref="PbftClient.GetReceiptAsync" path="/returns"/>
     /// <exception cref="InvalidOperationException">There is no <see cref="LedgerIndex"/>.</exception>
@@ -77,6 +81,9 @@ public sealed class ReceiptClient : IPbftClient
 
     Task<Receipt> IPbftClient.GetReceiptAsync(long ledgerIndex, CancellationToken cancellationToken) =>
         _client.GetReceiptAsync(ledgerIndex, cancellationToken);
+
+    Task IPbftClient.WaitAsync(ReadOnlyMemory<byte> operation, CancellationToken cancellationToken) =>
+        _client.WaitAsync(operation, cancellationToken);
 
     private async Task<BundleOutcome> TrackAsync(Func<Task<BundleOutcome>> call)
     {

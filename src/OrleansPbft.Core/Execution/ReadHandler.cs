@@ -8,6 +8,8 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
 {
     private readonly ReadAdmission _admission = new(context.Options);
     private readonly Queue<(Read Read, SequenceNumber Prepared)> _waiting = [];
+    private readonly LongPolls _polls = new(context.Options.MaxPendingRequests);
+    private readonly IWatchedService? _watched = state.Services.OfType<IWatchedService>().FirstOrDefault();
     private long _waitingBytes;
     private (SequenceNumber Executed, Instant At)? _lastWrite;
 
@@ -61,6 +63,12 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
             _lastWrite = (state.LastExecuted, Now);
         _admission.HasNoWrites = Now >= _lastWrite!.Value.At.Plus(Options.HeartbeatInterval);
 
+        if (_watched is not null && CanAnswer)
+        {
+            foreach (var poll in _polls.Take(_watched.TakeChanged()))
+                Send(poll.Read, Replica.HighestPrepared, ReadStatus.Answered, poll.Results);
+        }
+
         while (_waiting.TryPeek(out var waiting) && (!CanAnswer || waiting.Prepared <= state.LastExecuted))
         {
             var (read, prepared) = _waiting.Dequeue();
@@ -93,7 +101,11 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
         Invariant.Require(CanAnswer, "a read is answered only from a right and durable state");
         var results = state.Query(read, out var work);
         _admission.Charge(read.Client, work);
-        if (results is not null)
+        var awaited = _watched?.TakeAwaited();
+        if (
+            results is not null
+            && (awaited is null || read.Operations.Length > 1 || !_polls.TryAdd(read, awaited, results, Now))
+        )
             Send(read, prepared, ReadStatus.Answered, results);
     }
 

@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+using Microsoft.Extensions.Logging;
 using OrleansPbft.Client;
 using OrleansPbft.Services;
 using OrleansPbft.Testing;
@@ -7,12 +9,21 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>Makes references whose calls a client signs and sends to the replicas.</summary>
 internal sealed class ClientGrainFactory(IPbftClient client) : GrainFactoryBase
 {
+    private static readonly ConditionalWeakTable<IPbftClient, ObserverHost> Hosts = [];
+
     private readonly GrainClient _client = new(client);
+
+    /// <summary>Where observers report what they have missed.</summary>
+    public ILogger? Log { get; init; }
+
+    private ObserverHost Observers =>
+        Hosts.GetValue(client.Signer, signer => new(signer, new ClientGrainFactory(signer), Log));
 
     /// <summary>True if the client's key may change between two calls.</summary>
     public bool HasTransientKey => client.HasTransientKey;
 
     /// <summary>Sends a call, and turns the answer into the grain's result or exception.</summary>
+    /// <param name="observers">Those of the signer, if the method takes any.</param>
     /// <param name="tester">The tester that answers, if any. It knows where the grain has thrown.</param>
     public static async Task<object?> SendAsync(
         IGrainCaller caller,
@@ -21,6 +32,7 @@ internal sealed class ClientGrainFactory(IPbftClient client) : GrainFactoryBase
         GrainMethod method,
         object?[] arguments,
         string? callId,
+        ObserverHost? observers,
         ReplicatedGrainTester? tester = null
     )
     {
@@ -34,6 +46,8 @@ internal sealed class ClientGrainFactory(IPbftClient client) : GrainFactoryBase
             throw new PbftOperationException(OperationStatus.Rejected, refusal.Message);
         }
 
+        if (observers is not null)
+            await observers.ListenAsync().ConfigureAwait(false);
         var token = arguments is [.., CancellationToken last] ? last : CancellationToken.None;
         try
         {
@@ -57,5 +71,19 @@ internal sealed class ClientGrainFactory(IPbftClient client) : GrainFactoryBase
         GrainMethod method,
         object?[] arguments,
         string? callId
-    ) => SendAsync(_client, Reader, grain, method, arguments, callId, client as ReplicatedGrainTester);
+    ) =>
+        SendAsync(
+            _client,
+            Reader,
+            grain,
+            method,
+            arguments,
+            callId,
+            method.TakesObservers ? Observers : null,
+            client as ReplicatedGrainTester
+        );
+
+    public override TObserver CreateObjectReference<TObserver>(IGrainObserver obj) => Observers.Add<TObserver>(obj);
+
+    public override void DeleteObjectReference<TObserver>(IGrainObserver obj) => Observers.Remove(obj);
 }

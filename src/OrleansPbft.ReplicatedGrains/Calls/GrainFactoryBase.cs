@@ -68,17 +68,17 @@ internal abstract class GrainFactoryBase : IGrainFactory, IGrainReferenceFactory
 
     public IAddressable GetGrain(GrainId grainId, GrainInterfaceType interfaceType) => throw NeedsInterface();
 
-    public TGrainObserverInterface CreateObjectReference<TGrainObserverInterface>(IGrainObserver obj)
+    public virtual TGrainObserverInterface CreateObjectReference<TGrainObserverInterface>(IGrainObserver obj)
         where TGrainObserverInterface : IGrainObserver => throw NoObservers();
 
-    public void DeleteObjectReference<TGrainObserverInterface>(IGrainObserver obj)
+    public virtual void DeleteObjectReference<TGrainObserverInterface>(IGrainObserver obj)
         where TGrainObserverInterface : IGrainObserver => throw NoObservers();
 
     private static NotSupportedException NeedsInterface() =>
         new("Name the interface of a replicated grain: GetGrain<TGrain>(grainId).");
 
     private static NotSupportedException NoObservers() =>
-        new("Replicated grains have no observers. Let them call Publish, and use WatchAsync.");
+        new("Only a client can make an observer. Pass a reference to the grain instead.");
 
     private IGrain Get(Type contract, object key, string? extension = null, string? classPrefix = null)
     {

@@ -24,7 +24,9 @@ internal sealed class ReplicatedGrainContext(
 
     public GrainAddress Address => throw Unsupported();
 
-    public IServiceProvider ActivationServices => throw Unsupported();
+    /// <summary>Orleans' <c>GetStreamProvider</c> looks here.</summary>
+    public IServiceProvider ActivationServices =>
+        activation is null ? throw Unsupported() : ReplicatedStreamProvider.Services;
 
     public IGrainLifecycle ObservableLifecycle => throw Unsupported();
 

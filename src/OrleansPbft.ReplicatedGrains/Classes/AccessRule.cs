@@ -36,6 +36,8 @@ internal sealed class AccessRule
         ];
     }
 
+    public bool IsOnlyForGrains => _grains.Length > 0;
+
     /// <summary>Finds the access rules of a class that the replicas would not enforce as they are written.</summary>
     public static IEnumerable<string> FindProblems(Type grain)
     {

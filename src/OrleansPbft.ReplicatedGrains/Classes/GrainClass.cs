@@ -53,6 +53,8 @@ internal sealed class GrainClass
             _byName.TryAdd(one.Method.Name, one);
         foreach (var one in Methods)
             _byName.TryAdd(one.Method.Signature, one); // a newer caller may know an overload, and send this
+        Callbacks = new(type);
+        ImplicitSubscriptions = [.. type.GetCustomAttributes<ImplicitStreamSubscriptionAttribute>(inherit: true)];
         _readers = [.. type.GetCustomAttributes<AllowReadAttribute>(inherit: true)];
     }
 
@@ -94,6 +96,13 @@ internal sealed class GrainClass
     public bool HasActivation { get; }
 
     public bool IsReentrant { get; }
+
+    public GrainCallbacks Callbacks { get; }
+
+    public ImplicitStreamSubscriptionAttribute[] ImplicitSubscriptions { get; }
+
+    /// <summary>True if the <see cref="ChangeFeed"/> has its changes.</summary>
+    public bool IsFed => _readers.Any(static one => one.Data.HasFlag(GrainData.Changes));
 
     /// <summary>The methods by name, each with who may call it.</summary>
     public (GrainMethod Method, AccessRule Rule)[] Methods { get; }

@@ -120,6 +120,15 @@ internal static class GrainClassCheck
                 ),
             grain.Fields.Problem is { } clash ? $"{grain.Type.Name} {clash}" : null,
             .. methods.Select(GrainMethod.FindProblem),
+            .. grain
+                .ImplicitSubscriptions.Where(static one =>
+                    one.GetType() != typeof(ImplicitStreamSubscriptionAttribute)
+                    || one.StreamIdMapper is not null
+                    || !TypeNames.IsOfPlatform(one.Predicate.GetType())
+                )
+                .Select(_ =>
+                    $"{grain.Type.Name} subscribes with a pattern, a predicate or a mapper, which the build cannot check. Name each namespace in an [ImplicitStreamSubscription]."
+                ),
             .. AccessRule.FindProblems(grain.Type),
             .. Duplicates(grain.Methods.Select(static one => one.Method.Name))
                 .Select(name => $"{grain.Name} has two methods {name}. Give one of them an [Alias]."),

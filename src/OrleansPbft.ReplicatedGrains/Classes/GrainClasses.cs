@@ -19,6 +19,7 @@ internal sealed class GrainClasses
             throw new NotSupportedException(string.Join('\n', problems.Select(static one => one.Problem)));
         _all = [.. classes.OrderBy(static one => one.Name, StringComparer.Ordinal)];
         Services = services;
+        Fed = [.. _all.Where(static one => one.IsFed).Select(static one => one.Name)];
         Contracts = Array.ConvertAll(_all, static one => one.Contract);
         _byName = _all.ToFrozenDictionary(static one => one.Name, StringComparer.Ordinal);
         _byBaseInterface = _all.SelectMany(static one =>
@@ -34,6 +35,12 @@ internal sealed class GrainClasses
     public IServiceProvider Services { get; }
 
     public GrainContract[] Contracts { get; }
+
+    /// <summary>In the order of their names.</summary>
+    public IReadOnlyList<GrainClass> All => _all;
+
+    /// <summary>The names of those whose changes are in the <see cref="ChangeFeed"/>.</summary>
+    public string[] Fed { get; }
 
     /// <summary>The grains of which <see cref="GrainClass.IsCounted"/> is false.</summary>
     public string[] Uncounted => [.. _all.Where(static one => !one.IsCounted).Select(static one => one.Name)];

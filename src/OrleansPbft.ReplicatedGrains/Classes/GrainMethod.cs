@@ -20,13 +20,14 @@ internal sealed class GrainMethod
     private readonly Codec? _result;
     private readonly bool[] _isNeverNull;
     private readonly bool _takesToken;
+    private bool? _takesObservers;
 
     private GrainMethod(MethodInfo method)
     {
         var (parameters, owner) = (method.GetParameters(), method.DeclaringType!);
         Info = method;
         var codecs = Codecs.For(owner.Assembly); // callers have the interface's assembly too
-        ReturnType = GrainReturnType.Of(method.ReturnType)!;
+        ReturnType = GrainReturnType.Of(method.ReturnType == typeof(void) ? typeof(Task) : method.ReturnType)!;
         _invoker = MethodInvoker.Create(method);
         _takesToken = parameters is [.., var last] && last.ParameterType == typeof(CancellationToken);
         _parameters = _takesToken ? parameters[..^1] : parameters;
@@ -69,6 +70,18 @@ internal sealed class GrainMethod
 
     public TransactionOption Transaction { get; }
 
+    /// <summary>True if an argument can hold an observer.</summary>
+    public bool TakesObservers =>
+        _takesObservers ??= _arguments
+            .SelectMany(static one => Codecs.Walk("", one))
+            .Any(static one => one.Codec is ObserverCodec);
+
+    /// <summary>Its parameters, without a cancellation token.</summary>
+    public IEnumerable<(ParameterInfo Parameter, Codec Codec)> Parameters => _parameters.Zip(_arguments);
+
+    /// <summary>Null if it has no result.</summary>
+    public Codec? Result => _result;
+
     public MethodContract Contract =>
         new(
             Name,
@@ -95,6 +108,10 @@ internal sealed class GrainMethod
         var name = $"{method.DeclaringType!.Name}.{method.Name}";
         if (method.IsGenericMethod)
             return $"{name} is generic, which a method of a replicated grain cannot be. Write one for each type argument.";
+        if (method.DeclaringType.IsAssignableTo(typeof(IGrainObserver)))
+            return method.ReturnType == typeof(void) || GrainReturnType.Of(method.ReturnType) is { Result: null }
+                ? null
+                : $"{name} of an observer cannot have a result, because no grain waits for a client. Let the client call the grain.";
         if (GrainReturnType.Of(method.ReturnType) is not { } returnType)
         {
             var remedy =
@@ -150,7 +167,7 @@ internal sealed class GrainMethod
                 values[i] =
                     i < arguments.Length
                         ? reader.Read(_arguments[i], JsonMarshal.GetRawUtf8Value(arguments[i]), step: "")
-                        : _parameters[i].DefaultValue;
+                        : DefaultOf(_parameters[i]);
                 if (values[i] is null && _isNeverNull[i] && i < arguments.Length)
                     throw new CodecException("is null.");
             }
@@ -164,6 +181,23 @@ internal sealed class GrainMethod
             values[^1] = CancellationToken.None;
         return values;
     }
+
+    /// <summary>Puts arguments that have names in their order, with the defaults of those that are left out.</summary>
+    /// <exception cref="OperationRejectedException">One is missing or unknown.</exception>
+    public JsonElement[] OrderArguments(IReadOnlyDictionary<string, JsonElement> named) =>
+        named.Keys.FirstOrDefault(name => !Array.Exists(_parameters, one => one.Name == name)) is { } unknown
+            ? throw new OperationRejectedException($"The method is {Contract}, and has no parameter '{unknown}'.")
+            :
+            [
+                .. Parameters.Select(one =>
+                    named.TryGetValue(one.Parameter.Name!, out var given) ? given
+                    : one.Parameter.HasDefaultValue
+                        ? ValueWriter.ToElement(one.Codec, DefaultOf(one.Parameter), "A default")
+                    : throw new OperationRejectedException(
+                        $"The method is {Contract}, and {one.Parameter.Name} is missing."
+                    )
+                ),
+            ];
 
     /// <summary>Copies the arguments of a call between grains.</summary>
     /// <exception cref="OperationRejectedException">One cannot be kept, or must not be null.</exception>
@@ -179,7 +213,9 @@ internal sealed class GrainMethod
     }
 
     public Task Invoke(object grain, object?[] arguments) =>
-        ReturnType.ToTask(_invoker.Invoke(grain, arguments.AsSpan())!);
+        _invoker.Invoke(grain, arguments.AsSpan()) is var returned && Info.ReturnType == typeof(void)
+            ? Task.CompletedTask
+            : ReturnType.ToTask(returned!);
 
     public ReadOnlyMemory<byte> WriteResult(Task done) =>
         _result is null ? NoResult : ValueWriter.ToBytes(_result, ReturnType.ResultOf(done), "The result");
@@ -189,6 +225,17 @@ internal sealed class GrainMethod
 
     public object? ReadResult(JsonElement answer, ValueReader reader) =>
         _result is null ? null : reader.ReadAll(_result, answer, "The result");
+
+    /// <summary>Reflection has null for <c>default</c>, and a number for a nullable enum.</summary>
+    private static object? DefaultOf(ParameterInfo parameter) =>
+        Nullable.GetUnderlyingType(parameter.ParameterType) is { } inner
+            ? (
+                inner.IsEnum && parameter.DefaultValue is { } number
+                    ? Enum.ToObject(inner, number)
+                    : parameter.DefaultValue
+            )
+            : parameter.DefaultValue
+                ?? (parameter.ParameterType.IsValueType ? Activator.CreateInstance(parameter.ParameterType) : null);
 
     private OperationRejectedException Refuse(int argument, CodecException mismatch) =>
         new($"The method is {Contract}, and {_parameters[argument].Name}{mismatch.Path} {mismatch.Message}");

@@ -86,6 +86,7 @@ public static class StableHashes
             Uri uri => OfText(
                 Uri.UnescapeDataString(uri.IsAbsoluteUri ? uri.Host + uri.PathAndQuery : uri.OriginalString)
             ),
+            ObserverProxy observer => OfText(observer.Id),
             ITuple tuple => Combine([.. Enumerable.Range(0, tuple.Length).Select(i => Of(tuple[i]))]),
             Enum or decimal or DateTime or Guid or DateTimeOffset or DateOnly or TimeOnly or TimeSpan =>
                 value.GetHashCode(),

@@ -13,6 +13,11 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
 {
     private readonly ClientDirectory _clients = new(transaction.State);
 
+    /// <summary>The topics for which the answer waits; null if it does not.</summary>
+    public string[]? Awaited { get; private set; }
+
+    private ChangeFeed Feed => new(transaction.State, transaction.Classes);
+
     /// <exception cref="OperationRejectedException">There is no such call, or its arguments are wrong.</exception>
     /// <exception cref="UnauthorizedAccessException">The caller may not make it.</exception>
     public byte[] Run(GrainCall call, bool isOrdered) =>
@@ -30,21 +35,35 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
                 transaction.State.Contains(PathIn(call, RequireReadable(call, GrainData.Keys, hasKey: true)).ToString())
             ),
             nameof(GrainCall.GetState) => GetState(call, RequireReadable(call, GrainData.State, hasKey: true)),
-            nameof(GrainCall.ReadEvents) => Write(
-                ReadEvents(
-                    call,
-                    RequireReadable(call, GrainData.Events, hasKey: Argument<string?>(call, 1) is not null)
-                )
-            ),
+            nameof(GrainCall.ReadEvents) => Write(ReadEvents(call)),
+            nameof(GrainCall.WaitForEvents) => WaitForEvents(call),
             nameof(GrainCall.LatestEvent) => Write(
-                new EventLog(transaction.State, RequireReadable(call, GrainData.Events).Name).Latest
+                LogOf(Required<string>(call, 0), key: null, isForPosition: true).Log.Latest
+            ),
+            nameof(GrainCall.ReadChanges) => Write(Feed.Read(RequireSources(call), Argument<EventPosition>(call, 1))),
+            nameof(GrainCall.ScanValues) => Write(Feed.Scan(RequireSources(call), Required<string>(call, 1))),
+            nameof(GrainCall.ReadValue) => Write(Feed.ReadPart(RequireLocation(call), Argument<int>(call, 1))),
+            nameof(GrainCall.IsWaiting) => Write(
+                new OutboxStore(transaction.State)
+                    .Find(Argument<Guid>(call, 0))
+                    ?.Waiting.Contains(Required<string>(call, 1)) == true
+            ),
+            nameof(GrainCall.Answer) when isOrdered => Write(
+                new OutboxStore(transaction.State).Answer(
+                    transaction,
+                    Argument<Guid>(call, 0),
+                    Required<MemberAnswer>(call, 1),
+                    Required<byte[]>(call, 2)
+                )
             ),
             nameof(GrainCall.WhoAmI) => Write(transaction.CallerInfo),
             nameof(GrainCall.ListClients) => Write(RequireAuthority().List(Required<string>(call, 0))),
-            nameof(GrainCall.SetRoles) or nameof(GrainCall.RemoveRoles) => isOrdered
-                ? ChangeRoles(call)
-                : throw new OperationRejectedException($"{call.Call} is not read-only."),
-            _ => throw new OperationRejectedException("The call names no grain."),
+            nameof(GrainCall.SetRoles)
+            or nameof(GrainCall.AllowUsers)
+            or nameof(GrainCall.RemoveRoles) when isOrdered => ChangeRoles(call),
+            _ => throw new OperationRejectedException(
+                isOrdered ? "The call names no grain." : $"{call.Call} is not read-only."
+            ),
         };
 
     private static byte[] Write<T>(T value) => ServiceJson.Encode(value);
@@ -74,15 +93,54 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
     private GrainClass RequireReadable(GrainCall call, GrainData data, bool hasKey = false)
     {
         var grain = transaction.Classes.Get(Required<string>(call, 0));
-        return
-            transaction.Caller is not { } caller
-            || grain.AllowsRead(data, transaction.CallerInfo, hasKey ? PathIn(call, grain).Key : null)
+        return RequireReadable(grain, data, hasKey ? PathIn(call, grain).Key : null);
+    }
+
+    private GrainClass RequireReadable(GrainClass grain, GrainData data, string? key) =>
+        transaction.Caller is not { } caller || grain.AllowsRead(data, transaction.CallerInfo, key)
             ? grain
             : throw new UnauthorizedAccessException(grain.DescribeRefusal(data, caller));
+
+    private string[] RequireSources(GrainCall call)
+    {
+        var sources = Required<string[]>(call, 0);
+        foreach (var source in sources)
+        {
+            var (name, member) = GrainPath.Parse(source ?? "") ?? throw Malformed(call, 0);
+            var grain = RequireReadable(transaction.Classes.Get(name), GrainData.Changes, key: null);
+            GrainMeter.Charge(sources.Length * 1000); // each is compared with each location
+            if (
+                grain.Name != name
+                || (
+                    member == GrainRecord.Fields
+                        ? grain.Fields.Members.Members is []
+                        : !grain.Facets.Any(one => one.Member == member)
+                )
+            )
+                throw new OperationRejectedException(
+                    $"{name} has no {(member.EndsWith('/') ? "collection" : "state")} '{member.TrimEnd('/')}'. {grain.Name} has: {string.Join(", ", grain.Facets.Select(static one => one.Name).Concat(grain.Fields.Members.Members is [] ? [] : ["fields"]))}."
+                );
+        }
+
+        return sources;
+    }
+
+    private string RequireLocation(GrainCall call)
+    {
+        var location = Required<string>(call, 0);
+        var name = GrainPath
+            .Parse(
+                location.StartsWith(CollectionHeader.Entries, StringComparison.Ordinal)
+                    ? location[CollectionHeader.Entries.Length..]
+                    : location
+            )
+            ?.Name;
+        RequireReadable(transaction.Classes.Get(name ?? throw Malformed(call, 0)), GrainData.Changes, key: null);
+        return location;
     }
 
     private ClientDirectory RequireAuthority() =>
-        transaction.Caller is not { } caller || authority.Contains(caller)
+        transaction.Caller is not { } caller || (authority.Contains(caller) && transaction.User is null)
             ? _clients
             : throw new UnauthorizedAccessException(
                 authority.IsEmpty
@@ -97,16 +155,63 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
             throw new OperationRejectedException("A client's id has 32 hexadecimal digits.");
         if (call.Call == nameof(GrainCall.SetRoles))
             clients.Set(client, Required<string>(call, 1), Required<string[]>(call, 2));
+        else if (call.Call == nameof(GrainCall.AllowUsers))
+            clients.AllowUsers(client, Argument<UserGrant?>(call, 1));
         else
             clients.Remove(client);
         return Write(clients.Find(client));
     }
 
-    private EventPage ReadEvents(GrainCall call, GrainClass grain) =>
-        new EventLog(transaction.State, grain.Name).Read(
-            Argument<string?>(call, 1) is null ? null : PathIn(call, grain).Key,
-            Argument<EventPosition?>(call, 2)
+    /// <summary>Finds a log, and the key in it that the caller may read.</summary>
+    /// <param name="isForPosition">True if the caller learns only how far the log is.</param>
+    private (EventLog Log, string? Key) LogOf(string name, string? key, bool isForPosition)
+    {
+        if (name == EventLog.Observers)
+            key = $"{transaction.Caller}";
+        else if (name.StartsWith(EventLog.Streams, StringComparison.Ordinal))
+            name = StreamPath.Parse($"{name[EventLog.Streams.Length..]}/{key ?? "*"}").Log;
+        else if (name == EventLog.Changes && isForPosition)
+            key = null;
+        else
+        {
+            var grain = transaction.Classes.Get(name);
+            key = key is null ? null : grain.Interface.Normalize(key);
+            name = RequireReadable(grain, GrainData.Events, key).Name;
+        }
+
+        return (new(transaction.State, name), key);
+    }
+
+    private EventPage ReadEvents(GrainCall call)
+    {
+        var (log, key) = LogOf(Required<string>(call, 0), Argument<string?>(call, 1), isForPosition: false);
+        var page = log.Read(key, Argument<EventPosition?>(call, 2));
+        // To leave an item out would be a silent gap.
+        var readable = page
+            .Events.TakeWhile(one =>
+                one.Publisher is null
+                || transaction.Caller is null
+                || transaction.Classes.Find(one.Publisher)?.AllowsRead(GrainData.Events, transaction.CallerInfo, key)
+                    == true
+            )
+            .ToArray();
+        if (readable.Length == page.Events.Count)
+            return page;
+        if (readable is [.., var last])
+            return new(readable, last.Position, HasMore: true, IsExpired: false);
+        var token = StreamPath.TokenOf(page.Events[0].Position);
+        throw new UnauthorizedAccessException(
+            $"The next item is of {page.Events[0].Publisher}, whose events this client may not read. See [AllowRead]. To skip it, subscribe with the token ({token.SequenceNumber}, {token.EventIndex})."
         );
+    }
+
+    private byte[] WaitForEvents(GrainCall call)
+    {
+        var (log, key) = LogOf(Required<string>(call, 0), Argument<string?>(call, 1), isForPosition: true);
+        if (log.Read(key, Argument<EventPosition>(call, 2), limit: 1) is { Events: [], IsExpired: false })
+            Awaited = log.TopicsOf(key);
+        return Write<object?>(null);
+    }
 
     /// <summary>The grain's record with names for ids and counts for collections; null if it has none.</summary>
     private byte[] GetState(GrainCall call, GrainClass grain)

@@ -20,6 +20,9 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
     /// <summary>The grain whose code runs; null if none does.</summary>
     public GrainPath? Running => _running is [.., var last] ? last.Path : null;
 
+    /// <summary>Its activation.</summary>
+    public GrainActivation? Activation => _running is [.., var last] ? last.Grain : null;
+
     /// <summary>The grain that called it.</summary>
     public GrainPath? Sender => _running is [.., var last] ? last.Sender : null;
 

@@ -166,6 +166,7 @@ internal sealed class GrainActivation
         {
             foreach (var name in new Reminders(Transaction.State).NamesOf(Path).ToArray())
                 Transaction.ChangeReminders(name.Length).Cancel(Path, name);
+            new Subscriptions(Transaction.State).RemoveAll(Path);
         }
 
         Record.Save(Transaction.State, _recordKey);

@@ -3,7 +3,7 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>One ordered operation. It is one transaction, or several if it runs reminders.</summary>
-internal sealed class GrainOperation(OperationContext context)
+internal sealed class GrainOperation(OperationContext context, HashSet<string> topics)
 {
     public const int MaxTracedErrorChars = 500;
 
@@ -18,6 +18,12 @@ internal sealed class GrainOperation(OperationContext context)
 
     /// <summary>True if it has changed a reminder, or made a one-way call.</summary>
     public bool HasScheduled { get; set; }
+
+    /// <summary>True if it has changed the outbox.</summary>
+    public bool HasChangedOutbox { get; set; }
+
+    /// <summary>The topics of the logs that it has appended to. Some may have been rolled back.</summary>
+    public HashSet<string> Topics => topics;
 
     /// <summary>How many reminders and one-way calls it ran; null if it is an ordinary call.</summary>
     public int? ScheduledRuns { get; set; }

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
+using Orleans.Streams;
 using OrleansPbft.Client;
 using OrleansPbft.Services;
 
@@ -39,10 +40,12 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         ServiceState state,
         GrainOperation? operation,
         ClientId? caller,
-        CallBudget? budget
+        CallBudget? budget,
+        MemberKeys? members = null
     )
     {
         (Classes, State, _operation, Caller, _budget) = (classes, state, operation, caller, budget ?? new());
+        Members = members ?? MemberKeys.None;
         _calls = new(this, _budget, operation);
         _outer = (_current, GrainMeter.Use(budget), SynchronizationContext.Current);
         _current = this;
@@ -59,8 +62,24 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// <summary>Null if nobody signed the call.</summary>
     public ClientId? Caller { get; }
 
-    /// <summary>The caller's name and roles; null if it has none.</summary>
-    public ClientInfo? CallerInfo => field ??= Caller is { } caller ? new ClientDirectory(State).Find(caller) : null;
+    /// <summary>The user for whom the caller calls, with the roles that count; null if it calls for itself.</summary>
+    public ClientInfo? User { get; private set; }
+
+    /// <summary>The name and roles of the caller's key; null if it has none.</summary>
+    public ClientInfo? ClientInfo => field ??= Caller is { } caller ? new ClientDirectory(State).Find(caller) : null;
+
+    /// <summary>The name and roles that the access rules see.</summary>
+    public ClientInfo? CallerInfo => User ?? ClientInfo;
+
+    public MemberKeys Members { get; }
+
+    /// <summary>The grain whose code runs.</summary>
+    /// <exception cref="OperationRejectedException">None does, or its constructor does.</exception>
+    public static GrainActivation Running =>
+        Current?._calls.Activation
+        ?? throw new OperationRejectedException(
+            "Only a method of a replicated grain can use its streams and observers."
+        );
 
     /// <summary>The grain that made the running call; null if none did.</summary>
     public IReplicatedGrain? CallingGrain =>
@@ -85,7 +104,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public int EnvironmentDefaults { get; private set; }
 
     // In an unordered read this stops the call, and the client then resubmits it as an ordered request.
-    private GrainOperation Ordered
+    public GrainOperation Ordered
     {
         get
         {
@@ -98,6 +117,11 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public static OperationRejectedException CallEnded() =>
         new("The call is over. A replicated grain must not go on in the background.");
 
+    /// <summary>Has the transaction run for a user of its caller, if there is one.</summary>
+    /// <inheritdoc cref="ClientDirectory.Admit"/>
+    public void SignIn(GrainUser? user) =>
+        User = user is null ? null : new ClientDirectory(State).Admit(Caller!.Value, user);
+
     /// <param name="sender">The grain that made it; null for a client.</param>
     /// <exception cref="Exception">It failed, and was rolled back. The message is equal at all replicas.</exception>
     public ReadOnlyMemory<byte> Run(GrainCall call, GrainPath? sender = null)
@@ -108,14 +132,40 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         return invocation.Result;
     }
 
-    /// <summary>Runs a reminder or a one-way call.</summary>
+    /// <summary>Runs what was scheduled.</summary>
     /// <inheritdoc cref="Run(GrainCall, GrainPath?)"/>
     public ReadOnlyMemory<byte> Run(ScheduledWork work)
     {
+        var origin = (work as QueuedWork)?.Origin;
+        var sender = origin is null ? null : GrainPath.Parse(origin.Sender);
+        User = origin?.User is { } user ? new(origin.Caller!, user.Name, user.Roles) : null; // it was admitted then
         if (work is OneWayCall call)
-            return Run(new(call.Grain, call.Key, call.Name, call.Args), GrainPath.Parse(call.Sender));
+            return Run(new(call.Grain, call.Key, call.Name, call.Args), sender);
         var (grain, path) = Classes.Resolve(work.Path);
-        _calls.Run(new ReminderInvocation(grain, path, work.Name, ((Reminder)work).StatusAt(Timestamp)));
+        if (
+            work is StreamItem waiting
+            && !new Subscriptions(State).Includes(grain, path, StreamPath.Parse(waiting.Name))
+        )
+            return default;
+        _calls.Run(
+            new CallbackInvocation(
+                grain,
+                path,
+                work is StreamItem ? nameof(IAsyncObserver<>.OnNextAsync) : work.Name,
+                sender,
+                instance =>
+                    work switch
+                    {
+                        Reminder reminder => ((IRemindable)instance).ReceiveReminder(
+                            work.Name,
+                            reminder.StatusAt(Timestamp),
+                            CancellationToken.None
+                        ),
+                        StreamItem item => StreamDelivery.DeliverAsync(instance, item),
+                        _ => GrainOutbox.Deliver(instance, (OutboxCallback)work),
+                    }
+            )
+        );
         return default;
     }
 
@@ -178,7 +228,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// <summary>Charges for a change of a reminder whose key and name have this many characters.</summary>
     public Reminders ChangeReminders(int chars)
     {
-        RequireWriter("change a reminder");
+        RequireWriter("change a reminder, a subscription or the outbox");
         _budget.Charge(StepsPerRecord + chars);
         Ordered.HasScheduled = true;
         return new(State);
@@ -193,7 +243,10 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         );
         if (allowed is null)
             return;
-        var caller = Caller is { } client ? $"the client {client}" : "a reminder";
+        var caller =
+            Caller is not { } client ? "a reminder"
+            : User is null ? $"the client {client}"
+            : $"the user {User.Name} of the client {client}";
         var origin = call.Sender is null ? caller : $"{call.Sender}, for {caller}";
         throw _calls.MarkDeterministic(
             new UnauthorizedAccessException($"{call} is only for {allowed}. The call came from {origin}.")
@@ -202,21 +255,27 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 
     public void Publish(GrainActivation publisher, object @event)
     {
-        RequireWriter("publish an event");
-        _budget.Charge(StepsPerRecord);
         var type = @event.GetType();
         var data = ValueWriter.ToElement(publisher.Class.Codecs.Of(type), @event, "The event");
-        new EventLog(State, publisher.Path.Name).Append(
-            new(
-                Ordered.NextPosition(),
-                Now,
-                publisher.Path.Key,
-                GrainEvent.NameOf(type),
-                data,
-                GrainEvent.NamespaceOf(type)
-            )
+        Append(
+            publisher.Path.Name,
+            new(default, default, publisher.Path.Key, GrainEvent.NameOf(type), data, GrainEvent.NamespaceOf(type))
         );
     }
+
+    /// <summary>Appends an event to a log, with the time and the next position. Returns that position.</summary>
+    public EventPosition Append(string log, GrainEventDocument @event)
+    {
+        RequireWriter("publish an event, or call an observer");
+        _budget.Charge(StepsPerRecord);
+        @event = @event with { Position = Ordered.NextPosition(), Time = Now };
+        new EventLog(State, log).Append(@event, Ordered.Topics);
+        return @event.Position;
+    }
+
+    /// <summary>Says who causes work that a grain of this transaction schedules.</summary>
+    public WorkOrigin OriginOf(GrainPath sender) =>
+        new($"{sender}", Caller?.ToString(), User is { } user ? new(user.Name, [.. user.Roles]) : null);
 
     public void Dispose()
     {
@@ -245,8 +304,17 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         Authorize(call); // a call that would certainly fail later fails now, when its sender can still see that
         var (grain, key) = call.Path;
         var scheduled = ChangeReminders(key.Length);
-        var (due, position) = (Timestamp.Microseconds, Ordered.NextPosition().ToSortable());
-        scheduled.Add(new(grain, key, call.Name, due, position, arguments, $"{call.Sender}", Caller?.ToString()));
+        scheduled.Add(
+            new OneWayCall(
+                grain,
+                key,
+                call.Name,
+                Timestamp.Microseconds,
+                Ordered.NextPosition(),
+                OriginOf(call.Sender!.Value),
+                arguments
+            )
+        );
         return Task.FromResult<object?>(null);
     }
 

@@ -33,11 +33,16 @@ internal abstract class Invocation(GrainClass grain, GrainPath path, string name
     public override string ToString() => $"{Path.Name}.{Name}";
 }
 
-internal sealed class ReminderInvocation(GrainClass grain, GrainPath path, string name, TickStatus status)
-    : Invocation(grain, path, name, sender: null)
+/// <summary>A call of a method that is in no grain interface: a reminder, an item of a stream, or a result of the outbox.</summary>
+internal sealed class CallbackInvocation(
+    GrainClass grain,
+    GrainPath path,
+    string name,
+    GrainPath? sender,
+    Func<ReplicatedGrain, Task> invoke
+) : Invocation(grain, path, name, sender)
 {
-    public override Task Invoke(ReplicatedGrain instance) =>
-        ((IRemindable)instance).ReceiveReminder(Name, status, CancellationToken.None);
+    public override Task Invoke(ReplicatedGrain instance) => invoke(instance);
 }
 
 internal abstract class MethodInvocation(
@@ -71,7 +76,15 @@ internal sealed class RootInvocation(GrainClass grain, GrainPath path, GrainCall
     public override void Prepare(GrainTransaction transaction)
     {
         base.Prepare(transaction);
-        Arguments = Method.ReadArguments(call.Args, transaction.Reader);
+        Arguments = Method.ReadArguments(
+            call.Args,
+            Sender is null && Method.TakesObservers
+                ? transaction.Reader with
+                {
+                    Signer = transaction.Caller,
+                }
+                : transaction.Reader
+        );
     }
 
     public override void Complete(Task done) => Result = Method.WriteResult(done);

@@ -17,6 +17,9 @@ internal interface IGrainServiceObserver
     /// <summary>A reminder, a one-way call or a nested call has failed, and no client learns of it.</summary>
     void OnFailed(string call, Exception failure);
 
+    /// <summary>The outbox may have new requests.</summary>
+    void OnOutboxChanged();
+
     /// <summary>A call has exhausted this machine's memory or stack, which halts the replica.</summary>
     void OnHalting(string call, in OperationContext context, Exception failure);
 }
@@ -27,18 +30,28 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     : IStateMachine,
         ICountedService,
         IHistorySource,
-        ICallRecorder
+        ICallRecorder,
+        IWatchedService,
+        IOutboxCounts
 {
+    public const string TableName = "ReplicatedGrains/4";
+
     private const int MaxScheduledInOperation = 100;
     private const int MaxRecordedOperations = 256;
     private const int MaxRecordedInBatch = 16;
+    private const int MaxChangedTopics = 100_000;
 
     private readonly OrderedStore _store = new();
     private readonly Queue<(long Sequence, List<GrainCallTrace> Calls)> _recorded = [];
     private (long Sequence, int Operations) _recording;
     private Instant _lastCalledAt;
+    private HashSet<string> _changed = [];
+    private bool _hasAllChanged;
+    private string[]? _awaited;
+    private bool _hasFollowedClasses; // it only saves a look-up
+    private volatile ImmutableSortedDictionary<string, int> _waiting = ImmutableSortedDictionary<string, int>.Empty;
 
-    public string Name => "ReplicatedGrains/3";
+    public string Name => TableName;
 
     public StateTable State => _store.State;
 
@@ -47,7 +60,15 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     /// <summary>The clients that may give names and roles. They are part of the cluster's configuration.</summary>
     public ImmutableArray<ClientId> RoleAuthority { get; set; } = [];
 
+    /// <summary>Whom grains can ask through the outbox.</summary>
+    public MemberKeys Members { get; set; } = MemberKeys.None;
+
+    public IReadOnlyDictionary<string, int> Waiting => _waiting;
+
     public IGrainServiceObserver? Observer { get; init; }
+
+    /// <summary>When a poll has something to do next; null for never.</summary>
+    private long? NextDue => _waiting.Keys.Except(Members.Names).Any() ? 0 : new Reminders(Values).First?.Due;
 
     /// <summary>The steps that the calls of the current request have taken. Equal at all replicas.</summary>
     public int Steps { get; private set; }
@@ -71,8 +92,21 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     {
         if (!_store.Restore(state))
             return false;
-        clock?.OnScheduled(_store.MayHaveHidden ? 0 : new Reminders(Values).First?.Due);
+        (_hasAllChanged, _hasFollowedClasses) = (true, false);
+        OnOutboxChanged();
+        clock?.OnScheduled(_store.MayHaveHidden ? 0 : NextDue);
         return true;
+    }
+
+    public string[]? TakeAwaited() => Interlocked.Exchange(ref _awaited, null);
+
+    public IReadOnlyCollection<string>? TakeChanged()
+    {
+        if (_changed.Count == 0 && !_hasAllChanged)
+            return [];
+        var changed = _hasAllChanged ? null : _changed;
+        (_changed, _hasAllChanged) = ([], false);
+        return changed;
     }
 
     public IEnumerable<GrainCallTrace> CallsIn(long sequence) =>
@@ -91,7 +125,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
         var call = GrainCall.Decode(operation);
-        var ordered = new GrainOperation(context);
+        if (_changed.Count > MaxChangedTopics)
+            (_changed, _hasAllChanged) = ([], true);
+        var ordered = new GrainOperation(context, _changed);
         _lastCalledAt = context.Timestamp;
         _store.Begin();
         try
@@ -99,6 +135,10 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
             using var scope = ExecutionScope.Enter();
             Write(Apply(call, ordered), result);
             scope.ThrowIfEscaped();
+            if (!_hasFollowedClasses)
+                new ChangeFeed(Values, classes).FollowClasses(ordered);
+            if (classes.Fed.Length > 0)
+                new ChangeFeed(Values, classes).Record(ordered);
         }
         catch (Exception failure)
         {
@@ -108,10 +148,13 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         }
 
         _store.Commit();
+        _hasFollowedClasses = true;
+        if (ordered.HasChangedOutbox)
+            OnOutboxChanged();
         if (ordered.ScheduledRuns is { } runs)
-            clock?.OnPolled(new Reminders(Values).First?.Due, hasRun: runs > 0);
+            clock?.OnPolled(NextDue, hasRun: runs > 0);
         else if (ordered.HasScheduled)
-            clock?.OnScheduled(new Reminders(Values).First?.Due);
+            clock?.OnScheduled(NextDue);
         Report(ordered, failure: null);
     }
 
@@ -182,12 +225,27 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     }
 
     bool IHistorySource.NeedsNoRight(ReadOnlySpan<byte> operation) =>
-        GrainCall.Decode(operation) is { Grain: "", Call: nameof(GrainCall.Remind) or nameof(GrainCall.WhoAmI) };
+        GrainCall.Decode(operation)
+            is {
+                Grain: "",
+                Call: nameof(GrainCall.Remind)
+                    or nameof(GrainCall.WhoAmI)
+                    or nameof(GrainCall.IsWaiting)
+                    or nameof(GrainCall.WaitForEvents)
+                    or nameof(GrainCall.LatestEvent)
+                    or nameof(GrainCall.ReadEvents)
+            };
 
     private static void Write(ReadOnlyMemory<byte> answer, IBufferWriter<byte> result)
     {
         (result as OperationResultsBuilder)?.RequireRoom(answer.Length);
         result.Write(answer.Span);
+    }
+
+    private void OnOutboxChanged()
+    {
+        _waiting = new OutboxStore(Values).Waiting;
+        Observer?.OnOutboxChanged();
     }
 
     /// <summary>Tells the observer of an operation that was committed or rolled back.</summary>
@@ -245,8 +303,13 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         var result =
             call.Id is null || IsReadOnly(call)
                 ? Execute(call, operation, context.Client)
-                : new IdempotencyStore(Values, context).GetOrRun(call, () => Execute(call, operation, context.Client));
-        StateQuota.Require(context, size, Values.Size);
+                : Run(operation, context.Client, transaction =>
+                {
+                    transaction.SignIn(call.User); // also before a stored result is returned
+                    return new IdempotencyStore(Values, context).GetOrRun(call, () => transaction.Run(call));
+                });
+        if (call is not { Grain: "", Call: nameof(GrainCall.Answer) }) // its request was accepted earlier
+            StateQuota.Require(context, size, Values.Size);
         return result;
     }
 
@@ -261,10 +324,15 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         if (call.Id is not null && IsReadOnly(call))
             throw new OperationRejectedException("A call id is for calls that change a grain. Call without one.");
         return Run(operation, caller, transaction =>
-            call.Grain.Length == 0
-                ? new BuiltInCalls(transaction, RoleAuthority).Run(call, isOrdered: operation is not null)
-                : transaction.Run(call)
-        );
+        {
+            transaction.SignIn(call.User);
+            if (call.Grain.Length > 0)
+                return transaction.Run(call);
+            var builtIn = new BuiltInCalls(transaction, RoleAuthority);
+            var answer = builtIn.Run(call, isOrdered: operation is not null);
+            _awaited = operation is null ? builtIn.Awaited : null;
+            return answer;
+        });
     }
 
     /// <summary>Runs one transaction, with what the request has left of its steps.</summary>
@@ -278,7 +346,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     )
     {
         var budget = new CallBudget(Steps);
-        using var transaction = new GrainTransaction(classes, Values, operation, caller, budget);
+        using var transaction = new GrainTransaction(classes, Values, operation, caller, budget, Members);
         try
         {
             var result = run(transaction);
@@ -312,7 +380,13 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     private ReminderAnswer RunScheduled(GrainOperation operation)
     {
         var (scheduled, now) = (new Reminders(Values), operation.Context.Timestamp);
-        var done = 0;
+        var (outbox, done) = (new OutboxStore(Values), 0);
+        for (; done < MaxScheduledInOperation / 2 && outbox.FindOrphan(Members) is var (orphan, member); done++)
+        {
+            outbox.StopWaiting(orphan, member, now);
+            operation.HasChangedOutbox = true;
+        }
+
         for (; done < MaxScheduledInOperation && scheduled.First is { } work && work.Due <= now.Microseconds; done++)
         {
             var savepoint = Values.Save();
@@ -329,12 +403,19 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         }
 
         operation.ScheduledRuns = done;
-        return new(scheduled.First?.Due);
+        return new(outbox.FindOrphan(Members) is null ? scheduled.First?.Due : 0);
     }
 
     /// <summary>Only the observer learns of a failure, because any client may ask for reminders.</summary>
     private void RunScheduled(GrainOperation operation, Reminders scheduled, ScheduledWork work)
     {
+        // Even if the callback fails, no answer is taken from now on.
+        if (work is OutboxCallback callback && new OutboxStore(Values).Find(callback.Id) is { } expired)
+        {
+            new OutboxStore(Values).Remove(expired);
+            operation.HasChangedOutbox = true;
+        }
+
         var (savepoint, now) = (Values.Save(), operation.Context.Timestamp);
         scheduled.Remove(work);
         if ((work as Reminder)?.AfterSuccess(now) is { } next)
@@ -344,7 +425,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         {
             Run(
                 operation,
-                ClientId.TryParse((work as OneWayCall)?.Caller, out var caller) ? caller : null,
+                ClientId.TryParse((work as QueuedWork)?.Origin?.Caller, out var caller) ? caller : null,
                 transaction => transaction.Run(work)
             );
             if (work is Reminder)
@@ -354,10 +435,20 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         {
             Values.RollbackTo(savepoint);
             scheduled.Remove(work);
-            if (work is Reminder reminder)
-                scheduled.Set(reminder.AfterFailure(now));
-            var kind = work is Reminder ? "reminder" : "one-way call";
-            ExecutionScope.RunOutside(() => Observer?.OnFailed($"The {kind} {work.Path}.{work.Name}", failure));
+            if (
+                work.AfterFailure(
+                    now,
+                    GrainFailure.Shorten(
+                        GrainClient.SplitDetails(failure.Message).Message,
+                        GrainOperation.MaxTracedErrorChars
+                    )
+                ) is
+                { } retry
+            )
+                scheduled.Add(retry);
+            ExecutionScope.RunOutside(() =>
+                Observer?.OnFailed($"The {work.Describe()} {work.Path}.{work.Name}", failure)
+            );
         }
     }
 }

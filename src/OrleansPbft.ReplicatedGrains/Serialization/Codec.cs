@@ -103,7 +103,9 @@ internal static class TypeNames
 
     /// <summary>The type, or for the class of a grain reference its interface.</summary>
     public static Type Visible(Type type) =>
-        type.IsSubclassOf(typeof(GrainProxy)) ? GrainInterface.LeavesOf(type)[0] : type;
+        type.IsSubclassOf(typeof(GrainProxy)) ? GrainInterface.LeavesOf(type)[0]
+        : type.IsSubclassOf(typeof(ObserverProxy)) ? typeof(IGrainObserver)
+        : type;
 
     /// <summary>The <c>[Alias]</c> of a type or method; null if it has none.</summary>
     public static string? AliasOf(MemberInfo member) =>

@@ -4,6 +4,7 @@ using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using Orleans.Streams;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -146,6 +147,14 @@ internal sealed class Codecs
             return new NullableCodec(type, Of(value));
         if (type.IsInterface && type.IsAssignableTo(typeof(IReplicatedGrain)))
             return new ReferenceCodec(type);
+        if (type.IsInterface && type.IsAssignableTo(typeof(IGrainObserver)))
+            return new ObserverCodec(type);
+        if (
+            type.IsConstructedGenericType
+            && type.GetGenericTypeDefinition() is var kind
+            && (kind == typeof(IAsyncStream<>) || kind == typeof(StreamSubscriptionHandle<>))
+        )
+            return Make(typeof(StreamCodec<>), type.GenericTypeArguments, type);
         if (type.IsArray && type.GetElementType() is { IsPointer: false } element)
             return type.IsSZArray
                 ? Make(typeof(SequenceCodec<>), [element], type, type, this)
@@ -181,11 +190,13 @@ internal sealed class Codecs
     {
         const string NotKept = "If it is a field that need not be kept, mark it [NonSerialized].";
         if (type.IsAssignableTo(typeof(IGrainObserver)))
-            return "Call Publish, and let clients subscribe to the events.";
+            return "Declare it as its interface, and pass what CreateObjectReference returns.";
         if (type.IsAssignableTo(typeof(IAddressable)))
             return $"Only a reference to a replicated grain can. Declare it as an interface that extends {nameof(IReplicatedGrain)}.";
         if (type.IsDefined(typeof(InlineArrayAttribute)) || type.IsDefined(typeof(UnsafeValueTypeAttribute)))
             return "Use an array.";
+        if (type.Name.StartsWith("ObserverManager`", StringComparison.Ordinal) && TypeNames.IsOfPlatform(type.Assembly))
+            return "Keep the observers in a HashSet, or in a Dictionary with the time of their last subscription.";
         if (type.Name == "IGrainTimer")
             return "Use this.RegisterOrUpdateReminder.";
         if (type.Name == "Stopwatch")

@@ -166,7 +166,11 @@ internal sealed class MemberSet
             if (++i >= Members.Length || !json.ValueSpan.SequenceEqual(Members[i].EncodedStoredName.EncodedUtf8Bytes))
             {
                 var name = ValueReader.Text(ref json);
-                if ((isDerived && name == Discriminator) || Retired.Contains(name))
+                if (
+                    (isDerived && name == Discriminator)
+                    || Retired.Contains(name)
+                    || (reader.SkipsUnknown && !_indexes.ContainsKey(name))
+                )
                 {
                     json.Skip();
                     i--;

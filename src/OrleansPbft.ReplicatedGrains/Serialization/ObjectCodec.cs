@@ -48,6 +48,11 @@ internal sealed class ObjectCodec : Codec
         );
     }
 
+    public MemberSet Members => _members;
+
+    /// <summary>The types that can stand for it, each with its discriminator.</summary>
+    public IReadOnlyList<(string Name, ObjectCodec Codec)> Derived => _derived.Value;
+
     public override string? Problem =>
         _members.Problem
         ?? _derived

@@ -199,6 +199,8 @@ internal sealed class EnumCodec(Type type) : TextCodec(type)
     public override string Shape =>
         $"{Type.Name} {{ {string.Join(", ", _members.Select(static one => $"{one.Name} = {one.Value:D}"))} }}";
 
+    public IEnumerable<string> Names => _members.Select(static one => one.Name);
+
     /// <summary>A name that several members have, which would all be read back as the first; null if there is none.</summary>
     public string? RepeatedName =>
         _members

@@ -15,6 +15,12 @@ internal interface IGrainReferenceFactory
 /// <param name="IsExact">True to refuse a number that the type would round. That is slower.</param>
 internal sealed record ValueReader(IGrainReferenceFactory References, bool IsExact = false)
 {
+    /// <summary>True to skip the members that a type lacks.</summary>
+    public bool SkipsUnknown { get; init; }
+
+    /// <summary>For the arguments of a client, that client. They can have only its own observers.</summary>
+    public ClientId? Signer { get; init; }
+
     /// <summary>Reads a whole value.</summary>
     /// <exception cref="OperationRejectedException">It is not a value of that type.</exception>
     public object? ReadAll(Codec codec, ReadOnlySpan<byte> json, in ValueName what)

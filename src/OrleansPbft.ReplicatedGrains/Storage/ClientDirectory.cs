@@ -5,11 +5,12 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>The names and roles that the role authority has given to clients.</summary>
 internal sealed class ClientDirectory(ServiceState state)
 {
-    private const string ById = "~client/";
+    public const string ById = "~client/";
     private const string ByName = "~client-name/";
     private const int MaxRoles = 32;
     private const int MaxChars = 64;
-    private const int PageSize = 32; // so that a page fits into a result
+    private const int MaxUserChars = 320;
+    private const int PageSize = 8; // so that a page fits into a result
 
     public ClientInfo? Find(ClientId client) => state.Get<ClientInfo>($"{ById}{client}");
 
@@ -24,16 +25,58 @@ internal sealed class ClientDirectory(ServiceState state)
             throw new OperationRejectedException(
                 $"A name or role has 1 to {MaxChars} ASCII letters, digits and the signs - _ . @ :, and a client has at most {MaxRoles} roles."
             );
+        var users = Find(client)?.Users;
         Remove(client);
         if (state.Get<string>(ByName + name) is { } other)
             throw new OperationRejectedException(
                 $"The client {other} has the name {name}. Remove that client first, or choose another name."
             );
         state.Put(ByName + name, $"{client}");
+        state.Put($"{ById}{client}", new ClientInfo($"{client}", name, Sort(roles)) { Users = users });
+    }
+
+    /// <exception cref="OperationRejectedException">The client has no name, or the grant is malformed.</exception>
+    public void AllowUsers(ClientId client, UserGrant? users)
+    {
+        var known = Find(client)
+            ?? throw new OperationRejectedException($"The client {client} has no name. Give it one first.");
+        if (
+            users is not null
+            && (
+                users.Roles.Count > MaxRoles
+                || !users.Roles.Append(users.Domain).All(IsName)
+                || users.Domain.Contains('@')
+            )
+        )
+            throw new OperationRejectedException(
+                $"A domain or role has 1 to {MaxChars} ASCII letters, digits and the signs - _ . :, and a grant has at most {MaxRoles} roles."
+            );
         state.Put(
             $"{ById}{client}",
-            new ClientInfo($"{client}", name, [.. roles.Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal)])
+            known with
+            {
+                Users = users is null ? null : users with { Roles = Sort(users.Roles) },
+            }
         );
+    }
+
+    /// <summary>Gets the name of a user for whom a client calls, and those of its roles that the client may give.</summary>
+    /// <exception cref="UnauthorizedAccessException">The client may not call for this user.</exception>
+    public ClientInfo Admit(ClientId client, GrainUser user)
+    {
+        var at = user.Name.LastIndexOf('@');
+        var grant = Find(client)?.Users;
+        var problem =
+            grant is null
+                ? "It may call for no user. The role authority can allow that, with AllowUsersAsync or 'pbft grains roles users'."
+            : user.Name[(at + 1)..] != grant.Domain ? $"The names of its users end with @{grant.Domain}."
+            : at < 1 || user.Name.Length > MaxUserChars || user.Name.Any(char.IsControl)
+                ? $"A user's name has at most {MaxUserChars} characters, and no control characters."
+            : state.Contains(ByName + user.Name) ? "A client has that name."
+            : null;
+        return problem is null
+            ? new($"{client}", user.Name, [.. grant!.Roles.Intersect(user.Roles)])
+            : throw new UnauthorizedAccessException($"The client {client} may not call for this user. {problem}");
     }
 
     public void Remove(ClientId client)
@@ -43,6 +86,8 @@ internal sealed class ClientDirectory(ServiceState state)
         state.Delete(ByName + known.Name);
         state.Delete($"{ById}{client}");
     }
+
+    private static string[] Sort(IEnumerable<string> roles) => [.. roles.Distinct().Order(StringComparer.Ordinal)];
 
     private static bool IsName(string? text) =>
         text?.Length is > 0 and <= MaxChars

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text;
 using System.Text.Json;
 using OrleansPbft.Services;
@@ -12,7 +13,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="Head">For a queue, the index of its oldest element.</param>
 internal readonly record struct CollectionHeader(long Id, int Count, long Head)
 {
-    private const string Entries = "~entry/";
+    public const string Entries = "~entry/";
 
     /// <summary>Hiding a prefix slows all reads until it is purged, so few entries are deleted at once.</summary>
     private const int MaxDeletedAtOnce = 32;
@@ -32,6 +33,14 @@ internal readonly record struct CollectionHeader(long Id, int Count, long Head)
     /// <summary>The grain that owns this key of the replicated state; null if no collection has the key.</summary>
     public static GrainPath? OwnerOf(string key) =>
         key.StartsWith(Entries, StringComparison.Ordinal) ? GrainPath.OfPrefix(key[Entries.Length..]) : null;
+
+    /// <summary>The collection that has this key of the replicated state, and the entry's key in it; null if none has.</summary>
+    /// <exception cref="FormatException">It only begins like such a key.</exception>
+    public static (GrainPath Grain, string Name, long Id, string Key)? Locate(string key) =>
+        OwnerOf(key) is not { } grain ? null
+        : key[(Entries.Length + grain.Prefix.Length)..].Split('/', 3) is [var name, var id, var entry]
+            ? (grain, name, long.Parse(id, CultureInfo.InvariantCulture), entry)
+        : throw new FormatException("It is not the key of an entry of a collection.");
 
     /// <summary>The prefix of its keys in the replicated state.</summary>
     public string PrefixIn(GrainPath grain, string collection) =>

@@ -3,23 +3,32 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// The latest events of all grains of one class (ADR 0048). Replicas do not track subscribers, so a slow one cannot
-/// cause backpressure.
+/// The latest events of all grains of one class, of one namespace of streams, of all observers, or of the change feed
+/// (ADR 0048). Replicas do not track subscribers, so a slow one cannot cause backpressure.
 /// </summary>
-internal sealed class EventLog(ServiceState state, string grain)
+internal sealed class EventLog(ServiceState state, string log)
 {
-    /// <summary>How many bytes of events are kept for each class.</summary>
+    /// <summary>How many bytes of events are kept in each log.</summary>
     public const int MaxBytes = 16 << 20;
+
+    /// <summary>The log of the calls of observers. Their key is the client's id.</summary>
+    public const string Observers = "~observers";
+
+    /// <summary>The log of the <see cref="ChangeFeed"/>.</summary>
+    public const string Changes = "~changes";
+
+    /// <summary>Begins the name of the log of a namespace of streams.</summary>
+    public const string Streams = "~stream:";
 
     private const int MaxEventBytes = 16 << 10;
     private const int OverheadBytes = 200; // what an entry takes in memory besides its value
     private const int MaxPageBytes = 48 << 10;
-    private const int MaxScanned = 1000;
+    private const int MaxPageEvents = 1000;
     private const string HeaderPrefix = "~events/";
     private const char AfterSlash = (char)('/' + 1);
 
-    private readonly string _prefix = $"~event/{grain}/"; // then the position, a slash, and the grain's key
-    private readonly string _header = HeaderPrefix + grain;
+    private readonly string _prefix = $"~event/{log}/"; // then the position, a slash, and the key
+    private readonly string _header = HeaderPrefix + log;
 
     /// <summary>The position of the newest event; the default if there was none.</summary>
     public EventPosition Latest => Load().Latest;
@@ -28,36 +37,62 @@ internal sealed class EventLog(ServiceState state, string grain)
     public IEnumerable<GrainEventDocument> All =>
         state.Range<GrainEventDocument>(_prefix).Select(static one => one.Value);
 
-    /// <summary>The names of the grains that have ever published.</summary>
+    /// <summary>The names of the logs that have ever had an event.</summary>
     public static IEnumerable<string> PublishersIn(ServiceState state) => state.Keys(HeaderPrefix);
 
+    /// <summary>The topics on which a reader of a key, or of all, waits.</summary>
+    /// <remarks>A reader of one key must also move on with each quarter of the log, or its position would expire.</remarks>
+    public string[] TopicsOf(string? key) => key is null ? [log] : [$"{log}/{key}", _header];
+
     /// <summary>Appends an event, and drops the oldest ones that no longer fit.</summary>
+    /// <param name="topics">Gets the topics that have changed.</param>
     /// <exception cref="OperationRejectedException">It is too large.</exception>
-    public void Append(GrainEventDocument published)
+    public void Append(GrainEventDocument published, ICollection<string> topics)
     {
         var json = ServiceJson.EncodeRecord(published);
-        if (json.Length > MaxEventBytes)
+        if (json.Length > MaxEventBytes && log != Changes)
             throw new OperationRejectedException(
                 $"The event {published.Name} takes {json.Length} bytes, and the limit is {MaxEventBytes}. Publish what has changed, and let subscribers read the rest."
             );
-        var header = Load();
-        var (bytes, dropped) = (header.Bytes + json.Length + OverheadBytes, header.Dropped);
-        state.PutJson($"{_prefix}{published.Position.ToSortable()}/{published.Key}", json);
-        while (bytes > MaxBytes)
+        var (header, position) = (Load(), published.Position.ToSortable());
+        var (bytes, dropped, total) = (
+            header.Bytes + json.Length + OverheadBytes,
+            header.Dropped,
+            header.Total + json.Length + OverheadBytes
+        );
+        state.PutJson($"{_prefix}{position}/{published.Key}", json);
+        if (log != Changes)
         {
-            var (key, oldest) = state.RangeJson(_prefix).First();
-            state.Delete(key);
-            (bytes, dropped) = (bytes - oldest.Length - OverheadBytes, Split(key[_prefix.Length..]).Position);
+            state.PutJson(IndexOf(published.Key) + position, "0"u8);
+            topics.Add($"{log}/{published.Key}");
         }
 
-        state.Put(_header, new Header(bytes, dropped, published.Position));
+        while (bytes > MaxBytes)
+        {
+            var (entry, oldest) = state.RangeJson(_prefix).First();
+            var (at, key) = Split(entry[_prefix.Length..]);
+            dropped = at > dropped ? at : dropped;
+            state.Delete(entry);
+            state.Delete(IndexOf(key) + at.ToSortable());
+            bytes -= oldest.Length + OverheadBytes;
+        }
+
+        state.Put(_header, new Header(bytes, dropped, published.Position, total));
+        topics.Add(log);
+        if (total / (MaxBytes / 4) != header.Total / (MaxBytes / 4))
+            topics.Add(_header);
     }
 
-    /// <summary>Reads the next events, of one grain or of all.</summary>
-    /// <param name="key">The grain's key; null for all.</param>
+    /// <summary>Makes all earlier positions expire.</summary>
+    public void Expire(EventPosition position) =>
+        state.Put(_header, Load() with { Dropped = position, Latest = position });
+
+    /// <summary>Reads the next events, of one key or of all.</summary>
+    /// <param name="key">Null for all.</param>
     /// <param name="after">The subscriber's position; null for the oldest event that is kept.</param>
-    /// <exception cref="OperationRejectedException">The position is beyond the newest event of every class.</exception>
-    public EventPage Read(string? key, EventPosition? after)
+    /// <param name="limit">How many events at most.</param>
+    /// <exception cref="OperationRejectedException">The position is beyond the newest event of every log.</exception>
+    public EventPage Read(string? key, EventPosition? after, int limit = MaxPageEvents)
     {
         var header = Load();
         var position = after ?? header.Dropped;
@@ -65,23 +100,24 @@ internal sealed class EventLog(ServiceState state, string grain)
             return new([], header.Dropped, HasMore: false, IsExpired: true);
         if (position > header.Latest && !PublishersIn(state).Any(other => HasReached(other, position)))
             throw new OperationRejectedException(
-                $"The cluster's events have not reached {position}, so that position is mistyped, of another cluster, or from before a recovery. The newest event of {grain} is at {header.Latest}."
+                $"The cluster's events have not reached {position}, so that position is mistyped, of another cluster, or from before a recovery. The newest event of {log} is at {header.Latest}."
             );
-        var (events, bytes) = (new List<GrainEventDocument>(), 0);
-        foreach (var entry in state.Keys(_prefix, from: position.ToSortable() + AfterSlash).Take(MaxScanned))
+        var (events, bytes, from) = (new List<GrainEventDocument>(), 0, position.ToSortable() + AfterSlash);
+        foreach (
+            var entry in key is null
+                ? state.Keys(_prefix, from)
+                : state.Keys(IndexOf(key), from).Select(one => $"{one}/{key}")
+        )
         {
-            if (bytes > MaxPageBytes)
-                break;
+            if (bytes > MaxPageBytes || events.Count == limit)
+                return new(events, events[^1].Position, HasMore: true, IsExpired: false);
             GrainMeter.Charge(GrainTransaction.StepsPerEntry);
-            (position, var publisher) = Split(entry);
-            if (key is not null && publisher != key)
-                continue;
             var json = state.FindJson(_prefix + entry)!.Value;
             events.Add(ServiceJson.Decode<GrainEventDocument>(json.Span));
             bytes += json.Length;
         }
 
-        return new(events, position, HasMore: position < header.Latest, IsExpired: false);
+        return new(events, position > header.Latest ? position : header.Latest, HasMore: false, IsExpired: false);
     }
 
     private static (EventPosition Position, string Key) Split(string entry) =>
@@ -95,8 +131,11 @@ internal sealed class EventLog(ServiceState state, string grain)
         return new EventLog(state, other).Latest >= position;
     }
 
-    private Header Load() => state.Get<Header>(_header) ?? new(0, default, default);
+    private string IndexOf(string key) => $"~event-of/{new GrainPath(log, key).Prefix}";
+
+    private Header Load() => state.Get<Header>(_header) ?? new(0, default, default, 0);
 
     /// <param name="Dropped">The position of the newest event that is no longer kept.</param>
-    private sealed record Header(int Bytes, EventPosition Dropped, EventPosition Latest);
+    /// <param name="Total">The bytes of all events that it has ever had.</param>
+    private sealed record Header(int Bytes, EventPosition Dropped, EventPosition Latest, long Total);
 }

@@ -26,7 +26,7 @@ internal sealed class IdempotencyStore(ServiceState state, OperationContext cont
         if (call.Id is not { Length: > 0 and <= MaxIdChars } id)
             throw new OperationRejectedException($"The id of a call has 1 to {MaxIdChars} characters.");
         EvictExpired();
-        var key = $"~call/{context.Client}/{id}";
+        var key = $"~call/{context.Client}{(call.User is { Name: var user } ? $"+{user.Length}/{user}" : "")}/{id}";
         var digest = DigestOf(call);
         if (state.Get<StoredResult>(key) is { } stored)
         {
@@ -59,7 +59,7 @@ internal sealed class IdempotencyStore(ServiceState state, OperationContext cont
     {
         try
         {
-            return Digest.Of(call.Encode()).ToString();
+            return Digest.Of((call with { User = null }).Encode()).ToString();
         }
         catch (JsonException)
         {

@@ -11,10 +11,22 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="Due">When it is due, in microseconds of agreed time.</param>
 [JsonDerivedType(typeof(Reminder), "reminder")]
 [JsonDerivedType(typeof(OneWayCall), "call")]
+[JsonDerivedType(typeof(StreamItem), "item")]
+[JsonDerivedType(typeof(OutboxCallback), "callback")]
 internal abstract record ScheduledWork(string Grain, string Key, string Name, long Due)
 {
     [JsonIgnore]
     public GrainPath Path => new(Grain, Key);
+
+    /// <summary>What it is, for messages.</summary>
+    public abstract string Describe();
+
+    /// <summary>What is scheduled in its place after it has failed; null for nothing.</summary>
+    public virtual ScheduledWork? AfterFailure(Instant now, string error) => null;
+
+    /// <summary>When to try again, with exponential backoff from 1 s to 1 h.</summary>
+    protected static long RetryAt(Instant now, int failures) =>
+        now.Plus(TimeSpan.FromSeconds(Math.Min(1L << Math.Min(failures, 30), 3600))).Microseconds;
 }
 
 /// <param name="First">When it was first due, in microseconds of agreed time.</param>
@@ -32,9 +44,19 @@ internal sealed record Reminder(
 {
     private const int MaxNameChars = 200;
 
-    private static readonly TimeSpan MaxTime = TimeSpan.FromDays(3650);
+    public static readonly TimeSpan MaxTime = TimeSpan.FromDays(3650);
+
     private static readonly TimeSpan MinPeriod = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan MaxBackoff = TimeSpan.FromHours(1);
+
+    /// <summary>False for values that <see cref="Create"/> cannot have made.</summary>
+    [JsonIgnore]
+    public bool IsValid =>
+        Name.Length is > 0 and <= MaxNameChars
+        && Failures >= 0
+        && First >= 0
+        && Due >= First
+        && Due < (DateTimeOffset.MaxValue - DateTimeOffset.UnixEpoch).TotalMicroseconds / 2
+        && (Period == 0 || (Period >= MinPeriod.TotalMicroseconds && Period <= MaxTime.TotalMicroseconds));
 
     /// <exception cref="OperationRejectedException">An argument is out of range.</exception>
     public static Reminder Create(GrainPath grain, string name, Instant now, TimeSpan dueTime, TimeSpan period)
@@ -64,12 +86,14 @@ internal sealed record Reminder(
                 Failures = 0,
             };
 
-    /// <summary>The retry after a failure, with exponential backoff from 1 s to 1 h.</summary>
-    public Reminder AfterFailure(Instant now)
-    {
-        var backoff = TimeSpan.FromSeconds(Math.Min(1L << Math.Min(Failures, 30), (long)MaxBackoff.TotalSeconds));
-        return this with { Due = now.Plus(backoff).Microseconds, Failures = Failures + 1 };
-    }
+    public override string Describe() => "reminder";
+
+    public override ScheduledWork AfterFailure(Instant now, string error) =>
+        this with
+        {
+            Due = RetryAt(now, Failures),
+            Failures = Failures + 1,
+        };
 
     public TickStatus StatusAt(Instant now) =>
         new(
@@ -79,25 +103,90 @@ internal sealed record Reminder(
         );
 }
 
-/// <summary>A call of a <c>[OneWay]</c> method that a grain has made.</summary>
-/// <param name="Position">Its sortable position. Calls that are due at the same time run in this order.</param>
-/// <param name="Sender">The path of the grain that made it.</param>
+/// <summary>Work that runs once.</summary>
+/// <param name="Position">What is due at the same time runs in this order.</param>
+/// <param name="Origin">Who has caused it; null for the outbox.</param>
+internal abstract record QueuedWork(
+    string Grain,
+    string Key,
+    string Name,
+    long Due,
+    EventPosition Position,
+    WorkOrigin? Origin
+) : ScheduledWork(Grain, Key, Name, Due);
+
+/// <param name="Sender">The path of a grain.</param>
 /// <param name="Caller">The client of that grain's transaction; null if it had none.</param>
+/// <param name="User">The user for whom that client called; null if there was none.</param>
+internal sealed record WorkOrigin(string Sender, string? Caller, GrainUser? User);
+
+/// <summary>A call of a <c>[OneWay]</c> method that a grain has made.</summary>
 internal sealed record OneWayCall(
     string Grain,
     string Key,
     string Name,
     long Due,
-    string Position,
-    JsonElement[] Args,
-    string Sender,
-    string? Caller
-) : ScheduledWork(Grain, Key, Name, Due);
+    EventPosition Position,
+    WorkOrigin? Origin,
+    JsonElement[] Args
+) : QueuedWork(Grain, Key, Name, Due, Position, Origin)
+{
+    public override string Describe() => "one-way call";
+}
 
-/// <summary>The reminders and one-way calls of all grains, which are part of the replicated state.</summary>
+/// <summary>An item of a stream, on its way to one subscriber.</summary>
+/// <param name="Name">The <see cref="StreamPath"/>.</param>
+/// <param name="Published">The item's position in its stream.</param>
+/// <param name="Type">The name of the stream's type argument.</param>
+/// <param name="Error">Why the subscriber has failed on it, which it is told next; null at first.</param>
+internal sealed record StreamItem(
+    string Grain,
+    string Key,
+    string Name,
+    long Due,
+    EventPosition Position,
+    WorkOrigin? Origin,
+    EventPosition Published,
+    string Type,
+    JsonElement Item,
+    string? Error = null
+) : QueuedWork(Grain, Key, Name, Due, Position, Origin)
+{
+    public override string Describe() => "delivery of a stream";
+
+    public override ScheduledWork? AfterFailure(Instant now, string error) =>
+        Error is null ? this with { Error = error } : null;
+}
+
+/// <summary>The outcome of a request of the outbox, on its way to the grain. It is retried until the grain takes it.</summary>
+/// <param name="Name">The name of the grain's method.</param>
+/// <param name="Answers">Those that have decided it.</param>
+internal sealed record OutboxCallback(
+    string Grain,
+    string Key,
+    string Name,
+    long Due,
+    EventPosition Position,
+    Guid Id,
+    OutboxStatus Status,
+    MemberAnswer[] Answers,
+    int Failures = 0
+) : QueuedWork(Grain, Key, Name, Due, Position, null)
+{
+    public override string Describe() => "callback of the outbox";
+
+    public override ScheduledWork AfterFailure(Instant now, string error) =>
+        this with
+        {
+            Due = RetryAt(now, Failures),
+            Failures = Failures + 1,
+        };
+}
+
+/// <summary>All that is scheduled for the grains, which is part of the replicated state.</summary>
 internal sealed class Reminders(ServiceState state)
 {
-    private const string ByTime = "~due/";
+    public const string ByTime = "~due/";
 
     public ScheduledWork? First => All.FirstOrDefault();
 
@@ -113,12 +202,18 @@ internal sealed class Reminders(ServiceState state)
         state.Put<ScheduledWork>(DueKey(reminder.Due, id), reminder);
     }
 
-    public void Add(OneWayCall call) => state.Put<ScheduledWork>(DueKey(call.Due, call.Position), call);
+    public void Add(ScheduledWork work)
+    {
+        if (work is QueuedWork queued)
+            state.Put(DueKey(work.Due, queued.Position.ToSortable()), work);
+        else
+            Set((Reminder)work);
+    }
 
     public void Remove(ScheduledWork work)
     {
-        if (work is OneWayCall call)
-            state.Delete(DueKey(call.Due, call.Position));
+        if (work is QueuedWork queued)
+            state.Delete(DueKey(work.Due, queued.Position.ToSortable()));
         else
             Cancel(work.Path, work.Name);
     }

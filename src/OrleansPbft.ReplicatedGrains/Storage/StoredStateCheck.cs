@@ -1,12 +1,13 @@
 using System.Reflection;
+using System.Text;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Compares what another version of the grains has stored with the classes of this one (ADR 0039).</summary>
-internal sealed class StoredStateCheck(GrainTransaction transaction)
+internal sealed class StoredStateCheck(GrainTransaction transaction, string remedy = StoredStateCheck.Remedy)
 {
-    private const string Remedy =
+    public const string Remedy =
         "Keep each stored member with its type, and each stored enum value. Give a renamed member its old [Id] or [JsonPropertyName], "
         + "a renamed enum value [JsonStringEnumMemberName], and a new constructor parameter a default. "
         + "To drop a member on purpose, name it in [Retired] on its class.";
@@ -28,20 +29,37 @@ internal sealed class StoredStateCheck(GrainTransaction transaction)
         foreach (var (key, json) in service.Values.RangeJson("").Where(static one => !one.Key.StartsWith('~')))
         {
             var path = GrainPath.Parse(key)!.Value;
-            if (
-                !losses.ContainsKey(path.Name)
-                && check.FindLoss(path, grain => check.FindLoss(grain, path, new(json))) is { } loss
-            )
+            if (!losses.ContainsKey(path.Name) && check.FindLoss(path, new(json), readsEntries: true) is { } loss)
                 losses.Add(path.Name, $"{path}: {loss}");
         }
 
         foreach (var work in new Reminders(service.Values).All)
         {
-            if (check.FindLoss(work.Path, grain => check.FindLoss(grain, work)) is { } loss)
+            if (check.FindLoss(work) is { } loss)
                 losses.TryAdd(
                     work.Grain,
-                    $"{work.Path} has the {(work is Reminder ? "reminder" : "waiting call")} {work.Name}, but {loss}"
+                    $"{work.Path} has the {(work is OneWayCall ? "waiting call" : work.Describe())} {work.Name}, but {loss}"
                 );
+        }
+
+        foreach (var request in new OutboxStore(service.Values).All)
+        {
+            if (
+                check.FindLoss(new(request.Grain, request.Key), grain =>
+                    Passes(OutboxStore.CallbackOf(grain, request.Callback))
+                ) is
+                { } loss
+            )
+                losses.TryAdd(
+                    request.Grain,
+                    $"{request.Grain}/{request.Key} has the waiting request {request.Name}, but {loss}"
+                );
+        }
+
+        foreach (var (path, stream, subscription) in new Subscriptions(service.Values).All)
+        {
+            if (check.FindLoss(path, subscription) is { } loss)
+                losses.TryAdd(path.Name, $"{path} subscribes to {stream}, but {loss}");
         }
 
         foreach (var grain in EventLog.PublishersIn(service.Values).Select(classes.Find).OfType<GrainClass>())
@@ -53,6 +71,57 @@ internal sealed class StoredStateCheck(GrainTransaction transaction)
         return [.. losses.Values];
     }
 
+    /// <summary>Says what these classes would lose of a record; null for nothing.</summary>
+    public string? FindLoss(GrainPath path, GrainRecord record, bool readsEntries) =>
+        FindLoss(path, grain => FindLoss(grain, path, record, readsEntries));
+
+    /// <summary>The same for what is scheduled.</summary>
+    public string? FindLoss(ScheduledWork work) => FindLoss(work.Path, grain => FindLoss(grain, work));
+
+    /// <summary>The same for a subscription.</summary>
+    public string? FindLoss(GrainPath path, Subscription subscription) => FindLoss(path, grain => (
+                subscription.OnNext is not null ? Passes(grain.Callbacks.Get(subscription.OnNext, parameters: 2))
+                : grain
+                    .Type.GetInterfaces()
+                    .Any(static one => one.Namespace?.StartsWith("Orleans.Streams", StringComparison.Ordinal) == true)
+                    ? null
+                : "its class is no longer an IAsyncObserver."
+            )
+            ?? (
+                subscription.OnError is null ? null : Passes(grain.Callbacks.Get(subscription.OnError, parameters: 1))
+            ));
+
+    /// <summary>The same for one entry of a collection.</summary>
+    public string? FindLoss(
+        GrainPath path,
+        string collection,
+        CollectionHeader header,
+        string key,
+        ReadOnlyMemory<byte> json
+    ) => FindLoss(path, grain =>
+        {
+            if (Array.Find(grain.Facets, one => one.IsCollection && one.Name == collection) is not { } facet)
+                return null; // its record is refused, unless the collection is retired
+            var (value, prefix) = (Read(facet.Codec, json, collection), header.PrefixIn(path, collection));
+            var (first, last) = (
+                OrderedKey.Encode(facet.IsQueue ? header.Head : 0),
+                OrderedKey.Encode((facet.IsQueue ? header.Head : 0) + header.Count - 1)
+            );
+            var isFound = facet.KeyOfEntry is { } keyOf
+                ? key == prefix + keyOf(value!)
+                : key[prefix.Length..] is var index
+                    && index.Length == first.Length
+                    && index.All(char.IsAsciiHexDigit)
+                    && string.CompareOrdinal(index, first) >= 0
+                    && string.CompareOrdinal(index, last) <= 0;
+            return isFound
+                ? null
+                : $"its key must be {prefix}{facet.KeyOfEntry?.Invoke(value!) ?? $"{first} to {last}"}.";
+        });
+
+    /// <summary>Ends a check that would have thrown.</summary>
+    private static string? Passes<T>(T _) => null;
+
     private string? FindLoss(GrainPath path, Func<GrainClass, string?> find)
     {
         if (transaction.Classes.Find(path.Name) is not { } grain || grain.Name != path.Name)
@@ -61,17 +130,26 @@ internal sealed class StoredStateCheck(GrainTransaction transaction)
         {
             return grain.Interface.Normalize(path.Key) == path.Key
                 ? find(grain)
-                : "its key would have another form. Keep the type of the key.";
+                : $"its key would have another form, {grain.Interface.Normalize(path.Key)}.{(remedy is "" ? "" : " Keep the type of the key.")}";
         }
         // Constructors may throw anything.
         catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
         {
-            return $"{failure.Message.TrimEnd('.')}. {Remedy}";
+            return $"{failure.Message.TrimEnd('.')}. {remedy}".TrimEnd();
         }
     }
 
     private string? FindLoss(GrainClass grain, ScheduledWork work)
     {
+        if (work is OutboxCallback callback)
+        {
+            var codec = OutboxStore.CallbackOf(grain, callback.Name).Answer;
+            if (callback.Answers is [{ Json: { } answer }, ..])
+                Read(codec, Encoding.UTF8.GetBytes(answer), "answer");
+        }
+
+        if (work is OutboxCallback or StreamItem)
+            return null;
         if (work is not OneWayCall call)
             return grain.Type.IsAssignableTo(typeof(IRemindable))
                 ? null
@@ -80,7 +158,7 @@ internal sealed class StoredStateCheck(GrainTransaction transaction)
         return null;
     }
 
-    private string? FindLoss(GrainClass grain, GrainPath path, GrainRecord record)
+    private string? FindLoss(GrainClass grain, GrainPath path, GrainRecord record, bool readsEntries)
     {
         foreach (var (member, json) in record.Members)
         {
@@ -91,7 +169,7 @@ internal sealed class StoredStateCheck(GrainTransaction transaction)
                 return $"its class no longer has the {(name == member ? "state" : "collection")} '{name}'. Ask for it under that name, or drop it with [RetiredState(\"{name}\")].";
             if (facet?.IsCollection != true)
                 Read(facet?.Codec ?? grain.Fields, json, name);
-            else if (!FindsAll(facet, path, CollectionHeader.Parse(json.Span)))
+            else if (readsEntries && !FindsAll(facet, path, CollectionHeader.Parse(json.Span)))
                 return $"the entries of '{name}' would not be found. Keep the kind of collection and the type of its keys, and the numbers of an enum in them.";
         }
 

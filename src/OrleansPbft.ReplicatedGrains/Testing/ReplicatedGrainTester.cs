@@ -21,6 +21,7 @@ public sealed class ReplicatedGrainTester : IPbftClient
     private readonly TestReplica _first;
     private Func<TestOperation, TestOutcome> _second;
     private long _sequence;
+    private TaskCompletionSource _ordered = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Runs grains whose constructors ask for services.</summary>
     /// <param name="services">What the grains inject, except states, loggers, the time and the grain factory.</param>
@@ -43,6 +44,9 @@ public sealed class ReplicatedGrainTester : IPbftClient
     /// <summary>Who signs the next call. At first it is a client without a name.</summary>
     public ClientId Client { get; set; } = new(1);
 
+    /// <summary>The names of the members that grains can ask. At first they are those of a local cluster of four.</summary>
+    public IReadOnlyList<string> Members { get; set; } = [.. Enumerable.Range(0, 4).Select(MemberKeys.LocalName)];
+
     /// <summary>What the grain threw in the last call, with its stack trace; null if it threw nothing.</summary>
     public Exception? LastFailure { get; private set; }
 
@@ -58,7 +62,13 @@ public sealed class ReplicatedGrainTester : IPbftClient
         return Client = client;
     }
 
-    /// <summary>Runs the reminders and one-way calls due at <see cref="Time"/>, and those that they cause.</summary>
+    /// <summary>Lets the client of the last <see cref="SignInAs"/> call for users. Null takes that away.</summary>
+    public void AllowUsers(UserGrant? users) =>
+        PbftOperationException.ThrowUnlessDone(
+            Run(GrainCall.AllowUsers($"{Client}", users).Encode(), TestReplica.Authority, isOrdered: true)
+        );
+
+    /// <summary>Runs the reminders, one-way calls and items of streams due at <see cref="Time"/>, and those that they cause.</summary>
     /// <exception cref="PbftOperationException">One of them failed. The others have run.</exception>
     public void RunReminders()
     {
@@ -77,6 +87,42 @@ public sealed class ReplicatedGrainTester : IPbftClient
 
         if (problem is not null)
             throw new PbftOperationException(OperationStatus.Rejected, problem);
+    }
+
+    /// <summary>Plays the members: answers the waiting requests of a type, and then calls <see cref="RunReminders"/>.</summary>
+    /// <param name="handler">Gets a request and the member's name. It may throw an <see cref="OutboxRefusedException"/>.</param>
+    /// <param name="members">Those that answer; all if there are none.</param>
+    /// <returns>How often the handler was called.</returns>
+    public int AnswerOutbox<TRequest, TAnswer>(Func<TRequest, string, TAnswer> handler, params string[] members)
+        where TRequest : IOutboxRequest<TAnswer>
+    {
+        ArgumentNullException.ThrowIfNull(handler);
+        ArgumentNullException.ThrowIfNull(members);
+        var (typed, calls) = (
+            OutboxHandler.Create<TRequest, TAnswer>(
+                (request, context) => Task.FromResult(handler(request, context.Member))
+            ),
+            0
+        );
+        foreach (var member in members is [] ? Members : members)
+        {
+            OutboxRequest[] waiting;
+            lock (_gate)
+                waiting = [.. _first.Outbox.For(member, default).Where(one => one.Name == typed.Name)];
+            foreach (var request in waiting)
+            {
+                var answer = typed.RunAsync(
+                    request,
+                    new(request.Id, member, 1, _classes.Services, default),
+                    new ClientGrainFactory(this).Reader
+                );
+                Run(GrainCall.Answer(request.Id, answer.GetAwaiter().GetResult(), []), isReadOnly: false);
+                calls++;
+            }
+        }
+
+        RunReminders();
+        return calls;
     }
 
     /// <summary>Writes all that the grains have stored, as the JSON Lines of <c>pbft backup export</c>.</summary>
@@ -145,6 +191,14 @@ public sealed class ReplicatedGrainTester : IPbftClient
         CancellationToken cancellationToken
     ) => Answer(operations, isOrdered: false);
 
+    async Task IPbftClient.WaitAsync(ReadOnlyMemory<byte> operation, CancellationToken cancellationToken)
+    {
+        Task ordered;
+        lock (_gate)
+            ordered = _first.IsAwaited(operation.Span, Client) ? _ordered.Task : Task.CompletedTask;
+        await ordered.WaitAsync(cancellationToken);
+    }
+
     // The task is complete already, because the tester answers synchronously.
     internal JsonElement Run(GrainCall call, bool isReadOnly) =>
         new GrainClient(this).AskAsync(call, isReadOnly, CancellationToken.None).GetAwaiter().GetResult().Value;
@@ -172,7 +226,14 @@ public sealed class ReplicatedGrainTester : IPbftClient
             );
         lock (_gate)
         {
-            var operation = new TestOperation(call, client.Value, Microseconds, isOrdered ? ++_sequence : 0, import);
+            var operation = new TestOperation(
+                call,
+                client.Value,
+                Microseconds,
+                isOrdered ? ++_sequence : 0,
+                import,
+                [.. Members]
+            );
             var (first, second) = (_first.Run(operation), _second(operation));
             var difference =
                 !first.Results.AsSpan().SequenceEqual(second.Results)
@@ -184,7 +245,10 @@ public sealed class ReplicatedGrainTester : IPbftClient
                 throw new ReplicasDisagreeException(
                     $"Two replicas would disagree on {GrainCall.NameIn(call)}. {difference} See docs/guides/determinism.md."
                 );
-            LastFailure = _first.Failure?.InnerException ?? _first.Failure;
+            if (isOrdered)
+                Interlocked.Exchange(ref _ordered, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
+            if (isOrdered || GrainCall.Decode(call).Grain.Length > 0) // subscribers read in the background
+                LastFailure = _first.Failure?.InnerException ?? _first.Failure;
             return first.Read();
         }
     }

@@ -16,7 +16,8 @@ internal sealed record TestOperation(
     UInt128 Client,
     long Microseconds,
     long Sequence,
-    string? Import = null
+    string? Import = null,
+    string[]? Members = null
 );
 
 /// <summary>Everything about an operation that replicas must agree on.</summary>
@@ -52,6 +53,8 @@ internal sealed class TestReplica : IGrainServiceObserver
     public Exception? Failure { get; private set; }
 
     public ProtocolOptions Options => _state.Options;
+
+    public OutboxStore Outbox => new(_service.Values);
 
     /// <summary>The sequence number of the newest event.</summary>
     public long LastPublished =>
@@ -95,13 +98,15 @@ internal sealed class TestReplica : IGrainServiceObserver
         return table;
     }
 
-    public string Export()
+    public string Export() => Export(_service.State);
+
+    public static string Export(StateTable state)
     {
         var lines = new ArrayBufferWriter<byte>();
         using var json = new Utf8JsonWriter(lines, new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping });
-        foreach (var entry in _service.State.Scan(KeyRange.All))
+        foreach (var entry in state.Scan(KeyRange.All))
         {
-            new ExportedEntry(_service.Name, entry).WriteTo(json);
+            new ExportedEntry(ReplicatedGrainService.TableName, entry).WriteTo(json);
             json.Flush();
             json.Reset();
             lines.Write("\n"u8);
@@ -112,13 +117,23 @@ internal sealed class TestReplica : IGrainServiceObserver
 
     public void OnFailed(string call, Exception failure) => Failure = failure;
 
+    public void OnOutboxChanged() { }
+
     public void OnEnded(GrainOperationTrace operation) { }
 
     public void OnHalting(string call, in OperationContext context, Exception failure) { } // the test gets it
 
+    /// <summary>True if the answer to a read would wait for a change.</summary>
+    public bool IsAwaited(ReadOnlySpan<byte> read, ClientId client)
+    {
+        _state.RunAlone(read, default(OperationContext) with { Client = client }, isRead: true, out _);
+        return _service.TakeAwaited() is not null;
+    }
+
     public TestOutcome Run(TestOperation operation)
     {
         Failure = null;
+        _service.Members = new([.. operation.Members ?? []], []);
         if (operation.Import is { } lines)
             _service.Restore(Parse(lines));
         var context = new OperationContext(

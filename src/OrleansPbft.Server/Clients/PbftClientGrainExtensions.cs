@@ -39,6 +39,9 @@ public static class PbftClientGrainExtensions
             return grain.Query(service, [.. operations], Spans.CallersTraceParent()).WaitAsync(cancellationToken);
         }
 
+        Task IPbftClient.WaitAsync(ReadOnlyMemory<byte> operation, CancellationToken cancellationToken) =>
+            grain.Wait(service, operation).WaitAsync(cancellationToken);
+
         public async Task<Receipt> GetReceiptAsync(long ledgerIndex, CancellationToken cancellationToken) =>
             Receipt.Parse(await grain.GetReceipt(ledgerIndex).WaitAsync(cancellationToken));
     }

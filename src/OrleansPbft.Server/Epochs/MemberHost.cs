@@ -232,7 +232,7 @@ internal sealed class MemberHost : LifecycleService, IMemberHost
         var path = Path.Combine(_options.JournalDirectory, ConfigFolder.RecoveredState);
         if (!File.Exists(path))
             throw new JournalMismatchException(
-                $"This cluster was recovered, and begins with the state in {ConfigFolder.RecoveredState}. Copy that file into {_options.JournalDirectory}."
+                $"This cluster was recovered or imported, and begins with the state in {ConfigFolder.RecoveredState}. Copy that file into {_options.JournalDirectory}."
             );
         try
         {

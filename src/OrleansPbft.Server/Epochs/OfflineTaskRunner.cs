@@ -1,5 +1,6 @@
 using OrleansPbft.Core;
 using OrleansPbft.Node;
+using OrleansPbft.Security;
 using OrleansPbft.Services;
 using OrleansPbft.Storage;
 
@@ -25,12 +26,10 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
         try
         {
             using var storage = new RecoveryStorage();
+            if (task.Import is not null)
+                return Import(task.Import, directory, storage);
             var recovery = new StateRecovery(task.Sources, storage);
-            var file = recovery.Cluster;
-            if (file.Current.Service.Split(',').Except(services.Names).ToArray() is [_, ..] missing)
-                throw new InvalidDataException(
-                    $"This program does not have the service {string.Join(" and ", missing)}."
-                );
+            var file = RequireServices(recovery.Cluster);
             var program = new ApplicationProgram(provider, services.CreateApplication(ClusterOf(file), provider));
             var settings = program.Identify().ToSettings();
             var state = recovery.Run(configuration =>
@@ -50,6 +49,46 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
             return new([], [], [failure.Message]);
         }
     }
+
+    private OfflineResult Import(string lines, string directory, RecoveryStorage storage)
+    {
+        var draft = RequireServices(
+            ClusterFile.Load(Path.Combine(directory, ConfigFolder.Cluster), allowsUnsigned: true)
+        );
+        var empty = new ReplicatedState(
+            draft.Current.Options,
+            draft.Id,
+            storage.Create(),
+            ReplicatedState.DefaultCacheBytes,
+            services.Create(ClusterOf(draft), provider)
+        );
+        var progress = Path.Combine(directory, OfflineTask.ProgressFile);
+        var (state, report) = new StateImport(empty, provider, share =>
+        {
+            using var line = new StreamWriter(
+                new FileStream(progress, FileMode.Create, FileAccess.Write, FileShare.ReadWrite)
+            );
+            line.Write($"[{new string('#', (int)(share * 30)), -30}] {(int)(share * 100)} %");
+        }).Run(lines);
+        var file = ClusterFile.Of(
+            new ClusterConfiguration(
+                ConfigurationChanges.Of([
+                    .. draft.Founding.Settings,
+                    new(Setting.RecoveredFrom, Setting.Imported),
+                    new(Setting.RecoveredSequence, $"{state.Sequence.Value}"),
+                    new(Setting.RecoveredState, state.Digest.ToHex()),
+                ])
+            )
+        );
+        BackupFile.Save(Path.Combine(directory, OfflineTask.StateFile), file, state);
+        file.Save(Path.Combine(directory, ConfigFolder.Cluster));
+        return new([], report, []);
+    }
+
+    private ClusterFile RequireServices(ClusterFile file) =>
+        file.Current.Service.Split(',').Except(services.Names).ToArray() is [_, ..] missing
+            ? throw new InvalidDataException($"This program does not have the service {string.Join(" and ", missing)}.")
+            : file;
 
     private IEnumerable<string> FindRefusals(ClusterFile file, StateSnapshot state) =>
         new ReplicatedState(

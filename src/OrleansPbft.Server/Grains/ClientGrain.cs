@@ -33,6 +33,9 @@ internal sealed class ClientGrain(SiloClient client) : Grain, IClientGrain
         return Of(service).QueryAsync(operations, CancellationToken.None);
     }
 
+    public Task Wait(string? service, ReadOnlyMemory<byte> operation) =>
+        Of(service).WaitAsync(operation, CancellationToken.None);
+
     public async Task<string> GetReceipt(long ledgerIndex) =>
         (await client.GetReceiptAsync(ledgerIndex, CancellationToken.None)).ToString();
 

@@ -33,6 +33,10 @@ internal interface IClientGrain : IGrainWithStringKey
     [Alias("Query")]
     Task<BundleOutcome> Query(string? service, ImmutableArray<ReadOnlyMemory<byte>> operations, string? traceParent);
 
+    /// <summary>Waits for the answer to a read that waits for a change, for 10 s at most.</summary>
+    [Alias("Wait")]
+    Task Wait(string? service, ReadOnlyMemory<byte> operation);
+
     /// <summary>Gets the text of a receipt.</summary>
     /// <exception cref="PbftException">There is none; the type says why.</exception>
     /// <exception cref="NotSupportedException">The cluster keeps no ledger.</exception>

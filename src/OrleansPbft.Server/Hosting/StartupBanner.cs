@@ -60,7 +60,7 @@ internal static class StartupBanner
         lines.Add(
             example is null ? "Serving. Ctrl-C stops."
             : self is null ? $"Serving. Ctrl-C stops. Try: {LaunchCommands.Console} {example}{where}"
-            : $"Serving. Ctrl-C stops. Clients connect to all replicas: {LaunchCommands.Console} --config cluster/client {example}"
+            : $"Serving. Ctrl-C stops. Clients connect to all replicas: {LaunchCommands.Console} --config CLIENT-FOLDER {example}"
         );
         return string.Join('\n', lines) + '\n';
     }

@@ -1,7 +1,9 @@
+using System.ComponentModel;
 using System.Net.ServerSentEvents;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using Microsoft.AspNetCore.Http.HttpResults;
+using Microsoft.AspNetCore.Mvc;
 using OrleansPbft.Client;
 using OrleansPbft.Node;
 using OrleansPbft.ReplicatedGrains;
@@ -24,6 +26,10 @@ internal static class GrainsApi
             .WithSummary(
                 "Calls a replicated grain. With an id, the call can be repeated within a day, and returns the first result."
             );
+        ReceiptFilter
+            .AddTo(grains.MapPost("/{grain}/{method}", CallByNameAsync))
+            .Produces<OperationAnswer>()
+            .ProducesOrderingProblems();
         grains
             .MapGet("", static (GrainClasses classes) => TypedResults.Ok(classes.Contracts))
             .Produces<GrainContract[]>()
@@ -139,6 +145,34 @@ internal static class GrainsApi
                     "This cluster has no replicated grains. See docs/guides/grains.md."
                 )
             );
+
+    /// <summary>The operations that <see cref="GrainOperations"/> describes.</summary>
+    private static Task<IResult> CallByNameAsync(
+        string grain,
+        string method,
+        [Description("The grain's key.")] string key,
+        [
+            FromHeader(Name = GrainOperations.IdHeader),
+            Description("The call's id. Repeated within a day, it returns the first result.")
+        ]
+            string? id,
+        Dictionary<string, JsonElement>? arguments,
+        GrainClasses classes,
+        HttpContext http,
+        PbftCluster cluster,
+        CancellationToken cancelled
+    )
+    {
+        try
+        {
+            var ordered = classes.Get(grain).Get(method).Method.OrderArguments(arguments ?? []);
+            return CallAsync(new(grain, key, method, ordered, id), classes, http, cluster, cancelled);
+        }
+        catch (OperationRejectedException refusal)
+        {
+            throw new BadHttpRequestException(refusal.Message, refusal);
+        }
+    }
 
     private static async Task<IResult> CallAsync(
         GrainCall call,

@@ -4,6 +4,7 @@ using Microsoft.AspNetCore.Http.Metadata;
 using Microsoft.AspNetCore.RateLimiting;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using OrleansPbft.Admin;
+using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
 
@@ -56,12 +57,15 @@ internal static class HttpApi
         services.AddProblemDetails(static problems => problems.CustomizeProblemDetails = ProblemMapper.Complete);
         services.AddExceptionHandler<ProblemMapper>();
         services.AddOpenApi("v1", static openApi => openApi.AddDocumentTransformer(
-                static (document, _, _) =>
+                static (document, context, _) =>
                 {
                     document.Info.Title = "OrleansPbft";
                     document.Info.Version = ProductVersion.Text;
                     document.Info.Description =
                         "A replicated service that stays correct even if f of n = 3f + 1 replicas are faulty. Every answer names the replicas that agreed on it.";
+                    new GrainOperations(document).Add(
+                        context.ApplicationServices.GetRequiredService<GrainClasses>().All
+                    );
                     return Task.CompletedTask;
                 }
             ));

@@ -69,7 +69,17 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
                 .Select(name => _all.Last(one => one.Name == name).Create(provider)),
         ];
         foreach (var grains in own.OfType<ReplicatedGrainService>())
-            grains.RoleAuthority = cluster.RoleAuthority;
+            (grains.RoleAuthority, grains.Members) = (
+                cluster.RoleAuthority,
+                new(
+                    [
+                        .. Enumerable
+                            .Range(0, cluster.Membership.Replicas.Length)
+                            .Select(i => OutboxWorker.NameOf(cluster, new(i))),
+                    ],
+                    cluster.Membership.Replicas
+                )
+            );
         return own;
     }
 

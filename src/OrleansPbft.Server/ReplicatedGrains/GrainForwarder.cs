@@ -10,7 +10,7 @@ namespace OrleansPbft.Server;
 /// What Orleans activates in place of a replicated grain. It has the grain's interface and none of its code: it takes
 /// each call as a filter, and has the replicas execute it.
 /// </summary>
-internal class GrainForwarder : DispatchProxy, IIncomingGrainCallFilter, IGrainReferenceFactory
+internal class GrainForwarder : DispatchProxy, IIncomingGrainCallFilter
 {
     private IServiceProvider _services = null!;
     private Type _interface = null!;
@@ -21,18 +21,6 @@ internal class GrainForwarder : DispatchProxy, IIncomingGrainCallFilter, IGrainR
         && !TypeNames.IsOfPlatform(context.InterfaceMethod.DeclaringType)
             ? ForwardAsync(context)
             : context.Invoke();
-
-    /// <summary>A reference in a result must be one of Orleans, which can send it on.</summary>
-    object IGrainReferenceFactory.CreateReference(Type contract, GrainPath grain)
-    {
-        var (found, path) = _services.GetRequiredService<GrainClasses>().Resolve(grain, contract);
-        return _services
-            .GetRequiredService<IGrainFactory>()
-            .GetGrain(
-                found.Interface.Type.IsAssignableTo(contract) ? found.Interface.Type : contract,
-                found.Interface.ToIdSpan(path.Key)
-            );
-    }
 
     protected override object Invoke(MethodInfo? targetMethod, object?[]? args) =>
         throw new NotSupportedException(
@@ -47,13 +35,16 @@ internal class GrainForwarder : DispatchProxy, IIncomingGrainCallFilter, IGrainR
         if (arguments is [.., CancellationToken])
             arguments[^1] = context.Request.GetCancellationToken();
         var caller = _services.GetRequiredService<IGrainCaller>();
+        var method = GrainMethod.Of(context.InterfaceMethod);
+        var observers = method.TakesObservers ? _services.GetRequiredService<ObserverHost>() : null;
         context.Result = await ClientGrainFactory.SendAsync(
             caller,
-            new(this),
+            new(_services.GetRequiredService<OrleansReferences>()),
             _path,
-            GrainMethod.Of(context.InterfaceMethod),
+            method,
             arguments,
-            CallIdProxy.Take()
+            CallIdProxy.Take(),
+            observers
         );
     }
 
@@ -81,5 +72,18 @@ internal class GrainForwarder : DispatchProxy, IIncomingGrainCallFilter, IGrainR
         }
 
         public ValueTask DisposeInstance(IGrainContext context, object instance) => default;
+    }
+}
+
+/// <summary>A reference that leaves the replicas through Orleans must be one of Orleans, which can send it on.</summary>
+internal sealed class OrleansReferences(GrainClasses classes, IGrainFactory grains) : IGrainReferenceFactory
+{
+    public object CreateReference(Type contract, GrainPath grain)
+    {
+        var (found, path) = classes.Resolve(grain, contract);
+        return grains.GetGrain(
+            found.Interface.Type.IsAssignableTo(contract) ? found.Interface.Type : contract,
+            found.Interface.ToIdSpan(path.Key)
+        );
     }
 }

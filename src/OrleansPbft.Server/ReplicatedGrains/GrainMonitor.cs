@@ -15,6 +15,10 @@ internal sealed class GrainMonitor(IServiceProvider services, FailureLog failure
     private readonly Lock _gate = new();
     private readonly Queue<GrainOperationTrace> _operations = [];
     private (long Sequence, int Position) _newest;
+    private TaskCompletionSource _outboxChanged = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>Ends when the outbox of a replica of this silo next changes.</summary>
+    public Task OutboxChanged => Volatile.Read(ref _outboxChanged).Task;
 
     /// <summary>The latest operations, newest first.</summary>
     public GrainOperationTrace[] Operations
@@ -48,6 +52,9 @@ internal sealed class GrainMonitor(IServiceProvider services, FailureLog failure
                 _operations.Dequeue();
         }
     }
+
+    public void OnOutboxChanged() =>
+        Interlocked.Exchange(ref _outboxChanged, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
 
     public void OnFailed(string call, Exception failure) => failures.Report(call, failure);
 

@@ -26,6 +26,9 @@ internal sealed class GrainsBackgroundService(
         var client = services.GetRequiredService<GrainClient>();
         if (classes.Uncounted.Length > 0)
             log.GrainsNotCounted(string.Join(", ", classes.Uncounted));
+        // Observers from before a restart. If the cluster does not answer yet, the next call with one tries again.
+        if (classes.All.Any(static grain => grain.Methods.Any(static one => one.Method.TakesObservers)))
+            services.GetRequiredService<ObserverHost>().ListenAsync().Ignore();
         await RemindAsync(client, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 

@@ -36,6 +36,14 @@ internal static class GrainsService
         services.TryAddSingleton(static provider => new GrainClient(
             provider.GetRequiredKeyedService<SiloClient>(GrainCall.Service)
         ));
+        services.TryAddSingleton<OrleansReferences>();
+        services.TryAddSingleton(static provider => new ObserverHost(
+            provider.GetRequiredService<GrainClient>().Client,
+            provider.GetRequiredService<OrleansReferences>(),
+            provider.GetRequiredService<ILogger<ObserverHost>>(),
+            provider.GetRequiredService<IGrainFactory>()
+        ));
+        services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, OutboxWorker>());
         services.TryAddSingleton<IGrainCaller, OrleansCaller>();
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IOutgoingGrainCallFilter, TransactionBoundary>());
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, GrainsBackgroundService>());

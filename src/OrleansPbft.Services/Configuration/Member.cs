@@ -38,6 +38,9 @@ internal static class Setting
     public const string RecoveredSequence = "recovered:sequence";
     public const string RecoveredState = "recovered:state";
 
+    /// <summary>The value of <see cref="RecoveredFrom"/> for a state that was imported.</summary>
+    public const string Imported = "import";
+
     // Each is followed by a name.
     public const string Option = "option:";
     public const string Client = "client:";

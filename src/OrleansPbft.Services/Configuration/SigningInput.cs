@@ -6,7 +6,7 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Services;
 
-/// <summary>What a member signs about the configuration. Its first word says which kind it is.</summary>
+/// <summary>What a member signs, mostly about the configuration. Its first word says which kind it is.</summary>
 internal readonly struct SigningInput
 {
     private readonly Digest _hash;
@@ -42,6 +42,10 @@ internal readonly struct SigningInput
     /// <summary>By an identity key, in a new cluster: our silo has this program. The count prevents replays.</summary>
     public static SigningInput Program(ClusterId cluster, ConfigurationChanges program, long earlier) =>
         Of("run", cluster.ToString(), program.Digest.ToHex(), Text(earlier));
+
+    /// <summary>By a voting key: this is our answer to a request of the outbox.</summary>
+    public static SigningInput OutboxAnswer(Guid request, ReadOnlySpan<byte> answer) =>
+        Of("answer", request.ToString(), Digest.Of(answer).ToHex());
 
     /// <summary>What a replica signs with its CHECKPOINT.</summary>
     public static SigningInput Checkpoint(ClusterId epoch, ReplicaId signer, CheckpointId id)

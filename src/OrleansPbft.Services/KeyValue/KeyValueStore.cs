@@ -130,8 +130,7 @@ public sealed class KeyValueStore : IStateMachine, ICountedService, IHistorySour
         if (!reader.TryReadBytes32(out var value))
             throw Malformed();
         RequireEnd(ref reader);
-        if (value.Length > MaxValueBytes)
-            throw new OperationRejectedException($"The value has {value.Length} bytes; the limit is {MaxValueBytes}.");
+        RequireValue(value);
 
         var version = _store.Find(key)?.Version ?? 0;
         if (condition is { } expected && expected != version)
@@ -219,6 +218,25 @@ public sealed class KeyValueStore : IStateMachine, ICountedService, IHistorySour
     {
         if (!reader.TryReadBytes16(out var key))
             throw Malformed();
+        RequireKey(key);
+        return key;
+    }
+
+    /// <exception cref="OperationRejectedException">No operation could have stored this.</exception>
+    internal static void RequireEntry(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    {
+        RequireKey(key);
+        RequireValue(value);
+    }
+
+    private static void RequireValue(ReadOnlySpan<byte> value)
+    {
+        if (value.Length > MaxValueBytes)
+            throw new OperationRejectedException($"The value has {value.Length} bytes; the limit is {MaxValueBytes}.");
+    }
+
+    private static void RequireKey(ReadOnlySpan<byte> key)
+    {
         if (key.IsEmpty)
             throw new OperationRejectedException("The key is empty.");
         if (key.Length > MaxKeyBytes)
@@ -228,7 +246,6 @@ public sealed class KeyValueStore : IStateMachine, ICountedService, IHistorySour
         var control = key.IndexOfAny(ControlCharacters);
         if (control >= 0)
             throw new OperationRejectedException($"The key has the control character U+{key[control]:X4}.");
-        return key;
     }
 
     private static long? ReadCondition(ref OperationReader reader)

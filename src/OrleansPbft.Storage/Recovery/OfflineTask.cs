@@ -17,6 +17,12 @@ internal sealed record OfflineTask(RecoverySources Sources, bool IsRecovery)
     /// <summary>The recovered state, in the format of a backup.</summary>
     public const string StateFile = "state.pbft";
 
+    /// <summary>How far the program is, as a line for people.</summary>
+    public const string ProgressFile = "progress";
+
+    /// <summary>To import instead, the path of the JSON Lines. The directory then has the new cluster's file.</summary>
+    public string? Import { get; init; }
+
     public static OfflineTask Load(string directory) =>
         JsonSerializer.Deserialize(
             File.ReadAllBytes(Path.Combine(directory, "task.json")),

@@ -26,6 +26,8 @@ internal sealed class FieldRules(TypeHierarchy types)
         }
     }
 
+    public bool IsInjected(TypeDefinition type) => _services.Contains(type) || _injected.Contains(type);
+
     public bool IsService(TypeReference type) => type.Resolve() is { } definition && _services.Contains(definition);
 
     /// <summary>Refuses an injected delegate or mutable object of .NET, because the build cannot check it.</summary>

@@ -164,7 +164,13 @@ internal sealed class GrainCheck(
         if (violation?.Rule == Rules.Orleans)
             return violation;
         var isDispatched = called.IsVirtual && (call.OpCode != OpCodes.Call || called.IsStatic);
-        foreach (var target in isDispatched ? types.ImplementationsOf(called) : [called])
+        var targets = isDispatched ? types.ImplementationsOf(called) : [called];
+        // Most observers are objects of clients. One that a grain creates is checked as an instance.
+        if (isDispatched && !called.IsStatic && _userCalls.IsObserverCall(called))
+            targets = targets.Where(one =>
+                one.DeclaringType.IsInterface || types.DescendantsOf(one.DeclaringType).Any(_fields.IsInjected)
+            );
+        foreach (var target in targets)
             Follow(user, target, origin);
         return violation;
     }
@@ -185,7 +191,8 @@ internal sealed class GrainCheck(
                 _code.AddSerialized(argument, origin);
             else if (!called.Module.IsPlatform())
                 _code.AddTypeArgument(argument, origin);
-            if (isOurs || isSerialized || parameter.HasDefaultConstructorConstraint)
+            var isStream = called.DeclaringType.Namespace.StartsWith("Orleans.Streams", StringComparison.Ordinal);
+            if (isOurs || isSerialized || isStream || parameter.HasDefaultConstructorConstraint)
                 _code.AddData(argument, origin);
             else
                 _code.AddStructs(argument, origin);

@@ -46,6 +46,7 @@ internal sealed class ReachableCode(TypeHierarchy types)
                 || one.Module.IsTrusted()
                 || AllowList.IsKnown(ListedMembers.TypeOf(one))
             )
+            .Concat(ancestors[false].Where(one => one.IsInterface && types.IsObserver(one)))
             .SelectMany(static ancestor => ancestor.Methods)
             .Where(static slot => slot.IsVirtual)
             .ToList();

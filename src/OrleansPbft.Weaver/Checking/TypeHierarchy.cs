@@ -77,7 +77,11 @@ internal sealed class TypeHierarchy(ModuleDefinition project)
         AncestorsOf(type).Where(static one => !one.IsInterface && !one.Module.IsPlatform());
 
     /// <summary>True for a grain's class, and for the interface of any grain.</summary>
-    public bool IsGrain(TypeDefinition type) => IsGrainClass(type) || Inherits(type, "Orleans.Runtime.IAddressable");
+    public bool IsGrain(TypeDefinition type) =>
+        IsGrainClass(type)
+        || (Inherits(type, "Orleans.Runtime.IAddressable") && (type.IsInterface || !IsObserver(type)));
+
+    public bool IsObserver(TypeDefinition type) => Inherits(type, "Orleans.IGrainObserver");
 
     /// <summary>The methods that a virtual call may run. Overloads with as many parameters are among them.</summary>
     public IEnumerable<MethodDefinition> ImplementationsOf(MethodDefinition method) =>

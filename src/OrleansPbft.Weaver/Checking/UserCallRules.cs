@@ -10,6 +10,10 @@ internal sealed class UserCallRules(TypeHierarchy types)
         called.DeclaringType is { IsInterface: true } type
         && (types.Inherits(type, "Orleans.IRemindable") || types.DescendantsOf(type).Any(types.IsReplicated));
 
+    /// <summary>True if the call may become an event for a client, whose code is not checked.</summary>
+    public bool IsObserverCall(MethodDefinition called) =>
+        called.DeclaringType is { IsInterface: true } type && types.IsObserver(type);
+
     public Violation? Check(MethodDefinition user, MethodDefinition called)
     {
         var type = called.DeclaringType;
@@ -19,14 +23,11 @@ internal sealed class UserCallRules(TypeHierarchy types)
                 called,
                 "[CallerFilePath] is a folder of the machine that builds. Remove it."
             );
-        if (type.IsDelegate() || IsGrainCall(called))
+        if (type.IsDelegate() || IsGrainCall(called) || IsObserverCall(called))
             return null;
-        if (types.Inherits(type, "Orleans.IGrainObserver"))
-            return Rules.Refuse(Rules.Orleans, called, "Call Publish, and let clients subscribe to the events.");
         if (types.Inherits(type, "Orleans.Runtime.IAddressable") && type.IsInterface)
         {
-            var advice =
-                $"Let {type.PlainName()} extend IReplicatedGrain, or call Publish and let a subscriber call it.";
+            var advice = $"Let {type.PlainName()} extend IReplicatedGrain, or let it subscribe to a stream.";
             return Rules.Refuse(Rules.Orleans, called, advice);
         }
 

@@ -58,7 +58,7 @@ public sealed class GrainTests(BrowserFixture browser)
     }
 
     [Fact]
-    public async Task The_auction_lists_lots_enforces_roles_and_shows_the_bids_of_others()
+    public async Task The_auction_has_a_login_a_search_a_payment_live_updates_and_receipts()
     {
         await using var auction = ProgramProcess.Start(
             "Auction",
@@ -69,25 +69,65 @@ public sealed class GrainTests(BrowserFixture browser)
         await mine.GotoAsync(address);
         await theirs.GotoAsync(address);
 
-        await BidAsync("ada", "15");
-        await Expect(theirs.Locator(".price")).ToHaveTextAsync("15.00 by ada");
-        await BidAsync("bob", "14");
+        await BidAsync("lamp", "15");
+        await Expect(mine.Locator("#problem")).ToHaveTextAsync("Log in first.");
+        await LogInAsync(mine, "ada");
+        await BidAsync("lamp", "15");
+        await Expect(theirs.Locator(".price")).ToHaveTextAsync("15.00 by ada@site");
+        await Expect(mine.Locator("#receipts li")).ToContainTextAsync("ada bid 15.00");
+        await LogInAsync(mine, "bob");
+        await BidAsync("lamp", "14");
         await Expect(mine.Locator("#problem")).ToHaveTextAsync("Bid more than 15.00.");
-        await BidAsync("sam", "20");
-        await Expect(mine.Locator("#problem")).ToContainTextAsync("only for clients with the role bidder");
-        await mine.GetByLabel("Title").FillAsync("A clock");
-        await mine.GetByLabel("Seconds").FillAsync("1");
-        await mine.GetByRole(AriaRole.Button, new() { Name = "Sell" }).ClickAsync();
+        await LogInAsync(theirs, "sam");
+        await theirs.GetByLabel("Amount").FillAsync("20");
+        await theirs.GetByRole(AriaRole.Button, new() { Name = "Bid" }).ClickAsync();
+        await Expect(theirs.Locator("#problem")).ToContainTextAsync("only for clients with the role bidder");
 
-        await Expect(theirs.Locator("#lots li", new() { HasText = "A clock" })).ToContainTextAsync("Closed.");
+        // The bid must come before the lot closes, however slow the machine is.
+        for (var seconds = 2; ; seconds *= 2)
+        {
+            var title = $"A clock of {seconds} s";
+            await theirs.GetByLabel("Title").FillAsync(title);
+            await theirs.GetByLabel("Seconds").FillAsync($"{seconds}");
+            var bid = await theirs.RunAndWaitForResponseAsync(
+                () => theirs.GetByRole(AriaRole.Button, new() { Name = "Sell" }).ClickAsync(),
+                "**/api/lots"
+            );
+            Assert.True(bid.Ok);
+            var id = (await (await mine.APIRequest.GetAsync($"{address}/api/lots?text={title}")).JsonAsync())!
+                .Value[0]
+                .GetProperty("id");
+            if (
+                (
+                    await mine.APIRequest.PostAsync(
+                        $"{address}/api/lots/{id}/bids",
+                        new() { DataObject = new { cents = 700 } }
+                    )
+                ).Ok
+            )
+                break;
+        }
+
+        await Expect(theirs.Locator("#lots li", new() { HasText = "7.00 by bob@site" }))
+            .ToContainTextAsync("Paid as P1, says replica-0.", new() { Timeout = 120_000 });
         await DashboardPage.SaveAsync(theirs, "auction.png");
+        await mine.GetByLabel("Search for").FillAsync("BRASS");
+        await mine.GetByRole(AriaRole.Button, new() { Name = "Search" }).ClickAsync();
+        await Expect(mine.Locator("#lots li:visible h2")).ToHaveTextAsync(["A brass lamp"]);
         await Task.WhenAll(mine.CloseAsync(), theirs.CloseAsync());
 
-        async Task BidAsync(string user, string amount)
+        async Task BidAsync(string title, string amount)
         {
-            await mine.Locator("#user").SelectOptionAsync(user);
-            await mine.GetByLabel("Amount").FillAsync(amount);
-            await mine.GetByRole(AriaRole.Button, new() { Name = "Bid" }).ClickAsync();
+            var lot = mine.Locator("#lots li", new() { HasText = title });
+            await lot.GetByLabel("Amount").FillAsync(amount);
+            await lot.GetByRole(AriaRole.Button).ClickAsync();
         }
+    }
+
+    internal static async Task LogInAsync(IPage page, string person)
+    {
+        await page.GetByLabel("Person").SelectOptionAsync(person);
+        await page.GetByRole(AriaRole.Button, new() { Name = "Log in" }).ClickAsync();
+        await Expect(page.Locator("#who")).ToHaveTextAsync($"You are {person}.");
     }
 }

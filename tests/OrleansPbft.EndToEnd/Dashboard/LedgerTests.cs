@@ -70,6 +70,7 @@ public sealed class LedgerTests(BrowserFixture browser)
         var address = (await auction.LineAsync("The auction is at")).Split(' ')[^1];
         var page = await browser.NewPageAsync();
         await page.GotoAsync(address);
+        await GrainTests.LogInAsync(page, "ada");
         var receipts = page.Locator("#receipts li");
         foreach (var amount in new[] { "15.00", "14.00" })
         {
@@ -117,7 +118,7 @@ public sealed class LedgerTests(BrowserFixture browser)
         );
         Assert.True(ClusterInfo.TryParse(Encoding.UTF8.GetBytes(cluster), out var trusted, out var problem), problem);
         Assert.EndsWith(
-            ".Bid(1500)",
+            ".Bid(1500) for the user \"ada@site\"",
             Receipt.Verify(accepted, trusted).Entry.Call!.OperationText,
             StringComparison.Ordinal
         );

@@ -1,6 +1,4 @@
-using System.Diagnostics;
 using System.Text.Json;
-using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
@@ -10,11 +8,7 @@ namespace OrleansPbft.EndToEnd;
 /// </summary>
 internal sealed class OtlpReceiver : IAsyncDisposable
 {
-    private const string Needs =
-        "The OTLP tests decode what is exported with OpenTelemetry's own JavaScript packages. They need Node.js 18 or newer with npm: "
-        + "https://nodejs.org, or on Debian 'apt-get install nodejs npm'.";
-
-    private static readonly Lazy<Task> Restored = new(RestoreAsync);
+    private static readonly NodeProject Project = new("otlp-receiver");
 
     private readonly ProgramProcess _process;
     private readonly int _httpPort;
@@ -26,24 +20,12 @@ internal sealed class OtlpReceiver : IAsyncDisposable
         (_httpPort, _grpcPort) = (httpPort, grpcPort);
     }
 
-    private static string Folder => Path.Combine(Repository.Root, "tests", "OrleansPbft.EndToEnd", "otlp-receiver");
-
     /// <summary>Starts a receiver. Installs its packages first if they are missing.</summary>
     public static async Task<OtlpReceiver> StartAsync()
     {
-        try
-        {
-            await Restored.Value;
-            var process = ProgramProcess.StartCommand("node", [Path.Combine(Folder, "receiver.js")]);
-            var ports = JsonDocument.Parse(await process.LineAsync("{\"http\":")).RootElement;
-            return new(process, ports.GetProperty("http").GetInt32(), ports.GetProperty("grpc").GetInt32());
-        }
-        catch (System.ComponentModel.Win32Exception missing)
-        {
-            // CI fails without it.
-            Assert.SkipUnless(System.Environment.GetEnvironmentVariable("PBFT_REQUIRE_NODE") == "1", Needs);
-            throw new InvalidOperationException(Needs, missing);
-        }
+        var process = await Project.StartAsync("receiver.js");
+        var ports = JsonDocument.Parse(await process.LineAsync("{\"http\":")).RootElement;
+        return new(process, ports.GetProperty("http").GetInt32(), ports.GetProperty("grpc").GetInt32());
     }
 
     /// <summary>The environment of a process that exports to it.</summary>
@@ -128,23 +110,5 @@ internal sealed class OtlpReceiver : IAsyncDisposable
             else if (Text(export, "signal") == signal)
                 yield return export.GetProperty("body");
         }
-    }
-
-    /// <summary>Installs the packages that package-lock.json names, once for all runs.</summary>
-    private static async Task RestoreAsync()
-    {
-        if (File.Exists(Path.Combine(Folder, "node_modules", ".package-lock.json")))
-            return;
-        var npm = OperatingSystem.IsWindows() ? "npm.cmd" : "npm";
-        using var restore = Process.Start(
-            new ProcessStartInfo(npm, "ci --ignore-scripts --no-audit --no-fund")
-            {
-                WorkingDirectory = Folder,
-                RedirectStandardError = true,
-            }
-        )!;
-        var errors = await restore.StandardError.ReadToEndAsync();
-        await restore.WaitForExitAsync();
-        Assert.True(restore.ExitCode == 0, $"{Needs} 'npm ci' in {Folder} failed:\n{errors}");
     }
 }

@@ -20,10 +20,32 @@ public sealed class SerializerTests : IDisposable
     };
 
     private readonly ServiceProvider _services = new ServiceCollection()
-        .AddSerializer(static serializers => serializers.AddAssembly(typeof(IReplicaGrain).Assembly))
+        .AddSerializer(static serializers =>
+            serializers.AddAssembly(typeof(IReplicaGrain).Assembly).AddAssembly(typeof(ReplicatedGrain).Assembly)
+        )
         .BuildServiceProvider();
 
     public void Dispose() => _services.Dispose();
+
+    [Fact]
+    public void A_caller_without_the_server_package_can_read_a_failure()
+    {
+        var failure = new PbftTimeoutException("Late.", mayHaveExecuted: true);
+        using var caller = new ServiceCollection()
+            .AddSerializer()
+            .Configure<Orleans.Serialization.Configuration.TypeManifestOptions>(static types =>
+                types.Serializers.RemoveWhere(static one => one.Assembly == typeof(IReplicaGrain).Assembly)
+            )
+            .BuildServiceProvider();
+
+        var bytes = _services.GetRequiredService<Serializer>().SerializeToArray<Exception>(failure);
+
+        Assert.True(
+            Assert
+                .IsType<PbftTimeoutException>(caller.GetRequiredService<Serializer>().Deserialize<Exception>(bytes))
+                .MayHaveExecuted
+        );
+    }
 
     [Fact]
     public void A_status_or_fault_document_survives_serialization()

@@ -231,6 +231,22 @@ internal sealed class ReplicaMetrics : IDisposable
             one.Disk?.FlushWaitSeconds
         );
         Meter.CreateObservableGauge(
+            "pbft.outbox.waiting",
+            () =>
+                replicas()
+                    .SelectMany(one =>
+                        (one.Health.Storage?.Outbox ?? Enumerable.Empty<KeyValuePair<string, int>>()).Select(
+                            member => new Measurement<long>(
+                                member.Value,
+                                ReplicaTags[one.Replica],
+                                new("pbft.member", member.Key)
+                            )
+                        )
+                    ),
+            "{request}",
+            "Requests of the outbox that wait for a member, by member."
+        );
+        Meter.CreateObservableGauge(
             "pbft.peer.available",
             () =>
                 from one in replicas()

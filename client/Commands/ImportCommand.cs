@@ -1,0 +1,58 @@
+using System.CommandLine;
+using OrleansPbft.Client;
+using OrleansPbft.ClientConsole.Backups;
+using OrleansPbft.ClientConsole.Keys;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
+using OrleansPbft.Storage;
+
+namespace OrleansPbft.ClientConsole.Commands;
+
+/// <summary>cluster import: founds a cluster whose first state comes from JSON Lines.</summary>
+internal static class ImportCommand
+{
+    public static Command Create(CommandContext context)
+    {
+        var command = new Command("import", "Found a new cluster from JSON Lines, as 'backup export' writes them.");
+        var build = SiloProgram.AddArgument(command, "your silo, which checks each line", ArgumentArity.OneOrMore);
+        var lines = command.AddRequired<FileInfo>("--from", "file", "The JSON Lines.");
+        var members = command.AddRequired<FileInfo[]>(
+            "--member",
+            "file",
+            $"The {ConfigFolder.Member} of a founder, from 'keys member'. Give one for each."
+        );
+        var output = command.AddRequired<DirectoryInfo>("--out", "folder", "The new folder for document and state.");
+        var clients = KeysCommand.AddClients(command, "--client");
+        var founding = new FoundingOptions(command);
+        return context.WithAction(command, async (parse, cancelled) =>
+        {
+            var (folder, source) = (parse.GetRequiredValue(output), parse.GetRequiredValue(lines));
+            KeyFolder.RequireEmpty(folder);
+            if (!source.Exists)
+                throw new UsageException($"There is no file {source}.");
+            var founders = Array.ConvertAll(parse.GetValue(members)!, static one => MemberFile.Load(one.FullName));
+            using var silo = new SiloProgram();
+            founding
+                .Found(parse, founders, KeysCommand.ClientsOf(parse, clients), GrainCall.Service)
+                .Save(silo.PathOf(ConfigFolder.Cluster));
+            var task = new OfflineTask(new(Backup: null, [], [], Until: null), IsRecovery: false)
+            {
+                Import = source.FullName,
+            };
+            var report = (await silo.RunAsync(parse.GetRequiredValue(build), task, context.Io, cancelled)).Report;
+            var file = ClusterFile.Load(silo.PathOf(ConfigFolder.Cluster), allowsUnsigned: true);
+            KeyFolder.Create(folder.FullName);
+            File.Move(silo.PathOf(OfflineTask.StateFile), Path.Combine(folder.FullName, ConfigFolder.RecoveredState));
+            file.Save(Path.Combine(folder.FullName, ConfigFolder.Cluster));
+            return CommandOutput.Done(
+                [
+                    .. report,
+                    .. KeyDescription.LinesOf(file),
+                    $"Send {folder} and {source.Name} to the founders. Each runs this command too, compares the state's digest with that of 'keys show', and runs 'keys sign'.",
+                ],
+                KeyDescription.JsonOf(file),
+                new { state = file.Founding.Recovered.Digest.ToHex(), report }
+            );
+        });
+    }
+}

@@ -1,0 +1,56 @@
+using System.Security.Claims;
+
+namespace OrleansPbft;
+
+/// <summary>Lets a web server call grains for its users (docs/guides/users.md).</summary>
+public static class UserClientExtensions
+{
+    /// <summary>
+    /// Gets a client whose grain calls have the name and the roles of a user, in place of its own. The replicas refuse
+    /// them unless the role authority has given this client a <see cref="UserGrant"/> for the domain.
+    /// </summary>
+    /// <param name="client">The client that signs the calls.</param>
+    /// <param name="user">
+    /// Who has logged in. Its name is its claim <see cref="ClaimTypes.NameIdentifier"/>, or else <c>sub</c>, or else its
+    /// <see cref="ClaimsIdentity.Name"/>. Of its roles, only those count that the grant has.
+    /// </param>
+    /// <param name="domain">The domain of the grant. Grains see the name <c>NAME@domain</c>.</param>
+    /// <exception cref="UnauthorizedAccessException">Nobody has logged in, or the user has no name.</exception>
+    public static IPbftClient ForUser(this IPbftClient client, ClaimsPrincipal user, string domain)
+    {
+        ArgumentNullException.ThrowIfNull(client);
+        ArgumentNullException.ThrowIfNull(user);
+        ArgumentException.ThrowIfNullOrEmpty(domain);
+        var identities = user.Identities.Where(static one => one.IsAuthenticated).ToArray();
+        var name = identities
+            .Select(static one => (one.FindFirst(ClaimTypes.NameIdentifier) ?? one.FindFirst("sub"))?.Value ?? one.Name)
+            .FirstOrDefault(static one => !string.IsNullOrEmpty(one))
+            ?? throw new UnauthorizedAccessException("Nobody has logged in, or the user has no name.");
+        var roles = identities.SelectMany(static one => one.FindAll(one.RoleClaimType)).Select(static one => one.Value);
+        return new UserClient(client, new($"{name}@{domain}", [.. roles.Distinct().Order(StringComparer.Ordinal)]));
+    }
+
+    private sealed class UserClient(IPbftClient client, GrainUser user) : IPbftClient
+    {
+        bool IPbftClient.HasTransientKey => client.HasTransientKey;
+
+        IPbftClient IPbftClient.Signer => client.Signer;
+
+        GrainUser IPbftClient.User => user;
+
+        public IPbftClient For(string service) => client.For(service);
+
+        public Task<BundleOutcome> SubmitAsync(
+            IReadOnlyList<ReadOnlyMemory<byte>> operations,
+            CancellationToken cancellationToken
+        ) => client.SubmitAsync(operations, cancellationToken);
+
+        public Task<BundleOutcome> QueryAsync(
+            IReadOnlyList<ReadOnlyMemory<byte>> operations,
+            CancellationToken cancellationToken
+        ) => client.QueryAsync(operations, cancellationToken);
+
+        public Task<Receipt> GetReceiptAsync(long ledgerIndex, CancellationToken cancellationToken) =>
+            client.GetReceiptAsync(ledgerIndex, cancellationToken);
+    }
+}

@@ -1,0 +1,81 @@
+using System.Collections.Concurrent;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Client;
+
+/// <summary>Sends reads whose answers wait for a change (ADR 0060). Thread-safe.</summary>
+/// <remarks>An answer only says when to read. It takes f + 1 of them, so that liars cannot keep the client busy.</remarks>
+internal sealed class LongPollDispatcher : IReplyHandler, IDisposable
+{
+    private readonly ConcurrentDictionary<long, OpenPoll> _polls = [];
+    private volatile ClientContext _context;
+
+    public LongPollDispatcher(ClientContext context) => (_context = context).Mailbox.Add(this);
+
+    /// <summary>Silence is no sign of a bad connection here.</summary>
+    public bool IsWaiting => false;
+
+    /// <summary>Ends when f + 1 replicas have answered, after the time-out, or when the connection or the epoch ends.</summary>
+    public async Task WaitAsync(ReadOnlyMemory<byte>[] operations, CancellationToken cancellationToken)
+    {
+        var (context, number) = (_context, ReadDispatcher.NewNumber());
+        var poll = _polls[number] = new(context.SignerOf(operations).SignRead(number, operations));
+        context.Transport.Send(context.Cluster.All, poll.Read.Envelope, traceParent: null);
+        await poll
+            .Task.WaitAsync(LongPolls.Timeout, context.Time, cancellationToken)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _polls.TryRemove(number, out _);
+        cancellationToken.ThrowIfCancellationRequested();
+    }
+
+    /// <summary>Continues in a later epoch.</summary>
+    public void Enter(ClientContext context)
+    {
+        Dispose();
+        (_context = context).Mailbox.Add(this);
+    }
+
+    public bool Wants(MessageKind kind, RequestId request) =>
+        kind == MessageKind.ReadReply && _polls.ContainsKey(request.Number);
+
+    public void OnReply(ClientMailbox from, in Input reply)
+    {
+        if (
+            reply.Kind == InputKind.ReadReply
+            && _polls.TryGetValue(reply.ReadReply.Number, out var poll)
+            && poll.Add(reply.ReadReply.Sender) >= _context.Cluster.WeakQuorum
+        )
+            poll.TrySetResult();
+    }
+
+    public void OnConnected(ReplicaSet replicas)
+    {
+        foreach (var poll in _polls.Values)
+            _context.Transport.Send(replicas, poll.Read.Envelope, traceParent: null);
+    }
+
+    public void OnNotListed() => OnClosed();
+
+    public void OnClosed()
+    {
+        foreach (var poll in _polls.Values)
+            poll.TrySetResult(); // the next read has the reason
+    }
+
+    public void Dispose()
+    {
+        _context.Mailbox.Remove(this);
+        OnClosed();
+    }
+
+    private sealed class OpenPoll(Read read) : TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)
+    {
+        private ulong _answered;
+
+        public Read Read => read;
+
+        /// <summary>Returns how many replicas have answered.</summary>
+        public int Add(ReplicaId replica) =>
+            new ReplicaSet(Interlocked.Or(ref _answered, ReplicaSet.Empty.With(replica).Bits)).With(replica).Count;
+    }
+}

@@ -1,0 +1,61 @@
+namespace OrleansPbft.Core;
+
+/// <summary>The reads whose answers wait for a change. They are bounded, and nothing but time is lost with one.</summary>
+internal sealed class LongPolls(int capacity)
+{
+    /// <summary>How long a client waits before it asks again. A replica keeps the read twice as long.</summary>
+    public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
+
+    private readonly LinkedList<LongPoll> _oldestFirst = [];
+    private readonly Dictionary<(ClientId, long), LinkedListNode<LongPoll>> _byRead = [];
+    private readonly Dictionary<string, HashSet<LongPoll>> _byTopic = new(StringComparer.Ordinal);
+    private readonly Dictionary<ClientId, int> _counts = [];
+
+    /// <summary>Keeps a read. Returns false if there is no room: one client gets at most half.</summary>
+    public bool TryAdd(Read read, string[] topics, ReadOnlyMemory<byte> results, Instant now)
+    {
+        while (_oldestFirst.First?.Value is { } oldest && oldest.Expiry <= now)
+            Remove(oldest);
+        if (_byRead.ContainsKey((read.Client, read.Number)))
+            return true;
+        var count = _counts.GetValueOrDefault(read.Client);
+        if (_oldestFirst.Count >= capacity || 2 * count >= capacity)
+            return false;
+        var head = new Read(read.Client, read.Number, [], default) { KeyGeneration = read.KeyGeneration };
+        var poll = new LongPoll(head, topics, results, now.Plus(2 * Timeout));
+        _byRead.Add((read.Client, read.Number), _oldestFirst.AddLast(poll));
+        _counts[read.Client] = count + 1;
+        foreach (var topic in topics)
+            (_byTopic.GetValueOrDefault(topic) ?? (_byTopic[topic] = [])).Add(poll);
+        return true;
+    }
+
+    /// <summary>Removes and returns the reads that wait for one of these topics; all of them for null.</summary>
+    public LongPoll[] Take(IReadOnlyCollection<string>? topics)
+    {
+        if (_oldestFirst.Count == 0)
+            return [];
+        LongPoll[] due =
+        [
+            .. topics?.SelectMany(topic => _byTopic.GetValueOrDefault(topic) ?? []).Distinct() ?? _oldestFirst,
+        ];
+        Array.ForEach(due, Remove);
+        return due;
+    }
+
+    private void Remove(LongPoll poll)
+    {
+        _byRead.Remove((poll.Read.Client, poll.Read.Number), out var node);
+        _oldestFirst.Remove(node!);
+        if (--_counts[poll.Read.Client] == 0)
+            _counts.Remove(poll.Read.Client);
+        foreach (var topic in poll.Topics)
+        {
+            if (_byTopic[topic].Remove(poll) && _byTopic[topic].Count == 0)
+                _byTopic.Remove(topic);
+        }
+    }
+}
+
+/// <param name="Read">The read without its operation.</param>
+internal sealed record LongPoll(Read Read, string[] Topics, ReadOnlyMemory<byte> Results, Instant Expiry);

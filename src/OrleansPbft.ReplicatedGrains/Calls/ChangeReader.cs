@@ -1,0 +1,96 @@
+using OrleansPbft.Client;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>A grain's record, or an entry of one of its collections, as a projection sees it.</summary>
+/// <param name="Location">Its key in the replicated state.</param>
+/// <param name="Json">Null if it does not exist.</param>
+internal sealed record GrainChange(string Location, byte[]? Json)
+{
+    public GrainPath Grain { get; } = ChangeFeed.OwnerOf(Location)!.Value;
+
+    /// <summary>For an entry, its collection; otherwise null.</summary>
+    public (string Name, long Id)? Collection { get; } =
+        CollectionHeader.Locate(Location) is var (_, name, id, _) ? (name, id) : null;
+
+    /// <summary>Gets a member of a record; null if it has none.</summary>
+    public ReadOnlyMemory<byte>? Find(string member) => Json is null ? null : new GrainRecord(Json).Find(member);
+}
+
+/// <summary>Reads the <see cref="ChangeFeed"/>. Each answer is one that f + 1 replicas gave.</summary>
+/// <param name="sources">Each is a grain type, a slash, and a member of its records.</param>
+internal sealed class ChangeReader(IPbftClient client, string[] sources)
+{
+    private const int MaxAttempts = 10;
+
+    private readonly GrainClient _grains = new(client);
+
+    /// <summary>Reads values into types that may have only some of their members.</summary>
+    public ValueReader Values { get; } = new(new ClientGrainFactory(client)) { SkipsUnknown = true };
+
+    public Task<EventPosition> GetLatestAsync(CancellationToken cancellationToken) =>
+        AskAsync<EventPosition>(GrainCall.LatestEvent(EventLog.Changes), cancellationToken);
+
+    /// <summary>Reads the next changes. Returns null if they are no longer kept.</summary>
+    public async Task<(GrainChange[] Changes, EventPosition Position, bool HasMore)?> ReadAsync(
+        EventPosition after,
+        CancellationToken cancellationToken
+    )
+    {
+        var page = await AskAsync<ChangePage>(GrainCall.ReadChanges(sources, after), cancellationToken);
+        return page.IsExpired
+            ? null
+            : (await CompleteAsync(page.Values, cancellationToken), page.Position, page.HasMore);
+    }
+
+    /// <summary>Reads the next values that exist; none after the last.</summary>
+    public async Task<GrainChange[]> ScanAsync(string after, CancellationToken cancellationToken) =>
+        await CompleteAsync(
+            await AskAsync<StoredValue[]>(GrainCall.ScanValues(sources, after), cancellationToken),
+            cancellationToken
+        );
+
+    /// <inheritdoc cref="GrainClient.WaitAsync"/>
+    public Task WaitAsync(EventPosition after, bool wasInVain, CancellationToken cancellationToken) =>
+        _grains.WaitAsync(EventLog.Changes, key: null, after, wasInVain, cancellationToken);
+
+    private Task<T> AskAsync<T>(GrainCall call, CancellationToken cancellationToken) =>
+        GrainFailure.RethrowAsync(_grains.ReadAsync<T>(call, cancellationToken), Values);
+
+    private async Task<GrainChange[]> CompleteAsync(
+        IReadOnlyList<StoredValue> values,
+        CancellationToken cancellationToken
+    )
+    {
+        var changes = new GrainChange[values.Count];
+        for (var i = 0; i < changes.Length; i++)
+            changes[i] = new(values[i].Location, await CompleteAsync(values[i], cancellationToken));
+        return changes;
+    }
+
+    /// <summary>Fetches the rest of a large value, all parts at once. It begins again if the value changes meanwhile.</summary>
+    /// <exception cref="InvalidOperationException">It changes each time.</exception>
+    private async Task<byte[]?> CompleteAsync(StoredValue first, CancellationToken cancellationToken)
+    {
+        for (var attempt = 0; first.Digest is not null; attempt++)
+        {
+            if (attempt == MaxAttempts)
+                throw new InvalidOperationException(
+                    $"{first.Location} has {first.Length} bytes, and changes faster than it can be read. Keep what grows in a durable collection."
+                );
+            var step = first.Json!.Length;
+            var rest = await Task.WhenAll(
+                Enumerable.Range(1, (first.Length - 1) / step).Select(i => ReadAsync(i * step))
+            );
+            byte[] whole = [.. first.Json, .. rest.SelectMany(static one => one.Json ?? [])];
+            if (Digest.Of(whole).ToHex() == first.Digest)
+                return whole;
+            first = await ReadAsync(0);
+        }
+
+        return first.Json;
+
+        Task<StoredValue> ReadAsync(int offset) =>
+            AskAsync<StoredValue>(GrainCall.ReadValue(first.Location, offset), cancellationToken);
+    }
+}

@@ -1,0 +1,49 @@
+using System.Collections.Concurrent;
+using System.Reflection;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>The methods that a grain has asked to be called later. No grain stays in memory, so they are stored by name.</summary>
+internal sealed class GrainCallbacks(Type grain)
+{
+    private readonly ConcurrentDictionary<string, MethodInfo?> _byName = new(StringComparer.Ordinal);
+
+    /// <exception cref="OperationRejectedException">It is not a method of this grain that has a name of its own.</exception>
+    public string NameOf(Delegate callback, ReplicatedGrain instance) =>
+        callback.HasSingleTarget
+        && callback.Target == instance
+        && !callback.Method.Name.Contains('<')
+        && Find(callback.Method.Name)?.GetBaseDefinition().MethodHandle
+            == callback.Method.GetBaseDefinition().MethodHandle
+            ? callback.Method.Name
+            : throw new OperationRejectedException(
+                $"A callback of {grain.Name} is stored by its name, so it cannot be a lambda. Pass a method of the grain that is not static, generic or overloaded."
+            );
+
+    /// <exception cref="OperationRejectedException">There is no such method with this many parameters.</exception>
+    public MethodInfo Get(string name, int parameters) =>
+        Find(name) is { } method
+        && method.GetParameters().Length == parameters
+        && method.ReturnType.IsAssignableTo(typeof(Task))
+            ? method
+            : throw new OperationRejectedException(
+                $"{grain.Name} no longer has the callback {name}. Keep that method, with its name and parameters"
+            );
+
+    public static Task Invoke(MethodInfo method, ReplicatedGrain instance, params object?[] arguments) =>
+        (Task)method.Invoke(instance, BindingFlags.DoNotWrapExceptions, binder: null, arguments, culture: null)!;
+
+    private MethodInfo? Find(string name) =>
+        _byName.GetOrAdd(
+            name,
+            static (name, grain) =>
+                GrainClass
+                    .AncestorsOf(grain)
+                    .Select(one => one.GetMember(name, MemberTypes.Method, Member.Own))
+                    .FirstOrDefault(static one => one.Length > 0)
+                    is [MethodInfo { IsGenericMethod: false } only]
+                    ? only
+                    : null,
+            grain
+        );
+}

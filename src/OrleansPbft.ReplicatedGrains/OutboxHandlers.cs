@@ -1,0 +1,74 @@
+using System.Text;
+using Microsoft.Extensions.DependencyInjection;
+using OrleansPbft.ReplicatedGrains;
+
+namespace OrleansPbft;
+
+/// <summary>One attempt of a member to handle a request of the outbox.</summary>
+/// <param name="Id">The same in every attempt, also after a restart. Pass it on as an idempotency key.</param>
+/// <param name="Member">The name of the member that is asked.</param>
+/// <param name="Attempt">From 1. A restart of the silo begins again at 1, so it does not tell that this is the first.</param>
+/// <param name="Services">A scope of the silo's services, for this attempt.</param>
+/// <param name="CancellationToken">Cancelled at the request's deadline, after five minutes, and when the silo stops.</param>
+public sealed record OutboxContext(
+    Guid Id,
+    string Member,
+    int Attempt,
+    IServiceProvider Services,
+    CancellationToken CancellationToken
+);
+
+/// <summary>Registers what a member does for the grains.</summary>
+public static class OutboxServiceCollectionExtensions
+{
+    /// <summary>Handles the requests of a type that grains send to this silo's member (docs/guides/outbox.md).</summary>
+    /// <param name="services">The silo's services.</param>
+    /// <param name="handler">
+    /// Ordinary code, which runs at least once for each request, and for up to 16 at a time. After an exception it is
+    /// retried with a backoff from 1 s to 1 min, unless that is an <see cref="OutboxRefusedException"/>.
+    /// </param>
+    public static IServiceCollection AddOutboxHandler<TRequest, TAnswer>(
+        this IServiceCollection services,
+        Func<TRequest, OutboxContext, Task<TAnswer>> handler
+    )
+        where TRequest : IOutboxRequest<TAnswer>
+    {
+        ArgumentNullException.ThrowIfNull(handler);
+        return services.AddSingleton(OutboxHandler.Create(handler));
+    }
+}
+
+/// <summary>A member's code for the requests of one name.</summary>
+internal sealed record OutboxHandler(
+    string Name,
+    Func<OutboxRequest, OutboxContext, ValueReader, Task<MemberAnswer>> RunAsync
+)
+{
+    /// <summary>The <c>[Alias]</c> of a request's class, or else its name with what contains it.</summary>
+    public static string NameOf(Type request) =>
+        TypeNames.AliasOf(request)
+        ?? $"{request.DeclaringType?.FullName ?? request.Namespace}.{TypeNames.Describe(request)}".TrimStart('.');
+
+    public static OutboxHandler Create<TRequest, TAnswer>(Func<TRequest, OutboxContext, Task<TAnswer>> handler) =>
+        new(NameOf(typeof(TRequest)), async (request, context, reader) =>
+        {
+            var codecs = Codecs.For(typeof(TRequest).Assembly);
+            try
+            {
+                var answer = await handler(
+                    (TRequest)reader.ReadAll(codecs.Of(typeof(TRequest)), request.Data, "The request")!,
+                    context
+                );
+                var json = ValueWriter.ToBytes(codecs.Of(typeof(TAnswer)), answer, "The answer");
+                return json.Length <= OutboxStore.MaxJsonBytes
+                    ? new(context.Member, Encoding.UTF8.GetString(json.Span), Error: null)
+                    : throw new InvalidOperationException(
+                        $"The answer takes {json.Length} bytes, and the limit is {OutboxStore.MaxJsonBytes}."
+                    );
+            }
+            catch (OutboxRefusedException refusal)
+            {
+                return new(context.Member, Json: null, GrainFailure.Shorten(refusal.Message));
+            }
+        });
+}

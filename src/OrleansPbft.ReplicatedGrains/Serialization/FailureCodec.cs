@@ -1,0 +1,80 @@
+using Orleans.Serialization.Codecs;
+using Orleans.Serialization.Serializers;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Carries a <see cref="PbftException"/> through Orleans. It is here because callers need not have the server's package.</summary>
+[GenerateSerializer]
+[Alias("OrleansPbft.PbftException")]
+internal struct FailureSurrogate
+{
+    [Id(0)]
+    public string Code;
+
+    [Id(1)]
+    public string Message;
+
+    [Id(2)]
+    public bool MayHaveExecuted;
+
+    [Id(3)]
+    public TimeSpan RetryAfter;
+
+    [Id(5)]
+    public long Sequence;
+
+    [Id(6)]
+    public OperationStatus Status;
+
+    [Id(7)]
+    public int? HttpStatus;
+
+    [Id(8)]
+    public string? ResumeAfter;
+
+    [Id(9)]
+    public long LedgerIndex;
+}
+
+[RegisterSerializer]
+internal sealed class FailureCodec(IValueSerializer<FailureSurrogate> serializer)
+    : GeneralizedReferenceTypeSurrogateCodec<PbftException, FailureSurrogate>(serializer)
+{
+    public override void ConvertToSurrogate(PbftException value, ref FailureSurrogate surrogate) =>
+        surrogate = new()
+        {
+            Code = value.Code,
+            Message = value.Message,
+            MayHaveExecuted = value.MayHaveExecuted,
+            RetryAfter = value is PbftBusyException busy ? busy.RetryAfter : default,
+            Sequence = value is PbftResultDroppedException dropped ? dropped.Sequence.Value : default,
+            Status = value is PbftOperationException operation ? operation.Status : default,
+            HttpStatus = (value as PbftRefusedException)?.Status,
+            ResumeAfter = (value as PbftEventsExpiredException)?.ResumeAfter.ToString(),
+            LedgerIndex = (value as PbftNoReceiptException)?.LedgerIndex ?? 0,
+        };
+
+    public override PbftException ConvertFromSurrogate(ref FailureSurrogate surrogate) =>
+        surrogate.Code switch
+        {
+            // A silo may give any code.
+            var code when surrogate.HttpStatus is { } status => new PbftRefusedException(
+                status,
+                code,
+                surrogate.Message
+            ),
+            "busy" => new PbftBusyException(surrogate.Message, surrogate.RetryAfter, surrogate.MayHaveExecuted),
+            "no-quorum" => new PbftTimeoutException(surrogate.Message, surrogate.MayHaveExecuted),
+            "session-lost" => new PbftSessionLostException(surrogate.Message),
+            "result-dropped" => new PbftResultDroppedException(new(surrogate.Sequence)),
+            "faulty-cluster" => new PbftFaultyClusterException(surrogate.Message),
+            "events-expired" => new PbftEventsExpiredException(
+                EventPosition.Parse(surrogate.ResumeAfter!),
+                surrogate.Message
+            ),
+            "no-receipt" => new PbftNoReceiptException(surrogate.LedgerIndex, surrogate.Message),
+            "not-listed" => new PbftNotListedException(surrogate.Message, surrogate.MayHaveExecuted),
+            "rejected" or "failed" => new PbftOperationException(surrogate.Status, surrogate.Message),
+            _ => new PbftConnectionException(surrogate.Message, surrogate.MayHaveExecuted),
+        };
+}

@@ -1,0 +1,137 @@
+using System.Text.Json;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Which records and entries each transaction has changed, for the classes that allow <see cref="GrainData.Changes"/>.</summary>
+/// <remarks>
+/// It has only their keys, so a value of any size costs the same. A reader gets the values as they are when it reads.
+/// </remarks>
+internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
+{
+    private const string ClassesKey = "~feed";
+    private const int PartBytes = 24 << 10;
+    private const int MaxPageBytes = 48 << 10;
+
+    private static readonly JsonElement NoData = JsonElement.Parse("null");
+
+    private readonly EventLog _log = new(state, EventLog.Changes);
+
+    /// <summary>The grain whose record or entry has this key of the state; null if it is neither.</summary>
+    public static GrainPath? OwnerOf(string location) =>
+        location.StartsWith('~') ? CollectionHeader.OwnerOf(location) : GrainPath.Parse(location);
+
+    /// <summary>Has all readers begin anew if an upgrade has changed the classes, because they may have missed changes.</summary>
+    public void FollowClasses(GrainOperation operation)
+    {
+        if ((state.Get<string[]>(ClassesKey) ?? []).SequenceEqual(classes.Fed))
+            return;
+        state.Put(ClassesKey, classes.Fed);
+        _log.Expire(operation.NextPosition());
+        operation.Topics.Add(EventLog.Changes);
+    }
+
+    /// <summary>Notes what the running operation has changed.</summary>
+    public void Record(GrainOperation operation)
+    {
+        var changed = state
+            .ChangedKeys.Reverse()
+            .Distinct()
+            .Where(key => classes.Fed.Contains(OwnerOf(key)?.Name))
+            .ToArray();
+        foreach (var location in changed)
+            _log.Append(
+                new(
+                    operation.NextPosition(),
+                    operation.Context.Timestamp.ToDateTimeOffset(),
+                    location,
+                    Name: "",
+                    NoData
+                ),
+                operation.Topics
+            );
+    }
+
+    /// <inheritdoc cref="Client.GrainCall.ReadChanges"/>
+    public ChangePage Read(string[] sources, EventPosition after)
+    {
+        var page = _log.Read(key: null, after);
+        var changed = page.Events.DistinctBy(static one => one.Key).Where(one => IsWanted(sources, one.Key)).ToArray();
+        var values = Page(changed.Select(static one => one.Key));
+        return values.Count < changed.Length
+            ? new(
+                values,
+                page.Events.Last(one => one.Position < changed[values.Count].Position).Position,
+                HasMore: true,
+                IsExpired: false
+            )
+            : new(values, page.Position, page.HasMore, page.IsExpired);
+    }
+
+    /// <inheritdoc cref="Client.GrainCall.ScanValues"/>
+    public List<StoredValue> Scan(string[] sources, string after)
+    {
+        var prefixes = sources
+            .SelectMany(static one =>
+                (string[])
+                    [
+                        one.Split('/')[0] + "/",
+                        .. one.EndsWith('/')
+                            ? [$"{CollectionHeader.Entries}{one.Split('/')[0]}/"]
+                            : Array.Empty<string>(),
+                    ]
+            )
+            .Distinct()
+            .Order(StringComparer.Ordinal)
+            .SkipWhile(prefix => after.Length > 0 && !after.StartsWith(prefix, StringComparison.Ordinal));
+        return Page(
+            prefixes.SelectMany(prefix =>
+                state
+                    .Keys(
+                        prefix,
+                        after.StartsWith(prefix, StringComparison.Ordinal) ? after[prefix.Length..] + '\0' : ""
+                    )
+                    .Select(key => prefix + key)
+            ),
+            location => IsWanted(sources, location)
+        );
+    }
+
+    /// <inheritdoc cref="Client.GrainCall.ReadValue"/>
+    public StoredValue ReadPart(string location, int offset)
+    {
+        GrainMeter.Charge(GrainTransaction.StepsPerEntry);
+        if (state.FindJson(location) is not { } json)
+            return new(location, Json: null, 0, Digest: null);
+        GrainMeter.Allocate(json.Length);
+        var part = json.Span[Math.Clamp(offset, 0, json.Length)..];
+        return new(
+            location,
+            part[..Math.Min(PartBytes, part.Length)].ToArray(),
+            json.Length,
+            offset == 0 && json.Length > PartBytes ? Digest.Of(json.Span).ToHex() : null
+        );
+    }
+
+    private static bool IsWanted(string[] sources, string location) =>
+        CollectionHeader.Locate(location) is var (grain, name, _, _)
+            ? sources.Contains($"{grain.Name}/{CollectionHeader.MemberOf(name)}")
+            : sources.Any(one => one.AsSpan().StartsWith(location.AsSpan(0, location.IndexOf('/') + 1)));
+
+    /// <param name="isWanted">False for a location that only moves the reader on. Its value is left out.</param>
+    private List<StoredValue> Page(IEnumerable<string> locations, Func<string, bool>? isWanted = null)
+    {
+        var (values, bytes) = (new List<StoredValue>(), 0);
+        foreach (var location in locations)
+        {
+            var value =
+                isWanted?.Invoke(location) == false ? new(location, null, 0, null) : ReadPart(location, offset: 0);
+            bytes += ServiceJson.Encode(value).Length;
+            if (bytes > MaxPageBytes && values.Count > 0)
+                break;
+            values.Add(value);
+        }
+
+        return values;
+    }
+}

@@ -1,0 +1,214 @@
+using System.Collections.Immutable;
+using System.Reflection;
+using System.Runtime.InteropServices;
+using System.Text;
+using System.Text.Json;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>The members of an epoch.</summary>
+/// <param name="Keys">Their voting keys. Empty in a tester, which takes any answer.</param>
+internal sealed record MemberKeys(ImmutableArray<string> Names, ImmutableArray<PublicKey> Keys)
+{
+    public static MemberKeys None { get; } = new([], []);
+
+    /// <summary>The name of a replica's member in a local cluster.</summary>
+    public static string LocalName(int replica) => FormattableString.Invariant($"replica-{replica}");
+
+    /// <summary>What a member signs with an answer.</summary>
+    public static SigningInput InputOf(Guid request, MemberAnswer answer) =>
+        SigningInput.OutboxAnswer(request, ServiceJson.Encode(answer));
+
+    public bool HasSigned(Guid request, MemberAnswer answer, byte[] signature) =>
+        Names.IndexOf(answer.Member) is >= 0 and var i
+        && (Keys.IsEmpty || InputOf(request, answer).IsSignedBy(Keys[i], signature));
+}
+
+/// <summary>A request of the outbox that waits for answers.</summary>
+/// <param name="Callback">The name of the method that gets its outcome.</param>
+/// <param name="Name">The name of its class.</param>
+/// <param name="Waiting">The members that have not answered.</param>
+/// <param name="Needed">How many equal answers decide it.</param>
+/// <param name="Deadline">In microseconds of agreed time; null for none.</param>
+internal sealed record OutboxRequest(
+    Guid Id,
+    string Grain,
+    string Key,
+    string Callback,
+    EventPosition Position,
+    string Name,
+    JsonElement Data,
+    string[] Waiting,
+    int Needed,
+    MemberAnswer[] Answers,
+    long? Deadline
+)
+{
+    public OutboxCallback End(long due, OutboxStatus status, MemberAnswer[] answers) =>
+        new(Grain, Key, Callback, due, Position, Id, status, answers);
+}
+
+/// <summary>The requests that wait for members. It promises that each ends in exactly one <see cref="OutboxCallback"/>.</summary>
+internal sealed class OutboxStore(ServiceState state)
+{
+    public const string ById = "~outbox/";
+    public const int MaxWaiting = 10_000;
+    public const int MaxJsonBytes = 16 << 10;
+
+    private const string ByMember = "~outbox-for/";
+    private const string Counts = "~outbox-count/";
+    private const int StepsPerSignature = 50_000;
+
+    public IEnumerable<OutboxRequest> All => state.Range<OutboxRequest>(ById).Select(static one => one.Value);
+
+    /// <summary>How many requests wait for each member that has any.</summary>
+    public ImmutableSortedDictionary<string, int> Waiting =>
+        state
+            .Range<int>(Counts)
+            .ToImmutableSortedDictionary(
+                static one => one.Key[Counts.Length..],
+                static one => one.Value,
+                StringComparer.Ordinal
+            );
+
+    /// <summary>Gets a grain's method that takes an <see cref="OutboxResult{TAnswer}"/>.</summary>
+    /// <inheritdoc cref="GrainCallbacks.Get"/>
+    public static (MethodInfo Method, Codec Answer) CallbackOf(GrainClass grain, string name)
+    {
+        var method = grain.Callbacks.Get(name, parameters: 1);
+        return
+            method.GetParameters()[0].ParameterType is { IsGenericType: true } result
+            && result.GetGenericTypeDefinition() == typeof(OutboxResult<>)
+            ? (method, grain.Codecs.Of(result.GenericTypeArguments[0]))
+            : throw new OperationRejectedException($"{grain.Type.Name}.{name} must take an OutboxResult");
+    }
+
+    public OutboxRequest? Find(Guid id) => state.Get<OutboxRequest>($"{ById}{id}");
+
+    /// <summary>The requests that wait for a member, the oldest first.</summary>
+    public IEnumerable<OutboxRequest> For(string member, EventPosition after) =>
+        state
+            .Keys($"{ByMember}{member}/", after.ToSortable() + '\0')
+            .Select(key => Find(state.Get<Guid>($"{ByMember}{member}/{key}"))!);
+
+    /// <summary>A request that waits for somebody who is no longer a member; null if there is none.</summary>
+    public (OutboxRequest Request, string Member)? FindOrphan(MemberKeys members) =>
+        state.Keys(Counts).FirstOrDefault(name => !members.Names.Contains(name)) is { } gone
+            ? (For(gone, default).First(), gone)
+            : null;
+
+    /// <exception cref="OperationRejectedException">It is too large, or too many wait. Nothing has changed.</exception>
+    public void Add(OutboxRequest request)
+    {
+        if (JsonMarshal.GetRawUtf8Value(request.Data).Length > MaxJsonBytes)
+            throw new OperationRejectedException($"The request {request.Name} takes more than {MaxJsonBytes} bytes.");
+        // A member that is down must not stop what the others can decide.
+        var members = Array.FindAll(request.Waiting, member => state.Get<int>(Counts + member) < MaxWaiting);
+        if (members.Length < Math.Min(request.Waiting.Length, (2 * request.Needed) - 1))
+            throw new OperationRejectedException(
+                $"{MaxWaiting} requests wait for {string.Join(" and ", request.Waiting.Except(members))}. Try again once they are answered, or have expired."
+            );
+        state.Put($"{ById}{request.Id}", request with { Waiting = members });
+        foreach (var member in members)
+        {
+            state.Put(IndexOf(member, request), request.Id);
+            state.Put(Counts + member, state.Get<int>(Counts + member) + 1);
+        }
+
+        if (request.Deadline is { } deadline)
+            new Reminders(state).Add(request.End(deadline, OutboxStatus.Expired, []));
+    }
+
+    /// <summary>Takes a member's answer. Returns false if the request does not wait for it.</summary>
+    /// <exception cref="OperationRejectedException">The member has not signed it, or the grain cannot read it.</exception>
+    public bool Answer(GrainTransaction transaction, Guid id, MemberAnswer answer, byte[] signature)
+    {
+        if (Find(id) is not { } request || !request.Waiting.Contains(answer.Member))
+            return false;
+        GrainMeter.Charge(StepsPerSignature);
+        if (!transaction.Members.HasSigned(id, answer, signature))
+            throw new OperationRejectedException($"The answer is not signed with the voting key of {answer.Member}.");
+        if (answer.Json is null == answer.Error is null || (answer.Json ?? answer.Error)!.Length > MaxJsonBytes)
+            throw new OperationRejectedException(
+                $"A member gives an answer or a reason, of up to {MaxJsonBytes} bytes."
+            );
+        if (answer.Json is not null)
+            answer = answer with { Json = Normalize(transaction, request, answer.Json) };
+        (transaction.Ordered.HasChangedOutbox, transaction.Ordered.HasScheduled) = (true, true);
+        StopWaiting(request with { Answers = [.. request.Answers, answer] }, answer.Member, transaction.Timestamp);
+        return true;
+    }
+
+    /// <summary>Stops waiting for a member, and ends the request if that decides it.</summary>
+    public void StopWaiting(OutboxRequest request, string member, Instant now)
+    {
+        RemoveIndex(member, request);
+        request = request with { Waiting = Array.FindAll(request.Waiting, one => one != member) };
+        MemberAnswer[] most =
+        [
+            .. request.Answers.GroupBy(static one => (one.Json, one.Error)).MaxBy(static same => same.Count())
+                ?? Enumerable.Empty<MemberAnswer>(),
+        ];
+        if (most.Length < request.Needed && most.Length + request.Waiting.Length >= request.Needed)
+        {
+            state.Put($"{ById}{request.Id}", request);
+            return;
+        }
+
+        Remove(request);
+        var scheduled = new Reminders(state);
+        if (request.Deadline is { } deadline)
+            scheduled.Remove(request.End(deadline, OutboxStatus.Expired, []));
+        scheduled.Add(
+            most.Length >= request.Needed
+                ? request.End(
+                    now.Microseconds,
+                    most[0].Json is null ? OutboxStatus.Refused : OutboxStatus.Answered,
+                    most
+                )
+                : request.End(now.Microseconds, most.Length == 0 ? OutboxStatus.Expired : OutboxStatus.Disagreed, [])
+        );
+    }
+
+    public void Remove(OutboxRequest request)
+    {
+        state.Delete($"{ById}{request.Id}");
+        foreach (var member in request.Waiting)
+            RemoveIndex(member, request);
+    }
+
+    /// <summary>Equal values must have equal texts, and the grain must be able to read what it gets.</summary>
+    private static string Normalize(GrainTransaction transaction, OutboxRequest request, string json)
+    {
+        var codec = CallbackOf(transaction.Classes.Get(request.Grain), request.Callback).Answer;
+        try
+        {
+            var value = transaction.Reader.ReadAll(codec, Encoding.UTF8.GetBytes(json), "The answer");
+            return Encoding.UTF8.GetString(ValueWriter.ToBytes(codec, value, "The answer").Span);
+        }
+        catch (Exception failure)
+            when (failure is not (OperationRejectedException or ResultTooLargeException)
+                && !ReplicatedState.IsOfThisMachine(failure)
+            )
+        {
+            throw new OperationRejectedException(
+                $"Reading the answer has failed with {failure.GetType().Name}.",
+                failure
+            );
+        }
+    }
+
+    private static string IndexOf(string member, OutboxRequest request) =>
+        $"{ByMember}{member}/{request.Position.ToSortable()}";
+
+    private void RemoveIndex(string member, OutboxRequest request)
+    {
+        state.Delete(IndexOf(member, request));
+        if (state.Get<int>(Counts + member) - 1 is > 0 and var count)
+            state.Put(Counts + member, count);
+        else
+            state.Delete(Counts + member);
+    }
+}

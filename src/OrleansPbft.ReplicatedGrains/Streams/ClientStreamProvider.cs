@@ -1,0 +1,233 @@
+using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Orleans.Streams;
+using OrleansPbft.Client;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>The streams of replicated grains, for clients and ordinary grains.</summary>
+/// <param name="connect">Gets the client that signs the reads.</param>
+/// <param name="services">Those of a silo or an Orleans client; null for a plain client.</param>
+internal sealed partial class ClientStreamProvider(Func<Task<IPbftClient>> connect, IServiceProvider? services)
+    : IStreamProvider
+{
+    private readonly ConcurrentDictionary<object, (StreamPath Stream, IGrainContext? Grain)> _subscriptions = new(
+        ReferenceEqualityComparer.Instance
+    );
+    private readonly ILogger? _log = services?.GetService<ILogger<ClientStreamProvider>>();
+
+    public string Name => StreamPath.ProviderName;
+
+    public bool IsRewindable => true;
+
+    /// <summary>The ordinary grain whose code runs; null if none does.</summary>
+    private IGrainContext? Grain =>
+        services?.GetService<IGrainRuntime>() is null ? null
+        : services.GetService<IGrainContextAccessor>()?.GrainContext is { GrainInstance: IGrainBase } grain ? grain
+        : null;
+
+    public IAsyncStream<T> GetStream<T>(StreamId streamId) => new ClientStream<T>(this, StreamPath.Of(streamId));
+
+    [LoggerMessage(
+        4001,
+        LogLevel.Error,
+        "The subscription to the stream {Stream} has ended after the item at {Position}"
+    )]
+    private static partial void LogEnded(ILogger log, Exception reason, StreamPath stream, EventPosition position);
+
+    private async Task<StreamSubscriptionHandle<T>> SubscribeAsync<T>(
+        StreamPath stream,
+        IAsyncObserver<T> observer,
+        EventPosition? after,
+        Task<EventPosition>? previous = null
+    )
+    {
+        ArgumentNullException.ThrowIfNull(observer);
+        if (_log is null && StreamObservers.DelegatesOf(observer) is (_, null))
+            throw new ArgumentException(
+                "Give an onErrorAsync too. Without it, nobody would learn of a gap.",
+                nameof(observer)
+            );
+        var (grain, client) = (Grain, await connect());
+        var (grains, reader) = (new GrainClient(client), new ClientGrainFactory(client).Reader);
+        if (previous is null)
+            after ??= await grains.ReadAsync<EventPosition>(GrainCall.LatestEvent(stream.Log), CancellationToken.None);
+        var subscription = new ClientSubscription<T>(
+            this,
+            stream,
+            observer,
+            grain,
+            services?.GetService<IGrainRuntime>()
+        );
+        _subscriptions[subscription] = (stream, grain);
+        subscription.Ended = Task.Run(async () =>
+        {
+            var handled = previous is null ? default : await previous; // its observer may still have an item
+            return await subscription.RunAsync(grains, reader, after ?? handled);
+        });
+        return subscription;
+    }
+
+    private sealed class ClientStream<T>(ClientStreamProvider provider, StreamPath path) : AsyncStream<T>(path)
+    {
+        public override bool IsRewindable => true;
+
+        public override Task OnNextAsync(T item, StreamSequenceToken? token = null) =>
+            throw new NotSupportedException("Only replicated grains publish to these streams. Call one that does.");
+
+        public override Task<StreamSubscriptionHandle<T>> SubscribeAsync(
+            IAsyncObserver<T> observer,
+            StreamSequenceToken? token
+        ) => provider.SubscribeAsync(Path, observer, token is null ? null : StreamPath.PositionOf(token));
+
+        public override Task<IList<StreamSubscriptionHandle<T>>> GetAllSubscriptionHandles()
+        {
+            var grain = provider.Grain;
+            return Task.FromResult<IList<StreamSubscriptionHandle<T>>>([
+                .. provider
+                    ._subscriptions.Where(one => one.Value == (Path, grain))
+                    .Select(static one => one.Key)
+                    .OfType<StreamSubscriptionHandle<T>>(),
+            ]);
+        }
+    }
+
+    /// <summary>It ends with its first failure, so it never skips an item.</summary>
+    [SuppressMessage("Design", "CA1001", Justification = "The token source has no timer.")]
+    private sealed class ClientSubscription<T>(
+        ClientStreamProvider provider,
+        StreamPath stream,
+        IAsyncObserver<T> observer,
+        IGrainContext? grain,
+        IGrainRuntime? runtime
+    ) : StreamSubscriptionHandle<T>
+    {
+        private readonly CancellationTokenSource _ended = new();
+        private readonly TaskScheduler _scheduler = TaskScheduler.Current;
+
+        /// <summary>Gives the position of the last item that the observer has handled. It never fails.</summary>
+        public Task<EventPosition>? Ended { get; set; }
+
+        public override StreamId StreamId => stream.Id;
+
+        public override string ProviderName => StreamPath.ProviderName;
+
+        public override Guid HandleId { get; } = Guid.NewGuid();
+
+        public async Task<EventPosition> RunAsync(GrainClient grains, ValueReader reader, EventPosition position)
+        {
+            _ = grain?.Deactivated.ContinueWith(_ => UnsubscribeAsync(), TaskScheduler.Default);
+            try
+            {
+                var codec = Codecs.For(typeof(T).Assembly).Of(typeof(T));
+                await using var pages = grains
+                    .WatchAsync(stream.Log, stream.Key, position, _ended.Token)
+                    .GetAsyncEnumerator(_ended.Token);
+                while (await GrainFailure.RethrowAsync(pages.MoveNextAsync().AsTask(), reader))
+                {
+                    if (grain is not null)
+                        await OnSchedulerAsync(() => runtime!.DelayDeactivation(grain, TimeSpan.FromMinutes(10)));
+                    foreach (var published in pages.Current.Events)
+                    {
+                        var item = (T)reader.ReadAll(codec, published.Data, "The item")!;
+                        await CallAsync(() => observer.OnNextAsync(item, StreamPath.TokenOf(published.Position)));
+                        position = published.Position;
+                    }
+
+                    position = pages.Current.Position;
+                }
+            }
+            catch (Exception failure) when (!_ended.IsCancellationRequested)
+            {
+                if (provider._log is { } log)
+                    LogEnded(log, failure, stream, position);
+                await CallAsync(() => observer.OnErrorAsync(failure))
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+            catch (Exception) when (_ended.IsCancellationRequested)
+            {
+                // The subscriber has left.
+            }
+
+            await UnsubscribeAsync();
+            return position;
+        }
+
+        public override Task UnsubscribeAsync()
+        {
+            provider._subscriptions.TryRemove(this, out _);
+            return _ended.CancelAsync();
+        }
+
+        /// <summary>Without a token, it goes on after the last item that was handled.</summary>
+        public override async Task<StreamSubscriptionHandle<T>> ResumeAsync(
+            IAsyncObserver<T> observer,
+            StreamSequenceToken? token = null
+        )
+        {
+            await UnsubscribeAsync();
+            return await provider.SubscribeAsync(
+                stream,
+                observer,
+                token is null ? null : StreamPath.PositionOf(token),
+                Ended
+            );
+        }
+
+        public override Task<StreamSubscriptionHandle<T>> ResumeAsync(
+            IAsyncBatchObserver<T> observer,
+            StreamSequenceToken? token = null
+        ) => throw StreamObservers.NoBatches();
+
+        public override bool Equals(StreamSubscriptionHandle<T>? other) => ReferenceEquals(this, other);
+
+        /// <summary>A grain gets it as a turn of its own, through a timer, so that it does not interleave with the grain's calls.</summary>
+        private async Task CallAsync(Func<Task> call)
+        {
+            _ended.Token.ThrowIfCancellationRequested();
+            if (grain is null)
+            {
+                await call();
+                return;
+            }
+
+            var done = new TaskCompletionSource<Task>(TaskCreationOptions.RunContinuationsAsynchronously);
+            IGrainTimer? timer = null;
+            var hasBegun = false;
+            await OnSchedulerAsync(() =>
+                timer = runtime!.TimerRegistry.RegisterGrainTimer(
+                    grain,
+                    TickAsync,
+                    call,
+                    new(TimeSpan.Zero, Timeout.InfiniteTimeSpan)
+                )
+            );
+            await ((Task)done.Task).WaitAsync(_ended.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (!hasBegun)
+                _ended.Token.ThrowIfCancellationRequested();
+            await await done.Task;
+
+            async Task TickAsync(Func<Task> state, CancellationToken stopped)
+            {
+                hasBegun = true;
+                var running = InvokeAsync();
+                await running.ConfigureAwait(
+                    ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext
+                );
+                timer?.Dispose();
+                done.SetResult(running);
+            }
+
+            async Task InvokeAsync()
+            {
+                _ended.Token.ThrowIfCancellationRequested();
+                await call();
+            }
+        }
+
+        private Task OnSchedulerAsync(Action action) =>
+            Task.Factory.StartNew(action, _ended.Token, TaskCreationOptions.None, _scheduler).WaitAsync(_ended.Token);
+    }
+}

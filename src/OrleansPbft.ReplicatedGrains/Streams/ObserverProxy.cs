@@ -1,0 +1,84 @@
+using System.Reflection;
+using System.Text.Json;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>A call of an observer, as the data of an event for its client.</summary>
+/// <param name="Observer">The <see cref="ObserverProxy.Id"/>.</param>
+/// <param name="Interface">The full name of the interface that has the method, a comma, and the name of its assembly.</param>
+internal sealed record ObserverCall(string Observer, string Interface, JsonElement[] Args);
+
+/// <summary>A reference to an object of a client. A grain's call of it becomes an event for that client.</summary>
+internal class ObserverProxy : DispatchProxy
+{
+    /// <summary>The client; null in that client itself.</summary>
+    public ClientId? Owner { get; private set; }
+
+    /// <summary>Unique among those of its client.</summary>
+    public string Id { get; private set; } = "";
+
+    public static object Create(Type contract, ClientId? owner, string id)
+    {
+        var proxy = (ObserverProxy)Create(contract, typeof(ObserverProxy));
+        (proxy.Owner, proxy.Id) = (owner, id);
+        return proxy;
+    }
+
+    public override bool Equals(object? obj) => obj is ObserverProxy other && (other.Owner, other.Id) == (Owner, Id);
+
+    public override int GetHashCode() => Id.GetHashCode(StringComparison.Ordinal);
+
+    public override string ToString() => $"{Owner}/{Id}";
+
+    protected override object? Invoke(MethodInfo? targetMethod, object?[]? args)
+    {
+        var (method, type) = (GrainMethod.Of(targetMethod!), targetMethod!.DeclaringType!);
+        var arguments = method.CreateCall(new("", ""), args, id: null).Args;
+        var call = ServiceJson.EncodeRecord(
+            new ObserverCall(Id, $"{type.FullName}, {type.Assembly.GetName().Name}", arguments)
+        );
+        GrainTransaction.Running.Transaction.Append(
+            EventLog.Observers,
+            new(default, default, $"{Owner}", method.Name, JsonElement.Parse(call))
+        );
+        return method.ReturnType.ToCaller(Task.FromResult<object?>(null));
+    }
+}
+
+/// <summary>A reference to an observer: its client, a slash, and its id. A client leaves itself out.</summary>
+internal sealed class ObserverCodec(Type type) : TextCodec(type)
+{
+    /// <summary>Begins the id of a reference that Orleans has made. Its <see cref="GrainId"/> follows.</summary>
+    public const string OfOrleans = "orleans:";
+
+    private const int MaxIdChars = 200;
+
+    public override string? Problem =>
+        Methods.Select(GrainMethod.FindProblem).OfType<string>().FirstOrDefault() is { } problem
+            ? $"cannot be called. {problem}"
+            : null;
+
+    private IEnumerable<MethodInfo> Methods =>
+        Type.GetInterfaces().Append(Type).SelectMany(static one => one.GetMethods());
+
+    protected override string Format(object value) =>
+        value switch
+        {
+            ObserverProxy proxy => $"{proxy}",
+            GrainReference reference => $"/{OfOrleans}{reference.GrainId}",
+            _ => throw new CodecException("is not a reference to an observer. Get one from CreateObjectReference."),
+        };
+
+    protected override object? Parse(ValueReader reader, string text)
+    {
+        if (text.Split('/', 2) is not [var owner, { Length: > 0 and <= MaxIdChars } id])
+            return null;
+        GrainMeter.Charge(GrainTransaction.StepsPerEntry);
+        if (reader.Signer is { } signer)
+            return owner.Length == 0 || owner == $"{signer}"
+                ? ObserverProxy.Create(Type, signer, id)
+                : throw new CodecException("is an observer of another client.");
+        return ClientId.TryParse(owner, out var client) ? ObserverProxy.Create(Type, client, id) : null;
+    }
+}

@@ -1,0 +1,160 @@
+using System.Runtime.InteropServices;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Streams;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>The provider that a replicated grain gets under any name. It has no state.</summary>
+internal sealed class ReplicatedStreamProvider : IStreamProvider, IKeyedServiceProvider
+{
+    public static ReplicatedStreamProvider Services { get; } = new();
+
+    public string Name => StreamPath.ProviderName;
+
+    public bool IsRewindable => false;
+
+    public IAsyncStream<T> GetStream<T>(StreamId streamId) => new ReplicatedStream<T>(StreamPath.Of(streamId));
+
+    public object? GetService(Type serviceType) => null;
+
+    public object? GetKeyedService(Type serviceType, object? serviceKey) =>
+        serviceType == typeof(IStreamProvider) ? this : null;
+
+    public object GetRequiredKeyedService(Type serviceType, object? serviceKey) =>
+        GetKeyedService(serviceType, serviceKey)
+        ?? throw new NotSupportedException("A replicated grain gets its services through its constructor.");
+}
+
+/// <summary>A stream inside of replicated grains. It acts for the grain whose code runs.</summary>
+internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path)
+{
+    public override bool IsRewindable => false;
+
+    /// <summary>Appends an item for the subscribers outside, and schedules it for each replicated one.</summary>
+    public override Task OnNextAsync(T item, StreamSequenceToken? token = null)
+    {
+        var grain = GrainTransaction.Running;
+        var (transaction, type) = (grain.Transaction, TypeNames.Describe(typeof(T)));
+        var json = ValueWriter.ToElement(grain.Class.Codecs.Of(typeof(T)), item, "The item");
+        // Nothing is written before what can fail, because the grain may catch that.
+        var subscribers = new Subscriptions(transaction.State).SubscribersOf(Path, transaction.Classes);
+        var published = transaction.Append(
+            Path.Log,
+            new(default, default, Path.Key, type, json) { Publisher = grain.Path.Name }
+        );
+        foreach (var (name, key) in subscribers)
+        {
+            var scheduled = transaction.ChangeReminders(key.Length + (JsonMarshal.GetRawUtf8Value(json).Length / 4));
+            scheduled.Add(
+                new StreamItem(
+                    name,
+                    key,
+                    $"{Path}",
+                    transaction.Timestamp.Microseconds,
+                    transaction.Ordered.NextPosition(),
+                    transaction.OriginOf(grain.Path),
+                    published,
+                    type,
+                    json
+                )
+            );
+        }
+
+        return Task.CompletedTask;
+    }
+
+    /// <summary>A grain has one subscription to a stream, so this replaces an earlier one.</summary>
+    public override Task<StreamSubscriptionHandle<T>> SubscribeAsync(
+        IAsyncObserver<T> observer,
+        StreamSequenceToken? token
+    )
+    {
+        var grain = GrainTransaction.Running;
+        if (token is not null)
+            throw new OperationRejectedException("A replicated grain misses no item, so it resumes without a token.");
+        var (callbacks, instance) = (grain.Class.Callbacks, grain.Instance);
+        Subscription subscription =
+            ReferenceEquals(observer, instance) ? new(OnNext: null, OnError: null)
+            : StreamObservers.DelegatesOf(observer) is var (onNext, onError)
+                ? new(callbacks.NameOf(onNext, instance), onError is null ? null : callbacks.NameOf(onError, instance))
+            : throw new OperationRejectedException(
+                "No observer stays in memory. Pass the grain itself, or one of its methods."
+            );
+        grain.Transaction.ChangeReminders(Path.Key.Length);
+        new Subscriptions(grain.Transaction.State).Set(Path, grain.Path, subscription);
+        return Task.FromResult<StreamSubscriptionHandle<T>>(new ReplicatedSubscription<T>(Path));
+    }
+
+    public override Task<IList<StreamSubscriptionHandle<T>>> GetAllSubscriptionHandles()
+    {
+        var grain = GrainTransaction.Running;
+        return Task.FromResult<IList<StreamSubscriptionHandle<T>>>(
+            new Subscriptions(grain.Transaction.State).Includes(grain.Class, grain.Path, Path)
+                ? [new ReplicatedSubscription<T>(Path)]
+                : []
+        );
+    }
+}
+
+/// <summary>The subscription of the running grain to a stream.</summary>
+/// <param name="onResumed">In <c>OnSubscribed</c>, it takes the observer for one item, and nothing is stored.</param>
+internal sealed class ReplicatedSubscription<T>(StreamPath path, Action<IAsyncObserver<T>>? onResumed = null)
+    : StreamSubscriptionHandle<T>
+{
+    public override StreamId StreamId => path.Id;
+
+    public override string ProviderName => StreamPath.ProviderName;
+
+    public override Guid HandleId => Subscriptions.IdOf(path, GrainTransaction.Running.Path);
+
+    public override Task UnsubscribeAsync()
+    {
+        var grain = GrainTransaction.Running;
+        if (Subscriptions.IsImplicit(grain.Class, grain.Path, path))
+            throw new OperationRejectedException(
+                $"{grain.Path} subscribes to {path} by an attribute, so it cannot unsubscribe."
+            );
+        grain.Transaction.ChangeReminders(path.Key.Length);
+        new Subscriptions(grain.Transaction.State).Remove(path, grain.Path);
+        return Task.CompletedTask;
+    }
+
+    public override Task<StreamSubscriptionHandle<T>> ResumeAsync(
+        IAsyncObserver<T> observer,
+        StreamSequenceToken? token = null
+    )
+    {
+        if (onResumed is null)
+            return new ReplicatedStream<T>(path).SubscribeAsync(observer, token: null);
+        onResumed(observer);
+        return Task.FromResult<StreamSubscriptionHandle<T>>(this);
+    }
+
+    public override Task<StreamSubscriptionHandle<T>> ResumeAsync(
+        IAsyncBatchObserver<T> observer,
+        StreamSequenceToken? token = null
+    ) => throw StreamObservers.NoBatches();
+
+    public override bool Equals(StreamSubscriptionHandle<T>? other) =>
+        other is ReplicatedSubscription<T> && $"{other}" == $"{this}";
+
+    public override bool Equals(object? obj) => Equals(obj as StreamSubscriptionHandle<T>);
+
+    public override int GetHashCode() => StreamId.GetHashCode();
+
+    public override string ToString() => path.ToString();
+}
+
+/// <summary>A stream or a subscription in a grain's state, as its <see cref="StreamPath"/>.</summary>
+internal sealed class StreamCodec<T>(Type type) : TextCodec(type)
+{
+    protected override string Format(object value) =>
+        value is AsyncStream<T> or ReplicatedSubscription<T>
+            ? $"{value}"
+            : throw new CodecException("is not of a stream of replicated grains.");
+
+    protected override object Parse(ValueReader reader, string text) =>
+        Type.IsInterface
+            ? new ReplicatedStream<T>(StreamPath.Parse(text))
+            : new ReplicatedSubscription<T>(StreamPath.Parse(text));
+}

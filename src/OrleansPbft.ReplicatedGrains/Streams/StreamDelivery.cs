@@ -1,0 +1,87 @@
+using System.Reflection;
+using Orleans.Streams;
+using Orleans.Streams.Core;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Hands one item of a stream to a replicated grain, or the error with which the grain has failed on it.</summary>
+internal sealed class StreamDelivery(ReplicatedGrain instance, StreamItem item) : IStreamSubscriptionHandleFactory
+{
+    private readonly StreamPath _stream = StreamPath.Parse(item.Name);
+    private readonly GrainActivation _grain = instance.Activation;
+    private Func<Task>? _resumed;
+
+    public StreamId StreamId => _stream.Id;
+
+    public string ProviderName => StreamPath.ProviderName;
+
+    public GuidId SubscriptionId => GuidId.GetGuidId(Subscriptions.IdOf(_stream, _grain.Path));
+
+    private OperationRejectedException Failure =>
+        new(
+            $"{_grain.Path} has failed on the item at {item.Published} of the stream {_stream}, and will not get it again. {item.Error}"
+        );
+
+    public static Task DeliverAsync(ReplicatedGrain instance, StreamItem item) =>
+        new StreamDelivery(instance, item).DeliverAsync();
+
+    public StreamSubscriptionHandle<T> Create<T>() =>
+        new ReplicatedSubscription<T>(_stream, observer => _resumed = () => DeliverTo(observer));
+
+    private async Task DeliverAsync()
+    {
+        var subscription = new Subscriptions(_grain.Transaction.State).Find(_stream, _grain.Path);
+        if (subscription?.OnNext is null && instance is IStreamSubscriptionObserver observer)
+            await observer.OnSubscribed(this);
+        await (subscription?.OnNext is null ? _resumed?.Invoke() ?? DeliverToGrain() : DeliverTo(subscription));
+    }
+
+    private Task DeliverTo(Subscription subscription)
+    {
+        var callbacks = _grain.Class.Callbacks;
+        if (item.Error is not null)
+            return subscription.OnError is null
+                ? Task.CompletedTask
+                : GrainCallbacks.Invoke(callbacks.Get(subscription.OnError, parameters: 1), instance, Failure);
+        var onNext = callbacks.Get(subscription.OnNext!, parameters: 2);
+        return GrainCallbacks.Invoke(
+            onNext,
+            instance,
+            Read(onNext.GetParameters()[0].ParameterType),
+            StreamPath.TokenOf(item.Published)
+        );
+    }
+
+    private Task DeliverTo<T>(IAsyncObserver<T> observer) =>
+        item.Error is null
+            ? observer.OnNextAsync((T)Read(typeof(T))!, StreamPath.TokenOf(item.Published))
+            : observer.OnErrorAsync(Failure);
+
+    private Task DeliverToGrain()
+    {
+        var observed = Array.FindAll(_grain.Class.Type.GetInterfaces(), static one =>
+            one.IsGenericType && one.GetGenericTypeDefinition() == typeof(IAsyncObserver<>)
+        );
+        var chosen = (
+            observed is [var only]
+                ? only
+                : Array.Find(observed, one => TypeNames.Describe(one.GenericTypeArguments[0]) == item.Type)
+        )
+            ?? throw new OperationRejectedException(
+                $"{_grain.Path} has no observer for the stream {_stream}. Let its class implement IAsyncObserver<{item.Type}> or IStreamSubscriptionObserver."
+            );
+        return item.Error is null
+            ? GrainCallbacks.Invoke(
+                MethodOf(nameof(IAsyncObserver<>.OnNextAsync)),
+                instance,
+                Read(chosen.GenericTypeArguments[0]),
+                StreamPath.TokenOf(item.Published)
+            )
+            : GrainCallbacks.Invoke(MethodOf(nameof(IAsyncObserver<>.OnErrorAsync)), instance, Failure);
+
+        MethodInfo MethodOf(string name) => chosen.GetMethod(name)!;
+    }
+
+    private object? Read(Type type) =>
+        _grain.Transaction.Reader.ReadAll(_grain.Class.Codecs.Of(type), item.Item, "The item");
+}

@@ -1,0 +1,48 @@
+using Orleans.Providers.Streams.Common;
+using Orleans.Streams;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Identifies a stream, such as <c>payments/alice</c>. The name of its provider does not matter.</summary>
+internal readonly record struct StreamPath(string Namespace, string Key)
+{
+    public const string ProviderName = "OrleansPbft";
+
+    private const int MaxNamespaceChars = 200;
+    private const int MaxKeyChars = 1024;
+    private const int OperationBits = 24; // a batch has fewer operations
+
+    /// <summary>The name of the <see cref="EventLog"/> of its namespace.</summary>
+    public string Log => EventLog.Streams + Uri.EscapeDataString(Namespace);
+
+    public StreamId Id => StreamId.Create(Namespace, Key);
+
+    /// <exception cref="OperationRejectedException">It is too long.</exception>
+    public static StreamPath Of(StreamId id) =>
+        Create(id.GetNamespace() ?? "", id == default ? "" : id.GetKeyAsString());
+
+    /// <summary>Reads what <see cref="ToString"/> wrote.</summary>
+    /// <exception cref="OperationRejectedException">It is something else.</exception>
+    public static StreamPath Parse(string text) =>
+        text.Split('/', 2) is [var space, var key] ? Create(Uri.UnescapeDataString(space), key) : Create("", "");
+
+    /// <summary>Orleans' own type of token, because every silo and storage can serialize that.</summary>
+    public static StreamSequenceToken TokenOf(EventPosition position) =>
+        new EventSequenceTokenV2((position.Sequence << OperationBits) + position.Operation, position.Index);
+
+    public static EventPosition PositionOf(StreamSequenceToken token) =>
+        new(
+            token.SequenceNumber >> OperationBits,
+            (int)(token.SequenceNumber & ((1 << OperationBits) - 1)),
+            token.EventIndex
+        );
+
+    public override string ToString() => $"{Uri.EscapeDataString(Namespace)}/{Key}";
+
+    private static StreamPath Create(string space, string key) =>
+        space.Length <= MaxNamespaceChars && key.Length is > 0 and <= MaxKeyChars
+            ? new(space, key)
+            : throw new OperationRejectedException(
+                $"A stream has a namespace of up to {MaxNamespaceChars} characters, and a key of 1 to {MaxKeyChars}."
+            );
+}

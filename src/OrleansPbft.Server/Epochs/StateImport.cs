@@ -1,0 +1,175 @@
+using System.Globalization;
+using System.Text;
+using System.Text.Json;
+using OrleansPbft.Core;
+using OrleansPbft.ReplicatedGrains;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Server;
+
+/// <summary>Makes the first state of a cluster from JSON Lines. The same file and cluster give the same digest on any machine.</summary>
+/// <param name="empty">The state of the new cluster without them. Only a few thousand lines are in memory at a time.</param>
+/// <param name="onProgress">Gets the share of the work that is done, from 0 to 1.</param>
+internal sealed class StateImport(ReplicatedState empty, IServiceProvider services, Action<double> onProgress)
+{
+    private const int CheckpointBytes = 4 << 20;
+    private const int MaxLineChars = 8 * ServiceState.MaxBytes;
+
+    private readonly StateBuffer _buffer = new(
+        StateSnapshot.Empty(empty.Initial.Header.Tables.Select(static one => one.Name), empty.Store.Storage)
+    );
+    private readonly Dictionary<string, (int Table, OrderedStore Store)> _stores = [];
+    private GrainImport? _grains;
+
+    /// <returns>The state, and sentences about it.</returns>
+    /// <exception cref="InvalidDataException">A line cannot be imported. The message has its number.</exception>
+    public (StateSnapshot State, string[] Report) Run(string path)
+    {
+        foreach (var (initial, table) in empty.Initial.OpenTables().Zip(_buffer.Tables))
+            initial.CommitTo(table); // such as the first clients
+        foreach (
+            var (index, service) in empty
+                .Services.Index()
+                .Where(static one => one.Item is KeyValueStore or ReplicatedGrainService)
+        )
+        {
+            var store = new OrderedStore();
+            Invariant.Require(store.Restore(new(_buffer.Tables[index + 1])), "these services keep an ordered store");
+            _stores[service.Name] = (index + 1, store);
+            _grains =
+                service is ReplicatedGrainService ? new(services.GetRequiredService<GrainClasses>(), store) : _grains;
+        }
+
+        using var culture = CommonCulture.Enter();
+        var (lines, skipped, unsaved) = (0L, 0L, 0L);
+        Read(path, pass: 0, line =>
+        {
+            lines++;
+            skipped += Write(line) ? 0 : 1;
+            if ((unsaved += line.Entry.Size + StateRange.RowWeight / 4) < CheckpointBytes)
+                return;
+            Save();
+            unsaved = 0;
+        });
+        _grains?.EndWriting();
+        Read(path, pass: 1, line => (IsOfGrains(line) ? _grains : null)?.Check(line.Entry));
+        var (saved, options) = (Save(), empty.Options);
+        if (saved.Header.Bytes >= options.MaxStateBytes)
+            throw new InvalidDataException(
+                $"The state takes {saved.Header.Bytes >> 20} MiB, so it could not grow. Found the cluster with a larger --option MaxStateMiB."
+            );
+        var state = new StateBuffer(saved.Without()).TakeSnapshot(
+            new(options.CheckpointInterval),
+            default,
+            Digest.Zero,
+            options.RangeBytes
+        );
+        skipped += _grains?.LeftOut ?? 0;
+        return (
+            state,
+            [
+                FormattableString.Invariant(
+                    $"It has read {lines:N0} lines, with {_grains?.Grains ?? 0:N0} grains, and the names and roles of {_grains?.Clients ?? 0:N0} clients."
+                ),
+                .. skipped == 0
+                    ? Array.Empty<string>()
+                    :
+                    [
+                        FormattableString.Invariant(
+                            $"Left out: {skipped:N0} lines of another cluster's ledger, list of allowed keys, events and call ids."
+                        ),
+                    ],
+            ]
+        );
+    }
+
+    private static bool IsOfGrains(ExportedEntry line) => line.Service == ReplicatedGrainService.TableName;
+
+    private void Read(string path, int pass, Action<ExportedEntry> onLine)
+    {
+        using var file = File.OpenRead(path);
+        using var reader = new StreamReader(
+            file,
+            new UTF8Encoding(encoderShouldEmitUTF8Identifier: true, throwOnInvalidBytes: true),
+            detectEncodingFromByteOrderMarks: false
+        );
+        for (var number = 1L; ; number++)
+        {
+            try
+            {
+                if (reader.ReadLine() is not { } line)
+                    return;
+                if (line.Length > MaxLineChars)
+                    throw new InvalidDataException("It is too long. Each value needs a line of its own.");
+                if (!string.IsNullOrWhiteSpace(line))
+                    onLine(ExportedEntry.Parse(line));
+            }
+            catch (DecoderFallbackException)
+            {
+                throw new InvalidDataException($"Line {number}, or one shortly after it, is not UTF-8.");
+            }
+            catch (Exception bad)
+                when (bad
+                        is InvalidDataException
+                            or JsonException
+                            or OperationRejectedException
+                            or FormatException
+                            or ArgumentException
+                            or InvalidOperationException
+                            or NotSupportedException
+                            or IndexOutOfRangeException
+                            or OverflowException
+                )
+            {
+                throw new InvalidDataException(
+                    string.Create(CultureInfo.InvariantCulture, $"Line {number} cannot be imported. {bad.Message}"),
+                    bad
+                );
+            }
+
+            if (number % 4096 == 0)
+                onProgress((pass + ((double)file.Position / file.Length)) / 2);
+        }
+    }
+
+    /// <returns>False for a line that is left out.</returns>
+    private bool Write(ExportedEntry line)
+    {
+        if (line.Service.Split('/')[0] is ILedger.ServiceName or IClientList.ServiceName)
+            return false;
+        if (!_stores.TryGetValue(line.Service, out var table))
+            throw new InvalidDataException(
+                $"Its service is {line.Service}, and this cluster imports only {string.Join(" and ", _stores.Keys)}. See --service."
+            );
+        if (IsOfGrains(line))
+        {
+            _grains!.Write(line.Entry);
+            return true;
+        }
+
+        KeyValueStore.RequireEntry(line.Entry.KeySpan, line.Entry.Value.Span);
+        if (table.Store.State.Make(line.Entry) is not null)
+            throw new InvalidDataException(
+                $"An earlier line has the same key, {Encoding.UTF8.GetString(line.Entry.KeySpan)}."
+            );
+        table.Store.Revision = Math.Max(table.Store.Revision, line.Entry.Version);
+        return true;
+    }
+
+    private StateSnapshot Save()
+    {
+        foreach (var (table, store) in _stores.Values)
+            store.State.CommitTo(_buffer.Tables[table]);
+        var state = _buffer.TakeSnapshot(
+            _buffer.Checkpoint.Sequence.Next,
+            default,
+            Digest.Zero,
+            empty.Options.RangeBytes
+        );
+        _buffer.MoveTo(state);
+        Invariant.Require(empty.Store.Save(state), "it goes on from the stored checkpoint");
+        empty.Store.Storage.WriteOut();
+        empty.Store.Storage.Retain([state.Rows]);
+        return state;
+    }
+}

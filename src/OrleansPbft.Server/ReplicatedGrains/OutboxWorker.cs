@@ -1,0 +1,151 @@
+using System.Collections.Concurrent;
+using OrleansPbft.Client;
+using OrleansPbft.Node;
+using OrleansPbft.ReplicatedGrains;
+
+namespace OrleansPbft.Server;
+
+/// <summary>Runs the handlers for the requests that wait for this silo's member, until each has ended (ADR 0060).</summary>
+/// <remarks>
+/// It finds them in its own replica, which may be behind. So it asks the cluster before each attempt. It stores nothing:
+/// after a restart it finds all that still wait.
+/// </remarks>
+internal sealed class OutboxWorker(
+    IServiceProvider services,
+    CurrentEpoch epochs,
+    GrainMonitor monitor,
+    TimeProvider time,
+    ILogger<OutboxWorker> log
+) : BackgroundService
+{
+    private const int MaxAttemptsAtOnce = 16;
+    private const int PageSize = 100;
+
+    private static readonly TimeSpan MaxAttempt = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan MaxBackoff = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan Recheck = TimeSpan.FromSeconds(5); // a replica may begin to run without a change
+
+    private readonly ConcurrentDictionary<Task, bool> _running = [];
+
+    private GrainClient Client => services.GetRequiredService<GrainClient>();
+
+    /// <summary>The name under which grains know a replica's member.</summary>
+    public static string NameOf(PbftCluster cluster, ReplicaId replica) =>
+        cluster.NameOf(replica) ?? MemberKeys.LocalName(replica.Index);
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        if (!epochs.Cluster.Replicates(GrainCall.Service))
+            return;
+        Dictionary<string, (EventPosition After, SemaphoreSlim Slots)> members = [];
+        while (!stoppingToken.IsCancellationRequested)
+        {
+            var (changed, cluster) = (monitor.OutboxChanged, epochs.Cluster);
+            foreach (var member in cluster.Hosted.Select(id => NameOf(cluster, id)))
+            {
+                var (after, slots) = members.TryGetValue(member, out var known)
+                    ? known
+                    : (default, new(MaxAttemptsAtOnce));
+                foreach (var request in ReadAfter(member, after))
+                {
+                    var task = Task.Run(
+                        () => HandleAsync(request, member, slots, stoppingToken),
+                        CancellationToken.None
+                    );
+                    _running[task] = true;
+                    _ = task.ContinueWith(done => _running.TryRemove(done, out _), TaskScheduler.Default);
+                    (after, changed) = (request.Position, Task.CompletedTask); // there may be another page
+                }
+
+                members[member] = (after, slots);
+            }
+
+            await changed
+                .WaitAsync(Recheck, time, stoppingToken)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        await Task.WhenAll(_running.Keys).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    private OutboxRequest[] ReadAfter(string member, EventPosition after) =>
+        services
+            .GetRequiredService<SiloNodes>()
+            .TryInspect(
+                (ReplicatedGrainService grains) =>
+                    grains.Waiting.ContainsKey(member)
+                        ? new OutboxStore(grains.Values).For(member, after).Take(PageSize).ToArray()
+                        : []
+            )
+        ?? [];
+
+    private async Task HandleAsync(OutboxRequest request, string member, SemaphoreSlim slots, CancellationToken stop)
+    {
+        MemberAnswer? answer = null;
+        for (var attempt = 1; ; attempt++)
+        {
+            await slots.WaitAsync(stop);
+            try
+            {
+                if (answer is null && !await Client.ReadAsync<bool>(GrainCall.IsWaiting(request.Id, member), stop))
+                    return;
+                answer ??= await RunAsync(request, member, attempt, stop);
+                var taken = await Client.AskAsync(
+                    GrainCall.Answer(request.Id, answer, Sign(request, answer)),
+                    isReadOnly: false,
+                    stop
+                );
+                if (!taken.Value.GetBoolean() && request.Needed == 1)
+                    log.OutboxAnswerLate(request.Name, request.Id);
+                return;
+            }
+            catch (Exception failure) when (!stop.IsCancellationRequested) // also the application's
+            {
+                log.OutboxAttemptFailed(failure, request.Name, request.Id, attempt);
+            }
+            finally
+            {
+                slots.Release();
+            }
+
+            await Task.Delay(
+                TimeSpan.FromSeconds(Math.Min(1 << Math.Min(attempt - 1, 10), MaxBackoff.TotalSeconds)),
+                time,
+                stop
+            );
+        }
+    }
+
+    private async Task<MemberAnswer> RunAsync(OutboxRequest request, string member, int attempt, CancellationToken stop)
+    {
+        var handler = services.GetServices<OutboxHandler>().LastOrDefault(one => one.Name == request.Name)
+            ?? throw new InvalidOperationException(
+                $"This silo has no handler for {request.Name}. Register one with AddOutboxHandler, and restart it."
+            );
+        var left = request.Deadline is { } deadline
+            ? new Instant(deadline).ToDateTimeOffset() - time.GetUtcNow()
+            : MaxAttempt;
+        if (left <= TimeSpan.Zero)
+            throw new TimeoutException(
+                "Its deadline has passed by this machine's clock, so the handler was not called."
+            );
+        using var timeout = new CancellationTokenSource(left < MaxAttempt ? left : MaxAttempt, time);
+        using var ended = CancellationTokenSource.CreateLinkedTokenSource(stop, timeout.Token);
+        await using var scope = services.CreateAsyncScope();
+        return await handler
+            .RunAsync(
+                request,
+                new(request.Id, member, attempt, scope.ServiceProvider, ended.Token),
+                new(services.GetRequiredService<OrleansReferences>())
+            )
+            .WaitAsync(ended.Token); // one that ignores its token must not keep its slot
+    }
+
+    private byte[] Sign(OutboxRequest request, MemberAnswer answer)
+    {
+        var cluster = epochs.Cluster;
+        return MemberKeys
+            .InputOf(request.Id, answer)
+            .Sign(cluster.KeyOf(cluster.Hosted.Single(id => NameOf(cluster, id) == answer.Member)));
+    }
+}

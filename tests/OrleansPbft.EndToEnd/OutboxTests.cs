@@ -1,0 +1,128 @@
+using System.Net;
+using System.Text;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.EndToEnd;
+
+/// <summary>A federation pays through a real HTTP server, and is killed at each step of that.</summary>
+[Trait("Category", "Nightly")]
+public sealed class OutboxTests : IDisposable
+{
+    private const string Source = """
+        using OrleansPbft;
+        using Purses;
+
+        var bank = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { BaseAddress = new(Environment.GetEnvironmentVariable("BANK")!) };
+        return PbftHost.Run(args, silo => silo.Services.AddOutboxHandler<Payment, string>(
+            (payment, context) => bank.GetStringAsync($"{context.Member}/{context.Id}", context.CancellationToken)));
+
+        namespace Purses
+        {
+            public sealed record Payment(long Cents) : IOutboxRequest<string>;
+
+            public interface IPurse : IReplicatedGrain
+            {
+                Task<Guid> Pay(string member);
+                Task Open();
+                Task<string> Results();
+            }
+
+            public sealed class Purse : ReplicatedGrain, IPurse
+            {
+                private string _results = "";
+                private bool _isOpen;
+
+                public Task<Guid> Pay(string member) => Task.FromResult(Outbox.Send(member, new Payment(1), OnPaid));
+                public Task Open() => Task.FromResult(_isOpen = true);
+                public Task<string> Results() => Task.FromResult(_results);
+
+                private Task OnPaid(OutboxResult<string> result) =>
+                    _isOpen ? Task.FromResult(_results += $"[{result.Answer} says {result.Members[0]}]") : throw new InvalidOperationException("Not open.");
+            }
+        }
+        """;
+
+    private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("orleanspbft-outbox-");
+    private readonly HttpListener _bank = new();
+
+    public void Dispose()
+    {
+        _bank.Close();
+        _folder.Delete(recursive: true);
+    }
+
+    [Fact]
+    public async Task A_payment_keeps_its_id_and_its_answer_comes_once()
+    {
+        var address = $"http://127.0.0.1:{Federation.FreePorts().Port}/";
+        _bank.Prefixes.Add(address);
+        _bank.Start();
+        await using var federation = await Federation.CreateAsync(
+            ["--service", "Grains"],
+            Federation.Quick,
+            environment: [("BANK", address)],
+            program: await SiloBuild.BuildAsync(_folder, "purses", Source, "1.0.0")
+        );
+        var member = federation.File.Current.Members[3].Name;
+        await federation.StartAllAsync(without: 3);
+
+        // Committed while its member is down, and then all are killed.
+        var id = (await CallAsync("Pay", member)).Split('\n')[0].Trim('"');
+        Assert.Contains($"1 for {member}", (await federation.AskAsync("status")).Output, StringComparison.Ordinal);
+        await federation.KillAllAsync();
+        await federation.StartAllAsync();
+
+        // Killed while the bank has the request.
+        await NextRequestAsync();
+        await federation.KillAsync(3);
+        await federation.StartAsync(3);
+
+        // The bank fails, and then answers while no quorum runs. So the member dies with the only copy of the answer.
+        var failure = await NextRequestAsync();
+        failure.StatusCode = 503;
+        failure.Close();
+        var response = await NextRequestAsync();
+        await Task.WhenAll(federation.KillAsync(0), federation.KillAsync(1), federation.KillAsync(2));
+        response.Close(Encoding.UTF8.GetBytes("lost"), willBlock: true);
+        await federation.KillAsync(3);
+        await federation.StartAllAsync();
+
+        // Killed after the answer is ordered, and before the grain has taken it.
+        (await NextRequestAsync()).Close(Encoding.UTF8.GetBytes("paid"), willBlock: true);
+        await Poll.UntilNoneAsync(async () =>
+            (await federation.AskAsync("status")).Output is var status
+            && status.Contains("outbox", StringComparison.Ordinal)
+                ? status
+                : null
+        );
+        await federation.KillAllAsync();
+        await federation.StartAllAsync();
+        await CallAsync("Open");
+        await Poll.UntilNoneAsync(
+            async () =>
+                await CallAsync("Results") is var results && results.Contains('[', StringComparison.Ordinal)
+                    ? null
+                    : results,
+            TimeSpan.FromMinutes(5)
+        );
+
+        // And after that.
+        await federation.KillAllAsync();
+        await federation.StartAllAsync();
+        Assert.Equal($"[paid says {member}]", (await CallAsync("Results")).Split('\n')[0].Trim('"'));
+
+        async Task<HttpListenerResponse> NextRequestAsync()
+        {
+            var call = await _bank.GetContextAsync().InTime();
+            Assert.Equal($"/{member}/{id}", call.Request.RawUrl);
+            return call.Response;
+        }
+
+        async Task<string> CallAsync(params string[] call)
+        {
+            var (exitCode, output) = await federation.AskAsync(["call", "Purse", "alice", .. call]);
+            Assert.True(exitCode == 0, output);
+            return output;
+        }
+    }
+}

@@ -1,0 +1,101 @@
+using Microsoft.Extensions.DependencyInjection;
+using OrleansPbft.Core;
+using OrleansPbft.Server;
+using OrleansPbft.Testing;
+
+namespace OrleansPbft.ReplicatedGrains.Tests;
+
+/// <summary>An import takes only what the classes can read, and names the first line that they cannot.</summary>
+public sealed class ImportTests : IDisposable
+{
+    private const string Service = $"\"service\":\"{ReplicatedGrainService.TableName}\"";
+    private const string Good = $$$$"""{{{{{Service}}}},"key":"Larder/a","json":{"state":{"label":"top"}}}""";
+
+    private static readonly Type[] Grains = [typeof(Larder), typeof(Listener), typeof(Radio), typeof(Buyer)];
+
+    private readonly string _file = Path.GetTempFileName();
+
+    public void Dispose() => File.Delete(_file);
+
+    [Fact]
+    public async Task An_export_comes_back_with_its_collections_roles_and_subscriptions()
+    {
+        var old = new ReplicatedGrainTester(Grains);
+        old.SignInAs("ada", "reader");
+        await old.GetGrain<ILarder>("a").Fill(300);
+        await old.GetGrain<ILarder>("a").Replace("rice"); // some of the others are not deleted yet
+        await old.GetGrain<ILarder>("b").Label(new('x', 200_000)); // which is stored in parts
+        await old.GetGrain<IListener>("ada").TuneIn("jazz");
+        var lines = old.Export();
+
+        var state = Import(lines);
+
+        Assert.Equal(state.Digest, Import(lines).Digest);
+        Assert.NotEqual(state.Digest, Import(lines.Replace("jazz", "rock", StringComparison.Ordinal)).Digest);
+        var grains = new ReplicatedGrainTester(Grains);
+        grains.Import(Export(state));
+        await grains.GetGrain<IRadio>("jazz").Play("song");
+        await grains.GetGrain<ILarder>("a").Put("tea", 2);
+        grains.RunReminders();
+        Assert.Equal(new() { ["rice"] = 1, ["tea"] = 2 }, await grains.GetGrain<ILarder>("a").List());
+        Assert.Equal(
+            (200_000, "song"),
+            (await grains.GetGrain<ILarder>("b").LabelLength(), await grains.GetGrain<IListener>("ada").Heard())
+        );
+        Assert.Contains("~client-name/ada", grains.Export(), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("\"key\":\"Larder/a\",\"json\":{\"state\":{}}", "An earlier line has the same key")]
+    [InlineData("\"key\":\"Larder/b\",\"json\":{\"state\":{\"lable\":\"x\"}}", "lable")]
+    [InlineData("\"key\":\"Larder/b\",\"json\":{\"state\":{\"changes\":\"many\"}}", "changes")]
+    [InlineData("\"key\":\"Larder/b\",\"json\":{\"label\":\"x\"}", "label")]
+    [InlineData("\"key\":\"Larder/b\",\"json\":7", "must be an object")]
+    [InlineData("\"key\":\"Pantri/b\",\"json\":{\"state\":{}}", "Pantri")]
+    [InlineData("\"key\":\"b\",\"json\":{\"state\":{}}", "such as Account/alice")]
+    [InlineData("\"key\":\"~client/b\",\"json\":null", "is null")]
+    [InlineData("\"key\":\"~b\",\"json\":{}", "tilde")]
+    [InlineData("\"key\":\"Larder/b\",\"json\":{\"jars/\":[1,2,0]}", "the number of its entries")]
+    [InlineData("\"key\":\"Larder/b\",\"jsn\":{}", "json or a value")]
+    [InlineData("\"key\":\"Larder/b\",\"json\":{", "json or a value")]
+    public void A_bad_line_is_refused_with_its_number_and_reason(string members, string reason)
+    {
+        var refusal = Assert.Throws<InvalidDataException>(() => Import($"{Good}\n\n{{{Service},{members}}}\n"));
+
+        Assert.StartsWith("Line 3 cannot be imported. ", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains(reason, refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_payment_that_was_under_way_is_neither_dropped_nor_repeated()
+    {
+        var old = new ReplicatedGrainTester(Grains);
+        await old.GetGrain<IBuyer>("ada").Ask("replica-0", 1);
+
+        Assert.Contains(
+            "work that was under way",
+            Assert.Throws<InvalidDataException>(() => Import(old.Export())).Message,
+            StringComparison.Ordinal
+        );
+    }
+
+    private static string Export(StateSnapshot state) =>
+        TestReplica.Export(new StateTable(new StateBuffer(state).Tables[1]));
+
+    private StateSnapshot Import(string lines)
+    {
+        File.WriteAllText(_file, lines);
+        var classes = new GrainClasses(Grains, new ServiceCollection().BuildServiceProvider());
+        var empty = new ReplicatedState(
+            new() { Cluster = new(4) },
+            default,
+            new MemoryStateStorage(),
+            ReplicatedState.DefaultCacheBytes,
+            [new ReplicatedGrainService(classes)]
+        );
+        return new StateImport(empty, new ServiceCollection().AddSingleton(classes).BuildServiceProvider(), static _ =>
+        { })
+            .Run(_file)
+            .State;
+    }
+}
