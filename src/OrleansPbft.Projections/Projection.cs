@@ -110,7 +110,7 @@ public sealed partial class Projection<TContext> : BackgroundService
         // Otherwise the old and the new process of a deployment would empty each other's tables.
         if (_hasOwnedTables && stored is not null && stored.Source != source)
             throw new InvalidOperationException(
-                "A process with other mappings, or of another cluster, has taken over the tables. Stop one of the two."
+                "A process with other mappings, or of another cluster, has taken over the tables. Stop this one. Or stop that one, and restart this."
             );
         _hasOwnedTables |= stored?.Source == source;
         if (

@@ -11,7 +11,14 @@ public sealed class ImportTests : IDisposable
     private const string Service = $"\"service\":\"{ReplicatedGrainService.TableName}\"";
     private const string Good = $$$$"""{{{{{Service}}}},"key":"Larder/a","json":{"state":{"label":"top"}}}""";
 
-    private static readonly Type[] Grains = [typeof(Larder), typeof(Listener), typeof(Radio), typeof(Buyer)];
+    private static readonly Type[] Grains =
+    [
+        typeof(Larder),
+        typeof(Listener),
+        typeof(Radio),
+        typeof(Buyer),
+        typeof(Kettle),
+    ];
 
     private readonly string _file = Path.GetTempFileName();
 
@@ -26,11 +33,17 @@ public sealed class ImportTests : IDisposable
         await old.GetGrain<ILarder>("a").Replace("rice"); // some of the others are not deleted yet
         await old.GetGrain<ILarder>("b").Label(new('x', 200_000)); // which is stored in parts
         await old.GetGrain<IListener>("ada").TuneIn("jazz");
+        await old.GetGrain<IKettle>("a").Boil();
         var lines = old.Export();
 
         var state = Import(lines);
 
         Assert.Equal(state.Digest, Import(lines).Digest);
+        Assert.Contains(
+            "~reminder/",
+            Export(Import(string.Join('\n', lines.Split('\n').Reverse()))),
+            StringComparison.Ordinal
+        );
         Assert.NotEqual(state.Digest, Import(lines.Replace("jazz", "rock", StringComparison.Ordinal)).Digest);
         var grains = new ReplicatedGrainTester(Grains);
         grains.Import(Export(state));

@@ -64,6 +64,21 @@ public sealed class ObserverTests
                 .Events;
     }
 
+    [Fact]
+    public async Task A_call_does_not_store_the_version_of_an_assembly()
+    {
+        var grains = new ReplicatedGrainTester(typeof(Doorbell));
+        grains.Run(new("Doorbell", "front", "Subscribe", [JsonSerializer.SerializeToElement("/1")]), isReadOnly: false);
+
+        await grains.GetGrain<IDoorbell>("front").Ring("postman");
+
+        Assert.Contains(
+            $"{typeof(IResident).FullName}, {typeof(IResident).Assembly.GetName().Name}\"",
+            grains.Export(),
+            StringComparison.Ordinal
+        );
+    }
+
     private static async Task ObserveAsync(IGrainFactory grains)
     {
         var (bell, resident) = (grains.GetGrain<IDoorbell>("front"), new Resident());

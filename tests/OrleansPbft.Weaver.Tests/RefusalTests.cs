@@ -101,6 +101,8 @@ public sealed class RefusalTests : IDisposable
             public class Created : IWatcher { public void Notify() => _ = DateTime.Now; } // PBFT001
             public class Generic : IWatcher { public void Notify() => _ = DateTime.Now; } // PBFT001
             public class Injected : IWatcher { public void Notify() => _ = DateTime.Now; } // PBFT001
+            public class Hooks { public IWatcher? Watcher; }
+            public class Hooked(IOptions<Hooks> hooks) : ReplicatedGrain { void Run() => hooks.Value.Watcher!.Notify(); } // PBFT010
             public class Sample(Injected service) : ReplicatedGrain
             {
                 static IWatcher Make<T>() where T : IWatcher, new() => new T();

@@ -40,12 +40,13 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store)
     /// <exception cref="InvalidDataException">It cannot be imported.</exception>
     public void Write(Row entry)
     {
+        var text = Encoding.UTF8.GetString(entry.KeySpan);
+        if (Derived.Any(prefix => text.StartsWith(prefix, StringComparison.Ordinal)))
+            return; // other lines make it anew
         if (entry.KeySpan is [OrderedStore.HiddenMark, _, ..])
             _hidden.Add(entry.KeySpan[1..].ToArray());
         else if (store.Find(entry.KeySpan) is not null)
-            throw new InvalidDataException(
-                $"An earlier line has the same key, {Encoding.UTF8.GetString(entry.KeySpan)}."
-            );
+            throw new InvalidDataException($"An earlier line has the same key, {text}.");
         else if (entry.KeySpan is [ServiceState.FurtherPart, _, ..])
             store.Put(entry.KeySpan, entry.Value.Span);
         else if (
@@ -124,7 +125,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store)
             );
         else if (History.Any(Begins))
             LeftOut++;
-        else if (!Derived.Any(Begins))
+        else
             throw new InvalidDataException("No grain's key begins with a tilde.");
     }
 

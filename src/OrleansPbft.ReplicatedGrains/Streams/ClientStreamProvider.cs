@@ -128,7 +128,7 @@ internal sealed partial class ClientStreamProvider(Func<Task<IPbftClient>> conne
                 while (await GrainFailure.RethrowAsync(pages.MoveNextAsync().AsTask(), reader))
                 {
                     if (grain is not null)
-                        await OnSchedulerAsync(() => runtime!.DelayDeactivation(grain, TimeSpan.FromMinutes(10)));
+                        await OnSchedulerAsync(() => runtime!.DelayDeactivation(grain, TimeSpan.FromMinutes(30)));
                     foreach (var published in pages.Current.Events)
                     {
                         var item = (T)reader.ReadAll(codec, published.Data, "The item")!;
@@ -201,7 +201,7 @@ internal sealed partial class ClientStreamProvider(Func<Task<IPbftClient>> conne
                     grain,
                     TickAsync,
                     call,
-                    new(TimeSpan.Zero, Timeout.InfiniteTimeSpan)
+                    new(TimeSpan.Zero, Timeout.InfiniteTimeSpan) { KeepAlive = true }
                 )
             );
             await ((Task)done.Task).WaitAsync(_ended.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -15,6 +15,8 @@ internal sealed partial class ObserverHost(
     IGrainFactory? orleans = null
 )
 {
+    private static readonly TimeSpan Pause = TimeSpan.FromSeconds(30);
+
     private readonly ConcurrentDictionary<string, WeakReference> _observers = new(StringComparer.Ordinal); // weak, as in Orleans
     private readonly GrainClient _grains = new(client);
     private readonly ValueReader _reader = new(references);
@@ -57,7 +59,11 @@ internal sealed partial class ObserverHost(
             return _started = _started is null or { IsFaulted: true } ? Task.Run(StartAsync) : _started;
     }
 
-    [LoggerMessage(4002, LogLevel.Error, "Observers have missed calls of replicated grains. They get the later ones")]
+    [LoggerMessage(
+        4002,
+        LogLevel.Error,
+        "Observers miss calls of replicated grains. They get the later ones once those can be read"
+    )]
     private static partial void LogGap(ILogger log, Exception reason);
 
     [LoggerMessage(4003, LogLevel.Warning, "The call {Method} of an observer has failed")]
@@ -97,7 +103,7 @@ internal sealed partial class ObserverHost(
                 when (failure is PbftOperationException or PbftNotListedException or PbftFaultyClusterException)
             {
                 Report(failure);
-                break;
+                await Task.Delay(Pause);
             }
             catch (PbftException)
             {
@@ -108,9 +114,6 @@ internal sealed partial class ObserverHost(
                 return;
             }
         }
-
-        lock (_gate)
-            _started = null;
     }
 
     private void Report(Exception gap)

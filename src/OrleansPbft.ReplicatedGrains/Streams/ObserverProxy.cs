@@ -1,5 +1,6 @@
 using System.Reflection;
 using System.Text.Json;
+using System.Text.RegularExpressions;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -10,8 +11,10 @@ namespace OrleansPbft.ReplicatedGrains;
 internal sealed record ObserverCall(string Observer, string Interface, JsonElement[] Args);
 
 /// <summary>A reference to an object of a client. A grain's call of it becomes an event for that client.</summary>
-internal class ObserverProxy : DispatchProxy
+internal partial class ObserverProxy : DispatchProxy
 {
+    private const int MaxDepth = 28; // of the data of any event
+
     /// <summary>The client; null in that client itself.</summary>
     public ClientId? Owner { get; private set; }
 
@@ -35,15 +38,29 @@ internal class ObserverProxy : DispatchProxy
     {
         var (method, type) = (GrainMethod.Of(targetMethod!), targetMethod!.DeclaringType!);
         var arguments = method.CreateCall(new("", ""), args, id: null).Args;
+        // The program's digest does not cover the versions of assemblies, so they may differ between replicas.
         var call = ServiceJson.EncodeRecord(
-            new ObserverCall(Id, $"{type.FullName}, {type.Assembly.GetName().Name}", arguments)
+            new ObserverCall(Id, Versions().Replace(type.AssemblyQualifiedName!, ""), arguments)
         );
+        JsonElement data;
+        try
+        {
+            data = JsonElement.Parse(call, new() { MaxDepth = MaxDepth });
+        }
+        catch (JsonException)
+        {
+            throw new OperationRejectedException($"The arguments of an observer have at most {MaxDepth - 2} levels.");
+        }
+
         GrainTransaction.Running.Transaction.Append(
             EventLog.Observers,
-            new(default, default, $"{Owner}", method.Name, JsonElement.Parse(call))
+            new(default, default, $"{Owner}", method.Name, data)
         );
         return method.ReturnType.ToCaller(Task.FromResult<object?>(null));
     }
+
+    [GeneratedRegex(@", (Version|Culture|PublicKeyToken)=[^,\]]*")]
+    private static partial Regex Versions();
 }
 
 /// <summary>A reference to an observer: its client, a slash, and its id. A client leaves itself out.</summary>

@@ -26,10 +26,29 @@ internal sealed class GrainsBackgroundService(
         var client = services.GetRequiredService<GrainClient>();
         if (classes.Uncounted.Length > 0)
             log.GrainsNotCounted(string.Join(", ", classes.Uncounted));
-        // Observers from before a restart. If the cluster does not answer yet, the next call with one tries again.
-        if (classes.All.Any(static grain => grain.Methods.Any(static one => one.Method.TakesObservers)))
-            services.GetRequiredService<ObserverHost>().ListenAsync().Ignore();
-        await RemindAsync(client, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        var hasObservers = classes.All.Any(static grain => grain.Methods.Any(static one => one.Method.TakesObservers));
+        await Task.WhenAll(
+                RemindAsync(client, stoppingToken),
+                hasObservers ? ListenAsync(stoppingToken) : Task.CompletedTask
+            )
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    /// <summary>Serves the observers from before a restart, as soon as the cluster answers.</summary>
+    private async Task ListenAsync(CancellationToken stop)
+    {
+        while (true)
+        {
+            try
+            {
+                await services.GetRequiredService<ObserverHost>().ListenAsync().WaitAsync(stop);
+                return;
+            }
+            catch (PbftException) // the health checks report that
+            {
+                await Task.Delay(Pause, time, stop);
+            }
+        }
     }
 
     private async Task RemindAsync(GrainClient client, CancellationToken stop)

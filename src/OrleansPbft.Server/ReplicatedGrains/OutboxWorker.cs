@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 using OrleansPbft.Node;
 using OrleansPbft.ReplicatedGrains;
 
@@ -68,16 +69,25 @@ internal sealed class OutboxWorker(
         await Task.WhenAll(_running.Keys).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    private OutboxRequest[] ReadAfter(string member, EventPosition after) =>
-        services
-            .GetRequiredService<SiloNodes>()
-            .TryInspect(
-                (ReplicatedGrainService grains) =>
-                    grains.Waiting.ContainsKey(member)
-                        ? new OutboxStore(grains.Values).For(member, after).Take(PageSize).ToArray()
-                        : []
-            )
-        ?? [];
+    private OutboxRequest[] ReadAfter(string member, EventPosition after)
+    {
+        try
+        {
+            return services
+                .GetRequiredService<SiloNodes>()
+                .TryInspect(
+                    (ReplicatedGrainService grains) =>
+                        grains.Waiting.ContainsKey(member)
+                            ? new OutboxStore(grains.Values).For(member, after).Take(PageSize).ToArray()
+                            : []
+                )
+                ?? [];
+        }
+        catch (DamagedStateException)
+        {
+            return []; // the replica reports and repairs it
+        }
+    }
 
     private async Task HandleAsync(OutboxRequest request, string member, SemaphoreSlim slots, CancellationToken stop)
     {
@@ -132,13 +142,13 @@ internal sealed class OutboxWorker(
         using var timeout = new CancellationTokenSource(left < MaxAttempt ? left : MaxAttempt, time);
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(stop, timeout.Token);
         await using var scope = services.CreateAsyncScope();
-        return await handler
-            .RunAsync(
-                request,
-                new(request.Id, member, attempt, scope.ServiceProvider, ended.Token),
-                new(services.GetRequiredService<OrleansReferences>())
+        var context = new OutboxContext(request.Id, member, attempt, scope.ServiceProvider, ended.Token);
+        // A handler that blocks, or ignores its token, must not keep its slot.
+        return await Task.Run(
+                () => handler.RunAsync(request, context, new(services.GetRequiredService<OrleansReferences>())),
+                ended.Token
             )
-            .WaitAsync(ended.Token); // one that ignores its token must not keep its slot
+            .WaitAsync(ended.Token);
     }
 
     private byte[] Sign(OutboxRequest request, MemberAnswer answer)

@@ -121,10 +121,10 @@ internal sealed class FieldRules(TypeHierarchy types)
                 + $"Use a method or an interface of your own, or mark {field.DeclaringType.PlainName()} [Trusted]."
         );
 
-    private static bool HoldsCode(TypeReference type) =>
+    private bool HoldsCode(TypeReference type) =>
         type.Parts()
-            .Any(static part =>
-                part.Resolve()?.IsDelegate() == true
+            .Any(part =>
+                (part.Resolve() is { } known && (known.IsDelegate() || (known.IsInterface && types.IsObserver(known))))
                 || (
                     part.Namespace == "System.Collections.Generic"
                     && part.PlainName().EndsWith("Comparer", StringComparison.Ordinal)
