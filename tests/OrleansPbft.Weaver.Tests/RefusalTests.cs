@@ -101,7 +101,9 @@ public sealed class RefusalTests : IDisposable
             public class Created : IWatcher { public void Notify() => _ = DateTime.Now; } // PBFT001
             public class Generic : IWatcher { public void Notify() => _ = DateTime.Now; } // PBFT001
             public class Injected : IWatcher { public void Notify() => _ = DateTime.Now; } // PBFT001
-            public class Hooks { public IWatcher? Watcher; }
+            public class HooksBase { public IWatcher? Watcher; }
+            public class Hooks : HooksBase;
+            public class Stored(IDurableDictionary<string, IWatcher> all) : ReplicatedGrain { void Run() => all["a"].Notify(); }
             public class Hooked(IOptions<Hooks> hooks) : ReplicatedGrain { void Run() => hooks.Value.Watcher!.Notify(); } // PBFT010
             public class Sample(Injected service) : ReplicatedGrain
             {

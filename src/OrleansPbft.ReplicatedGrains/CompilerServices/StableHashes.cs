@@ -87,9 +87,9 @@ public static class StableHashes
                 Uri.UnescapeDataString(uri.IsAbsoluteUri ? uri.Host + uri.PathAndQuery : uri.OriginalString)
             ),
             ObserverProxy observer => OfText(observer.Id),
-            StreamId or GrainId or GrainType or IdSpan => OfText($"{value}"),
+            GrainId or GrainType or IdSpan => OfText($"{value}"),
             ITuple tuple => Combine([.. Enumerable.Range(0, tuple.Length).Select(i => Of(tuple[i]))]),
-            Enum or decimal or DateTime or Guid or DateTimeOffset or DateOnly or TimeOnly or TimeSpan =>
+            Enum or StreamId or decimal or DateTime or Guid or DateTimeOffset or DateOnly or TimeOnly or TimeSpan =>
                 value.GetHashCode(),
             _ => SourceOf(value.GetType()) switch
             {

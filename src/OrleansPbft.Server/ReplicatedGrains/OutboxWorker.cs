@@ -143,12 +143,14 @@ internal sealed class OutboxWorker(
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(stop, timeout.Token);
         await using var scope = services.CreateAsyncScope();
         var context = new OutboxContext(request.Id, member, attempt, scope.ServiceProvider, ended.Token);
-        // A handler that blocks, or ignores its token, must not keep its slot.
-        return await Task.Run(
-                () => handler.RunAsync(request, context, new(services.GetRequiredService<OrleansReferences>())),
-                ended.Token
-            )
-            .WaitAsync(ended.Token);
+        // A handler that blocks, or ignores its token, must keep neither its slot nor a thread of the pool.
+        var running = Task.Factory.StartNew(
+            () => handler.RunAsync(request, context, new(services.GetRequiredService<OrleansReferences>())),
+            ended.Token,
+            TaskCreationOptions.LongRunning,
+            TaskScheduler.Default
+        );
+        return await running.Unwrap().WaitAsync(ended.Token);
     }
 
     private byte[] Sign(OutboxRequest request, MemberAnswer answer)

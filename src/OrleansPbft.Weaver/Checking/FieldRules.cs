@@ -41,7 +41,7 @@ internal sealed class FieldRules(TypeHierarchy types)
                 && type.Name != nameof(TimeProvider)
                 && AllowList.IsKnown(ListedMembers.TypeOf(type))
             );
-        var isUnchecked = HoldsCode(type) || (isUsable && !IsImmutable(type, []));
+        var isUnchecked = (HoldsCode(type) && !StoredFieldRules.IsFacet(type)) || (isUsable && !IsImmutable(type, []));
         return isUnchecked && !parameter.IsMarkedTrusted()
             ? new(
                 Rules.InjectedState,
@@ -60,7 +60,8 @@ internal sealed class FieldRules(TypeHierarchy types)
         if (isInitializing || field.IsTrusted() || field.DeclaringType.IsUnspeakable())
             return null;
         return field.IsStatic ? CheckStatic(field)
-            : _injected.Contains(field.DeclaringType) && HoldsCode(field.FieldType) ? RefuseCode(field)
+            : HoldsCode(field.FieldType) && types.DescendantsOf(field.DeclaringType).Any(_injected.Contains)
+                ? RefuseCode(field)
             : _services.Contains(field.DeclaringType) ? CheckService(access, field)
             : null;
     }
