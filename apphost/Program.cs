@@ -6,6 +6,7 @@ const int FirstPort = 5080; // where the console looks for a silo
 var builder = DistributedApplication.CreateBuilder(args);
 builder.Configuration["AppHost:OtlpApiKey"] = "local"; // so that a console in another terminal can send its traces, too
 builder.Configuration["DcpPublisher:WaitForResourceCleanup"] = "true"; // Ctrl-C returns when all silos have stopped
+builder.Configuration["Logging:LogLevel:Microsoft.AspNetCore"] = "Error"; // the dashboard's requests would bury its address
 var temporary = Directory.CreateTempSubdirectory("orleanspbft-"); // each start makes a new cluster
 var folder = Path.Combine(temporary.FullName, "cluster");
 var keys = builder
@@ -44,6 +45,10 @@ for (var i = 0; i < Replicas; i++)
         .WaitForCompletion(keys);
     put.WaitFor(silo);
 }
+
+// Nothing here has HTTPS. Unless each resource says so, Aspire warns about the development certificate.
+foreach (var resource in builder.Resources.OfType<ProjectResource>())
+    builder.CreateResourceBuilder(resource).WithoutHttpsCertificate();
 
 try
 {

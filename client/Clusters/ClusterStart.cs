@@ -5,8 +5,12 @@ namespace OrleansPbft.ClientConsole.Clusters;
 /// <summary>One run of 'cluster start'. It starts all the silos that it should, or none.</summary>
 internal sealed class ClusterStart(StartOptions options, ParseResult parse, ConsoleIo io)
 {
-    /// <summary>The line in the log of a silo that serves, but whose replica cannot vote. The reason follows.</summary>
-    private const string NoReplica = "This silo runs no replica";
+    /// <summary>A silo logs a line that begins so in each epoch. It names its replica, or says why it has none.</summary>
+    private const string Runs = "This silo runs ";
+    private const string NoReplica = Runs + "no replica";
+
+    /// <summary>In the reason of a silo whose member has declared its journal lost. It gets a replica by itself.</summary>
+    private const string Renewing = "new voting key";
 
     private readonly SiloLauncher _launcher = new(io);
 
@@ -113,7 +117,9 @@ internal sealed class ClusterStart(StartOptions options, ParseResult parse, Cons
         var running = Array.FindAll(SiloStatus.ReadAll(Cluster, configuration), static one =>
             one is { IsRunning: true, Replica: not null }
         );
-        var withReplica = silos.Where(static silo => !silo.ReadLog().Any(HasNoReplica)).ToArray();
+        var withReplica = Array.FindAll(silos, static silo =>
+            WhyNoReplica(silo)?.Contains(Renewing, StringComparison.Ordinal) != false
+        );
         if (running.Length >= configuration.Membership.Cluster.Quorum)
         {
             var started = running.Where(one => withReplica.Contains(one.Folder));
@@ -125,12 +131,20 @@ internal sealed class ClusterStart(StartOptions options, ParseResult parse, Cons
 
         foreach (var silo in silos)
         {
-            if (silo.ReadLog().FirstOrDefault(HasNoReplica) is { } line)
-                Notify($"{silo.Name}: {line[line.IndexOf(NoReplica, StringComparison.Ordinal)..]}");
+            if (WhyNoReplica(silo) is { } reason)
+                Notify($"{silo.Name}: {reason}");
         }
-
-        static bool HasNoReplica(string line) => line.Contains(NoReplica, StringComparison.Ordinal);
     }
+
+    private static string? WhyNoReplica(SiloFolder silo) =>
+        silo.ReadLog()
+            .LastOrDefault(static line =>
+                line.Contains(Runs, StringComparison.Ordinal) && line.Contains(" epoch ", StringComparison.Ordinal)
+            )
+            is { } last
+        && last.IndexOf(NoReplica, StringComparison.Ordinal) is >= 0 and var at
+            ? last[at..]
+            : null;
 
     private void Notify(string notice)
     {

@@ -31,7 +31,10 @@ internal sealed class StartOptions
             "path",
             $"Build this project, and start it as the silo. A new cluster gets the values in its {ProjectDefaults.FileName}. By default the silo has the key-value store."
         );
-        _orleans = command.AddFlag("--orleans", "Make the silos one Orleans cluster instead of a federation.");
+        _orleans = command.AddFlag(
+            "--orleans",
+            "Make the silos one Orleans cluster instead of a federation. '--orleans false' overrides a project's default."
+        );
         _settings = command.AddOption<string[]>(
             "--setting",
             "name=value",

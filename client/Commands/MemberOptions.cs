@@ -164,6 +164,12 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
         var (self, proposal) = (SelfIn(current, parse), await FindAsync(service, id, cancelled));
         using var admin = KeyFile.LoadCurrent(AdminKeyOf(parse), self.AdminKey);
         var record = await service.SubmitAsync(Respond.Of(current, self.Name, proposal, response, admin), cancelled);
+        // The silos end for an upgrade, so none could answer.
+        if (record.Open is { Round: not null } && proposal.Changes.Touches(Setting.Program))
+            return Describe(current, id, proposal.Changes, record)
+                .WithLine(
+                    "Once all silos are ready, each ends with exit code 3, and must be started with the new build."
+                );
         for (var i = 0; i < MaxPolls && record.Open?.Round is not null; i++)
         {
             await Task.Delay(PollInterval, context.Io.Time, cancelled);

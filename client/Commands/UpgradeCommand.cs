@@ -52,6 +52,7 @@ internal static class UpgradeCommand
                     $"This build is another program: {difference}.",
                     $"It reads all {data.Entries} entries of the state at {data.Id.Sequence}, and loses no value of a grain.",
                     "One member runs 'cluster upgrade propose'. Before you approve that, install this build so that the silo's next start runs it.",
+                    "In a folder of 'cluster start', give that command the new build instead, once the silos have ended.",
                 ],
                 json
             );

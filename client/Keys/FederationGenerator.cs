@@ -122,6 +122,10 @@ internal static class FederationGenerator
                 file = file.WithSignature(signer, signature);
         }
 
+        if (Core.Formats.FindUnsupported(file.Founding.Options) is { } unsupported)
+            throw new InvalidDataException(
+                $"{copies[0]} may have settings that this console cannot check. {unsupported}"
+            );
         if (
             file.Founding.Find(own.Name) != own.ToMember()
             || (file.Founding.Access == AccessMode.Listed && !file.Founding.Clients.Contains(own.ToClient()))

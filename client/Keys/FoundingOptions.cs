@@ -89,6 +89,8 @@ internal sealed class FoundingOptions(Command command)
         IEnumerable<KeyValuePair<string, string>> more
     )
     {
+        if (Core.Formats.FindUnsupported(options) is { } unsupported)
+            throw new UsageException(unsupported);
         try
         {
             var listed = clients is null ? [] : members.Select(static one => one.ToClient()).Concat(clients);

@@ -60,7 +60,7 @@ public sealed class PbftNotListedException : PbftException
     public PbftNotListedException(ClientId client, bool mayHaveExecuted)
         : this(
             $"This cluster serves only listed clients, and the client {client} is not on its list. Ask one of the organisations to allow it, "
-                + "with the console's 'keys allow' and the line that 'keys client' printed. Or use a listed key with --config.",
+                + "with the console's 'keys allow' and your key file or the line that 'keys client' printed. Or use a listed key with --config.",
             mayHaveExecuted
         ) { }
 

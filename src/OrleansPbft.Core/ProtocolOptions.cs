@@ -88,6 +88,13 @@ public sealed record ProtocolOptions
     /// <value>0 by default, for no ledger; or 1 or more.</value>
     public int LedgerMiB { get; init; }
 
+    /// <summary>
+    /// The version of the messages, records and results that the cluster uses (docs/reference/compatibility.md). Until it
+    /// is raised, a newer release of OrleansPbft behaves like the older one, and can be replaced by it again.
+    /// </summary>
+    /// <value>By default the newest that this build has, which is 1.</value>
+    public int FormatVersion { get; init; } = Formats.Newest;
+
     /// <summary>How many requests may wait at one replica before it answers Busy.</summary>
     /// <value>4096 by default.</value>
     public int MaxPendingRequests { get; init; } = 4096;
@@ -213,6 +220,7 @@ public sealed record ProtocolOptions
         Require(MaxSessions is >= 1 and <= 1_000_000, $"MaxSessions ({MaxSessions}) must be 1 to 1000000.");
         Require(MaxStateMiB >= 1, $"MaxStateMiB ({MaxStateMiB}) must be 1 or more.");
         Require(LedgerMiB >= 0, $"LedgerMiB ({LedgerMiB}) must be 0, for no ledger, or more.");
+        Require(FormatVersion >= 1, $"FormatVersion ({FormatVersion}) must be 1 or more.");
         Require(SessionWindow is >= 1 and <= 1024, $"SessionWindow ({SessionWindow}) must be 1 to 1024.");
         Require(
             MaxOperationsPerRequest is >= 1 and <= 65_535,

@@ -29,7 +29,7 @@ internal static partial class NodeLog
     [LoggerMessage(3003, LogLevel.Warning, "Injected a fault into {Replica}: {Fault}")]
     public static partial void MadeFaulty(this ILogger log, ReplicaId replica, Fault fault);
 
-    [LoggerMessage(3004, LogLevel.Warning, "Cleared the injected fault of {Replica}")]
+    [LoggerMessage(3004, LogLevel.Information, "Cleared the injected fault of {Replica}")]
     public static partial void Healed(this ILogger log, ReplicaId replica);
 
     [LoggerMessage(3101, LogLevel.Error, "{Replica} sends nothing: {Reason}")]
@@ -59,7 +59,7 @@ internal static partial class NodeLog
 
     [LoggerMessage(
         1305,
-        LogLevel.Warning,
+        LogLevel.Information,
         "Epoch {Epoch} has another program. This process ends with {ExitCode}. Start the agreed build in its place"
     )]
     public static partial void StopsForUpgrade(this ILogger log, long epoch, int exitCode);

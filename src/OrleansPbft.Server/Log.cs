@@ -88,7 +88,7 @@ internal static partial class Log
     )]
     public static partial void ClockIsOff(this ILogger log, TimeSpan offset);
 
-    [LoggerMessage(1101, LogLevel.Warning, "{Replica} cannot be reached on its silo: {Reason}")]
+    [LoggerMessage(1101, LogLevel.Information, "{Replica} cannot be reached on its silo: {Reason}")]
     public static partial void PeerNotReached(this ILogger log, ReplicaId replica, string reason);
 
     [LoggerMessage(1102, LogLevel.Information, "{Replica} is reached on its silo again")]
@@ -169,6 +169,9 @@ internal static partial class Log
 
     [LoggerMessage(1402, LogLevel.Information, "{Detail}")]
     public static partial void Ready(this ILogger log, string detail);
+
+    [LoggerMessage(1406, LogLevel.Warning, "Not all replicas are available. {Detail} For the cause, run 'pbft doctor'")]
+    public static partial void Degraded(this ILogger log, string detail);
 
     [LoggerMessage(1403, LogLevel.Warning, "{Cause} {Remedy}")]
     public static partial void NeedsAttention(this ILogger log, string cause, string remedy);

@@ -100,6 +100,10 @@ internal sealed class MemberDirectory : IDisposable
         }
         catch (InvalidDataException damaged)
         {
+            if (damaged.InnerException is NotSupportedException)
+                throw new JournalMismatchException(
+                    $"{storage.Name} cannot be used. {damaged.Message} Nothing was changed."
+                );
             throw new JournalDamagedException($"{storage.Name}/{file}", 0, damaged.Message.TrimEnd('.'));
         }
     }
@@ -175,6 +179,10 @@ internal sealed class MemberDirectory : IDisposable
                 );
             }
 
+            if (Formats.FindUnsupported((own ?? known).Current.Options) is { } unsupported)
+                throw new JournalMismatchException(
+                    $"{storage.Name} cannot be used. {unsupported} Nothing was changed."
+                );
             directory = new MemberDirectory(storage, name, own ?? known, options, createKey ?? KeyPair.Create, held);
             directory.RequireOwnKey();
             if (isRetired)

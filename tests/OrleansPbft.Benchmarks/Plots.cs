@@ -15,37 +15,6 @@ internal static class Plots
     private static readonly Color Purple = Color.FromHex("#cc79a7");
     private static readonly Color Green = Color.FromHex("#009e73");
 
-    /// <summary>Draws throughput against latency, for OrleansPbft and another system.</summary>
-    public static void DrawComparison(
-        string path,
-        IReadOnlyList<(int Callers, Measurement Ours, Measurement Theirs)> points,
-        string other
-    )
-    {
-        using var plot = new Plot();
-        plot.Title("Durable writes, with the number of callers at each point\nsolid: median, dashed: 99th percentile");
-        plot.XLabel("writes a second");
-        plot.YLabel("latency, ms");
-        plot.Axes.Bottom.TickGenerator = LogarithmicTicks();
-        plot.Axes.Left.TickGenerator = LogarithmicTicks();
-        AddSystem("OrleansPbft, 4 replicas", Blue, [.. points.Select(static one => one.Ours)]);
-        AddSystem($"{other}, 3 members", Orange, [.. points.Select(static one => one.Theirs)]);
-        plot.Axes.Margins(0.15, 0.15); // room for the labels of the outer points
-        plot.ShowLegend(Alignment.UpperLeft);
-        plot.SaveSvg(path, 760, 460);
-
-        void AddSystem(string name, Color colour, Measurement[] series)
-        {
-            var rates = Array.ConvertAll(series, static one => Math.Log10(one.Rate));
-            var medians = Array.ConvertAll(series, static one => Math.Log10(1000 * one.Median));
-            var tails = Array.ConvertAll(series, static one => Math.Log10(1000 * one.P99));
-            plot.Add.Scatter(rates, medians, colour).LegendText = name;
-            plot.Add.ScatterLine(rates, tails, colour).LinePattern = LinePattern.Dashed;
-            for (var i = 0; i < series.Length; i++)
-                plot.Add.Text($"{points[i].Callers}", rates[i], medians[i]).LabelFontColor = colour;
-        }
-    }
-
     /// <summary>Draws throughput against the number of keys, for OrleansPbft and another system.</summary>
     public static void DrawThroughput(
         string path,

@@ -47,6 +47,7 @@ if (args is ["speed", var part, .. var numbers])
             "local" => SpeedReport.CompareLocalAsync(),
             "clients" => SpeedReport.CompareSeparateClientsAsync(),
             "distance" => SpeedReport.MeasureDistanceAsync(tree, given is [] ? [4, 7, 13] : given),
+            "sizing" => SpeedReport.MeasureSizingAsync(given is [] ? [4, 7, 10] : given),
             "ledger" => LedgerReport.CompareAsync(),
             "ledger-scale" => LedgerReport.ScaleAsync(),
             "failover" => AvailabilityReport.MeasureFailoverAsync(tree),

@@ -16,8 +16,7 @@ internal static class SpeedReport
 
     /// <summary>Runs a durable federation of four, the baseline's and etcd in turns, and prints their ratios.</summary>
     /// <param name="writers">
-    /// The numbers of callers that write. With none it takes five, measures three new clusters of each instead of one,
-    /// and draws the plot.
+    /// The numbers of callers that write. With none it takes five, and measures three new clusters of each instead of one.
     /// </param>
     public static async Task CompareWithEtcdAsync(int[] writers)
     {
@@ -39,7 +38,7 @@ internal static class SpeedReport
             if (left > 1)
                 continue;
             Print("writes, 1 caller, in seconds 4 to 9 of a new cluster", cold);
-            await CompareWarmAsync([now.Callers, then.Callers, etcd.Callers], writers, version);
+            await CompareWarmAsync([now.Callers, then.Callers, etcd.Callers], writers);
         }
 
         static Task<Measurement> MeasureNewAsync(Callers callers) => callers.MeasureAsync(1, "put", Keys, 5, before: 4);
@@ -125,7 +124,38 @@ internal static class SpeedReport
         }
     }
 
-    private static async Task CompareWarmAsync(Callers[] systems, int[] writers, string version)
+    /// <summary>Prints what one write costs one replica, against n and the number of callers (docs/guides/sizing.md).</summary>
+    public static async Task MeasureSizingAsync(int[] sizes)
+    {
+        Console.WriteLine(
+            "| n | callers | writes a second | processor time, µs | bytes sent | bytes to disk |\n|---|---|---|---|---|---|"
+        );
+        foreach (var replicas in sizes)
+        {
+            using var federation = new MeasuredCluster(".", replicas, 7600, "random");
+            await federation.StartAsync();
+            await federation.Callers.RunAsync(1024, "fill", 0, Keys);
+            await federation.Callers.RunAsync(1024, "put", Keys, 3 * replicas); // until .NET has compiled all of them
+            foreach (var callers in (int[])[1024, 64, 1])
+            {
+                const int Before = 2,
+                    Measured = 8;
+                var sent = ReadLoopbackBytes();
+                var writes = await federation.Callers.MeasureAsync(callers, "put", Keys, Measured, Before);
+                var bytes = (ReadLoopbackBytes() - sent) / (writes.Rate * (Before + Measured) * replicas);
+                Console.WriteLine(
+                    Invariant(
+                        $"| {replicas} | {callers:N0} | {writes.Rate:N0} | {1e6 * writes.ProcessorTime:N0} | {bytes:N0} | {writes.WrittenBytes:N0} |"
+                    )
+                );
+            }
+        }
+
+        static double ReadLoopbackBytes() =>
+            long.Parse(File.ReadAllText("/sys/class/net/lo/statistics/tx_bytes"), provider: null);
+    }
+
+    private static async Task CompareWarmAsync(Callers[] systems, int[] writers)
     {
         foreach (var callers in systems)
         {
@@ -134,19 +164,12 @@ internal static class SpeedReport
             await callers.RunAsync(64, "get", Keys, Seconds);
         }
 
-        List<(int Callers, Measurement Ours, Measurement Theirs)> writes = [];
         foreach (var callers in (writers is [] ? Writers : writers).OrderDescending())
-        {
-            var medians = await CompareAsync(systems, "writes", callers, "put");
-            writes.Insert(0, (callers, medians[0], medians[^1]));
-        }
-
+            await CompareAsync(systems, "writes", callers, "put");
         await CompareAsync(systems, "linearizable reads", 64, "get");
-        if (writers is [])
-            Plots.DrawComparison("docs/images/etcd.svg", writes, version);
     }
 
-    private static async Task<Measurement[]> CompareAsync(Callers[] systems, string name, int callers, string work)
+    private static async Task CompareAsync(Callers[] systems, string name, int callers, string work)
     {
         List<Measurement[]> rounds = [];
         while (rounds.Count < Rounds)
@@ -156,7 +179,7 @@ internal static class SpeedReport
                 rounds[^1][index] = await system.MeasureAsync(callers, work, Keys, Seconds, before: 1);
         }
 
-        return Print(Invariant($"{name}, {callers:N0} {(callers == 1 ? "caller" : "callers")}"), rounds);
+        Print(Invariant($"{name}, {callers:N0} {(callers == 1 ? "caller" : "callers")}"), rounds);
     }
 
     private static void PrintHead(string ratios)
@@ -167,8 +190,8 @@ internal static class SpeedReport
         Console.WriteLine($"{head}\n|{string.Join("", Enumerable.Repeat("---|", head.Count('|') - 1))}");
     }
 
-    /// <summary>Prints and returns the medians of this tree, the baseline, and etcd if it has run.</summary>
-    private static Measurement[] Print(string work, List<Measurement[]> rounds)
+    /// <summary>Prints the medians of this tree, the baseline, and etcd if it has run.</summary>
+    private static void Print(string work, List<Measurement[]> rounds)
     {
         Measurement[] all =
         [
@@ -185,7 +208,6 @@ internal static class SpeedReport
             Each(static one => $"{one.Switches:N2}"),
         ];
         Console.WriteLine($"| {string.Join(" | ", cells)} |");
-        return all;
 
         string Each(Func<Measurement, FormattableString> figure) =>
             string.Join(" / ", all.Select(one => Invariant(figure(one))));

@@ -281,7 +281,7 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
                 $"The silo at {Name} accepts no more connections now. Try again later.",
             HttpStatusCode.Conflict =>
                 $"The silo at {Name} has only one replica of a federation, and one replica alone cannot be trusted. "
-                    + "Connect to all of them with a client's folder, such as --config cluster/client.",
+                    + "Connect to all of them with a client's folder, such as cluster/client: in a program in place of the address, and in the console with --config.",
             HttpStatusCode.Gone =>
                 $"The silo at {Name} has left epoch {_membership.Epoch}, but does not prove what followed.",
             0 => SiloHttp.NobodyAt(new(Name)),

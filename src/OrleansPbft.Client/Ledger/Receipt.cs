@@ -52,7 +52,9 @@ public sealed class Receipt
     {
         ArgumentNullException.ThrowIfNull(text);
         if (!IsReceipt(text))
-            throw new InvalidDataException($"It is no receipt: it does not begin with {Format}.");
+            throw new InvalidDataException(
+                $"It is no receipt that this build of OrleansPbft reads: it does not begin with {Format}."
+            );
         var lines = NoteEncoding.SplitLines(text);
         var end = Array.IndexOf(lines, "");
         if (

@@ -59,7 +59,10 @@ internal sealed class StateReader : IDisposable
         {
             var rows = range.Count == 0 ? [] : ReadRows(ChunkId.Range(number));
             yield return (
-                range.Verify(rows) ?? throw Invalid($"The {range} is missing, or does not have its digest."),
+                range.Verify(rows)
+                    ?? throw Invalid(
+                        $"The state is damaged or incomplete: part {number + 1} of {index.Length} does not have its digest."
+                    ),
                 rows!
             );
         }

@@ -32,6 +32,7 @@ internal sealed class EpochManager(IMemberHost host, NodeScheduler scheduler) : 
     private bool _hasOldJournals;
     private bool _isUpgradeUnchecked;
     private (long Epoch, int Working) _reportedWait;
+    private long _reportedUnsupported;
 
     public IMemberHost Host => host;
 
@@ -164,7 +165,7 @@ internal sealed class EpochManager(IMemberHost host, NodeScheduler scheduler) : 
     }
 
     /// <summary>Starts the replica of the directory's epoch, or says why there is none.</summary>
-    private void Enter()
+    private void Enter(bool endsForUpgrade = false)
     {
         using var outside = NodeScheduler.Leave();
         var (file, standing) = (_directory!.Cluster, _directory.Standing);
@@ -180,10 +181,10 @@ internal sealed class EpochManager(IMemberHost host, NodeScheduler scheduler) : 
         host.Enter(cluster, replica);
         if (inactive is null)
             host.Log.EpochEntered(file.Current.Epoch, cluster.Hosted[0], cluster.Options.Cluster, file.Start.Sequence);
-        else if (standing is MemberStanding.Voting or MemberStanding.Superseded)
+        else if (standing == MemberStanding.Superseded || (standing == MemberStanding.Voting && !endsForUpgrade))
             host.Log.NoReplica(LogLevel.Error, file.Current.Epoch, inactive);
         else
-            host.Log.NoReplica(LogLevel.Warning, file.Current.Epoch, inactive);
+            host.Log.NoReplica(LogLevel.Information, file.Current.Epoch, inactive);
 
         _hasOldJournals = true;
         _isUpgradeUnchecked =
@@ -222,9 +223,11 @@ internal sealed class EpochManager(IMemberHost host, NodeScheduler scheduler) : 
             replica?.Dispose();
     }
 
-    /// <summary>Says why the process's own settings do not allow it to run a configuration; null if they do.</summary>
+    /// <summary>Says why the process's build or its own settings do not allow it to run a configuration; null if they do.</summary>
     private string? FindProblemWithOptions(ClusterConfiguration configuration)
     {
+        if (Formats.FindUnsupported(configuration.Options) is { } unsupported)
+            return unsupported;
         var problems = ClusterParameters.Merge(host.Options, configuration.Options).Problems();
         return problems.Count == 0
             ? null
@@ -280,6 +283,15 @@ internal sealed class EpochManager(IMemberHost host, NodeScheduler scheduler) : 
 
     private async Task HandOverAsync(ClusterFile newest, ReplicaHost? replica)
     {
+        // It would begin that epoch's journal in an older format.
+        if (Formats.FindUnsupported(newest.Current.Options) is { } unsupported)
+        {
+            if (_reportedUnsupported != newest.Current.Epoch)
+                host.Log.NoReplica(LogLevel.Error, newest.Current.Epoch, unsupported);
+            _reportedUnsupported = newest.Current.Epoch;
+            return;
+        }
+
         // A journal that this process cannot execute, after a halt or an early upgrade, may be among the last that lead
         // to the next epoch's state. There is no way back to it, so this waits until a correct replica has that state.
         var working = replica is { Halted: null } ? replica : null;
@@ -289,12 +301,9 @@ internal sealed class EpochManager(IMemberHost host, NodeScheduler scheduler) : 
             return;
         }
 
-        await RestartAsync(newest, working?.Inspect(static machine => machine.FinalState));
-        if (
-            replica is not null
-            && Standing == MemberStanding.Voting
-            && newest.Current.DescribeDifference(host.Program) is not null
-        )
+        var isUpgrade = replica is not null && newest.Current.DescribeDifference(host.Program) is not null;
+        await RestartAsync(newest, working?.Inspect(static machine => machine.FinalState), isUpgrade);
+        if (isUpgrade && Standing == MemberStanding.Voting)
         {
             host.Log.StopsForUpgrade(newest.Current.Epoch, SiloExitCode.Upgrade);
             await scheduler.Delay(Pause);
@@ -316,7 +325,7 @@ internal sealed class EpochManager(IMemberHost host, NodeScheduler scheduler) : 
     /// <summary>Stops the replica, and starts that of a later epoch, or the same one from its journal.</summary>
     /// <param name="next">The cluster up to that later epoch; null for the same one.</param>
     /// <param name="state">The state with which the replica has ended its epoch, if it has.</param>
-    private async Task RestartAsync(ClusterFile? next, StateSnapshot? state = null)
+    private async Task RestartAsync(ClusterFile? next, StateSnapshot? state = null, bool endsForUpgrade = false)
     {
         _replica?.Loop.Stop();
         CloseReplica();
@@ -330,7 +339,7 @@ internal sealed class EpochManager(IMemberHost host, NodeScheduler scheduler) : 
                 _directory!.Advance(next, state);
         }
 
-        Enter();
+        Enter(endsForUpgrade);
         await Task.Yield(); // calls wait for the new replica's first step, and not for the folder
         UpdateFolder();
     }

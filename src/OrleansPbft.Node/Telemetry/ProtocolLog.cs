@@ -187,7 +187,14 @@ internal static partial class ProtocolLog
     ) =>
         log.LogViewChange(
             new(2008, nameof(Suspected)),
-            LogLevel.Warning,
+            // These follow each start and stop of the primary. If it stays away, the silo warns about that.
+            cause
+                is SuspicionCause.TermEnded
+                    or SuspicionCause.PrimaryResigned
+                    or SuspicionCause.PrimaryGone
+                    or SuspicionCause.PrimarySilent
+                ? LogLevel.Information
+                : LogLevel.Warning,
             "{Replica} suspects {View}, whose primary is {Primary}: {Cause}",
             replica,
             view,
@@ -198,7 +205,7 @@ internal static partial class ProtocolLog
     private static void ViewGivenUp(this ILogger log, ReplicaId replica, View view) =>
         log.LogViewChange(
             new(2021, nameof(ViewGivenUp)),
-            LogLevel.Warning,
+            LogLevel.Information,
             "{Replica} has given up {View}, and leaves it once a quorum has",
             replica,
             view
@@ -207,7 +214,7 @@ internal static partial class ProtocolLog
     private static void ViewChangeStarted(this ILogger log, ReplicaId replica, View view) =>
         log.LogViewChange(
             new(2009, nameof(ViewChangeStarted)),
-            LogLevel.Warning,
+            LogLevel.Information,
             "{Replica} changes to {View}",
             replica,
             view
@@ -224,7 +231,7 @@ internal static partial class ProtocolLog
         log.LogViewChange(
             new(2010, nameof(ViewEntered)),
             LogLevel.Information,
-            "{Replica} is in {View}, whose primary is {Primary}. It starts after {Start} and proposes {Reproposals} batches again",
+            "{Replica} is in {View}, whose primary is {Primary}. It starts after {Start}. Batches proposed again: {Reproposals}",
             [replica, view, primary, start, reproposals]
         );
 

@@ -11,8 +11,7 @@ internal sealed class HealthMonitor(CurrentEpoch epochs, SiloNodes nodes, TimePr
     private static readonly TimeSpan RepeatAfter = TimeSpan.FromMinutes(10);
 
     private readonly Dictionary<string, long> _warnedAt = [];
-    private long _readyAt = time.GetTimestamp();
-    private bool _hasWarnedUnready;
+    private readonly AvailabilityLog _availability = new(log);
 
     /// <summary>Is called once a second while the silo's only replica is halted.</summary>
     public Action? OnHalted { get; set; }
@@ -69,18 +68,10 @@ internal sealed class HealthMonitor(CurrentEpoch epochs, SiloNodes nodes, TimePr
     private void LogReadiness()
     {
         var readiness = CheckReadiness();
-        if (readiness.Status == HealthStatus.Healthy)
-        {
-            if (_hasWarnedUnready)
-                log.Ready(readiness.Description!);
-            (_readyAt, _hasWarnedUnready) = (Time.GetTimestamp(), false);
-        }
-        // Not at once, because each start and each new epoch takes a moment.
-        else if (!_hasWarnedUnready && Time.GetElapsedTime(_readyAt) > HealthTracker.Timeout)
-        {
-            log.Unready(readiness.Description!);
-            _hasWarnedUnready = true;
-        }
+        var unavailable = nodes.All.Min(static one =>
+            (int?)one.Health.Peers.Count(static peer => peer.State != PeerHealthDocument.Available)
+        );
+        _availability.Observe(readiness.Status == HealthStatus.Healthy, unavailable ?? 0, readiness.Description!);
     }
 
     private void Warn(Finding finding)

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Options;
+using OrleansPbft.Core;
 using OrleansPbft.Node;
 using OrleansPbft.Security;
 using OrleansPbft.Storage;
@@ -75,6 +76,15 @@ internal sealed class LocalJournals(
         var directory = _directories[replica];
         if (directory.Program == identity.ToString())
             return;
+        if (ProgramIdentity.Parse(directory.Program).FormatVersion is var stored && stored > identity.FormatVersion)
+        {
+            var advice = Formats.FindUnsupported(options.Value.Protocol with { FormatVersion = stored })
+                ?? $"It cannot be lowered. Set Pbft:FormatVersion to {stored}.";
+            throw new JournalMismatchException(
+                $"The journal in {PathOf(replica)} has FormatVersion {stored}. Nothing was changed. {advice}"
+            );
+        }
+
         var difference = identity.DescribeChangeFrom(directory.Program);
         var refusal =
             $"The journal in {PathOf(replica)} was written by other code: {difference}. Nothing was changed, and all data is still there.";

@@ -1,6 +1,7 @@
 namespace OrleansPbft.Server;
 
 /// <summary>All log messages of links. The 3100s are about clients, the 3200s about replicas.</summary>
+/// <remarks>Each start and stop of a peer ends links. <see cref="HealthMonitor"/> warns if a peer stays away.</remarks>
 internal static partial class TransportLog
 {
     [LoggerMessage(3101, LogLevel.Debug, "Client connection {Connection} opened; {Open} are open")]
@@ -15,8 +16,8 @@ internal static partial class TransportLog
     [LoggerMessage(3201, LogLevel.Information, "The link to {Peer} is open")]
     public static partial void LinkOpened(this ILogger log, string peer);
 
-    [LoggerMessage(3202, LogLevel.Warning, "{Problem}")]
-    public static partial void NoLink(this ILogger log, string problem);
+    [LoggerMessage(EventId = 3202, Message = "{Problem}")]
+    public static partial void NoLink(this ILogger log, LogLevel level, string problem);
 
     [LoggerMessage(EventId = 3204, Message = "{Problem}")]
     public static partial void LinkEnded(this ILogger log, LogLevel level, string problem);
@@ -50,7 +51,7 @@ internal static partial class TransportLog
 
     [LoggerMessage(
         3207,
-        LogLevel.Warning,
+        LogLevel.Information,
         "A TLS connection from {Address} ended before its first request: the other side does not accept this silo's certificate, or has no TLS 1.3. "
             + "{Unsaid} similar connections were not logged"
     )]

@@ -1,3 +1,4 @@
+using System.CodeDom.Compiler;
 using System.Reflection;
 using System.Reflection.Metadata;
 using System.Reflection.Metadata.Ecma335;
@@ -10,8 +11,9 @@ namespace OrleansPbft.Server;
 
 /// <summary>Digests what an assembly does: its types, IL, constants and resources (ECMA-335, partition II).</summary>
 /// <remarks>
-/// It leaves out the version, the assembly's attributes, the module's id and the symbols. Those change with the commit
-/// or the directory of a build, and the same source must give the same digest.
+/// It leaves out the version, the assembly's attributes, the module's id, the symbols and the versions of source
+/// generators. Those change with the commit, the directory or the tools of a build, and the same code must give the same
+/// digest. Clusters have agreed on its results, so it must never change within 1.x.
 /// </remarks>
 internal sealed partial class AssemblyDigest : IDisposable
 {
@@ -134,10 +136,19 @@ internal sealed partial class AssemblyDigest : IDisposable
     {
         foreach (var one in _metadata.CustomAttributes.Select(_metadata.GetCustomAttribute))
         {
-            if (one.Parent.Kind != HandleKind.AssemblyDefinition)
+            if (one.Parent.Kind != HandleKind.AssemblyDefinition && !NamesGenerator(one))
                 Add(one.Parent, one.Constructor, one.Value);
         }
     }
+
+    private bool NamesGenerator(CustomAttribute attribute) =>
+        attribute.Constructor.Kind == HandleKind.MemberReference
+        && _metadata.GetMemberReference((MemberReferenceHandle)attribute.Constructor).Parent
+            is { Kind: HandleKind.TypeReference } type
+        && _metadata.StringComparer.Equals(
+            _metadata.GetTypeReference((TypeReferenceHandle)type).Name,
+            nameof(GeneratedCodeAttribute)
+        );
 
     private void AddLiterals()
     {

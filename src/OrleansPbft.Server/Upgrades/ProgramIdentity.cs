@@ -21,24 +21,36 @@ internal sealed class ProgramIdentity
     public bool IsEmpty => _digests.Count == 0;
 
     /// <summary>
-    /// The same with quota and retention. They shape the state too, and a local cluster has no epochs to change them.
+    /// The same with quota, retention and format version. They shape the state too, and a local cluster has no epochs to change them.
     /// </summary>
     public ProgramIdentity WithLimits(ProtocolOptions options) =>
         new([
             .. _digests.Select(static one => (one.Key, one.Value)),
             (nameof(options.MaxStateMiB), $"{options.MaxStateMiB}"),
+            (nameof(options.FormatVersion), $"{options.FormatVersion}"),
             .. options.LedgerMiB == 0 ? [] : new[] { (nameof(options.LedgerMiB), $"{options.LedgerMiB}") },
         ]);
+
+    /// <summary>The format version that <see cref="WithLimits"/> has added; 0 if there is none.</summary>
+    public int FormatVersion =>
+        int.TryParse(_digests.GetValueOrDefault(nameof(FormatVersion)), CultureInfo.InvariantCulture, out var version)
+            ? version
+            : 0;
+
+    /// <summary>Reads what <see cref="ToString"/> has written, and skips other lines.</summary>
+    public static ProgramIdentity Parse(string text) =>
+        new(
+            text.Split('\n')
+                .Select(static line => line.Split(' ', 2))
+                .Where(static words => words.Length == 2)
+                .Select(static words => (words[1], words[0]))
+        );
 
     /// <summary>Says which assemblies differ, such as "Bank.Grains has changed, Bank.Fees is new".</summary>
     /// <param name="earlier">The text of another identity.</param>
     public string DescribeChangeFrom(string earlier)
     {
-        var lines = earlier
-            .Split('\n')
-            .Select(static line => line.Split(' ', 2))
-            .Where(static words => words.Length == 2);
-        var before = new ProgramIdentity(lines.Select(static words => (words[1], words[0])))._digests;
+        var before = Parse(earlier)._digests;
         var changes = _digests
             .Keys.Union(before.Keys)
             .Where(name => _digests.GetValueOrDefault(name) != before.GetValueOrDefault(name))

@@ -14,7 +14,7 @@ namespace OrleansPbft.Services;
 /// </remarks>
 internal sealed class ClusterConfiguration
 {
-    /// <summary>The version of the protocol. It is part of every program.</summary>
+    /// <summary>The major version of OrleansPbft. It is part of every program.</summary>
     public const string ProtocolVersion = "1";
 
     private const int MaxServiceLength = 256;
@@ -58,12 +58,12 @@ internal sealed class ClusterConfiguration
         }
 
         Membership = ReadMembership();
-        if (Settings.Keys.FirstOrDefault(name => !_read.Contains(name)) is { } unknown)
-        {
-            throw new InvalidDataException(
-                $"'{unknown}' is not a setting of this cluster. Its options are {string.Join(", ", ClusterParameters.Names)}."
-            );
-        }
+        // A client goes on with a cluster of a newer version, which may have more settings.
+        if (
+            Options.FormatVersion <= Formats.Newest
+            && Settings.Keys.FirstOrDefault(name => !_read.Contains(name)) is { } unknown
+        )
+            throw new InvalidDataException($"'{unknown}' is not a setting of this cluster.");
     }
 
     /// <summary>All settings, by name.</summary>

@@ -268,7 +268,10 @@ internal sealed class ClusterFile
     {
         if (version != $"{Version}")
             throw new InvalidDataException(
-                $"The cluster file has version {version}; this program reads version {Version}."
+                long.TryParse(version, out var found)
+                    ? Formats.DescribeOther("The cluster file", found, Version)
+                    : "The cluster file has no valid version.",
+                new NotSupportedException() // which tells it from damage
             );
     }
 

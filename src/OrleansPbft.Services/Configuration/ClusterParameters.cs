@@ -29,6 +29,7 @@ internal static class ClusterParameters
         nameof(ProtocolOptions.MaxResultBytes),
         nameof(ProtocolOptions.MaxStateMiB),
         nameof(ProtocolOptions.LedgerMiB),
+        nameof(ProtocolOptions.FormatVersion),
     ];
 
     private static ReadOnlySpan<byte> Domain => "OrleansPbft/1 parameters\0"u8;
@@ -51,6 +52,7 @@ internal static class ClusterParameters
             options.MaxResultBytes,
             options.MaxStateMiB,
             options.LedgerMiB,
+            options.FormatVersion,
         ];
     }
 
@@ -86,7 +88,7 @@ internal static class ClusterParameters
         var name = Encoding.UTF8.GetBytes(
             roleAuthority.IsEmpty ? service : $"{service}\nrole-authority {RoleAuthorityList.Format(roleAuthority)}"
         );
-        var values = ValuesOf(options)[..^2]; // without the quota and the retention, which a restart may change
+        var values = ValuesOf(options)[..^3]; // without quota, retention and version, which a restart may change
         var bytes = new byte[Domain.Length + sizeof(uint) + name.Length + (values.Length * sizeof(long))];
         var writer = new WireWriter(bytes);
         writer.WriteBytes(Domain);
@@ -113,5 +115,6 @@ internal static class ClusterParameters
             MaxResultBytes = values[9],
             MaxStateMiB = values[10],
             LedgerMiB = values[11],
+            FormatVersion = values[12],
         };
 }

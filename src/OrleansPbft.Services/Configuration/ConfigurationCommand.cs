@@ -233,7 +233,9 @@ internal sealed record Proposal(
         string[] waiting = [.. staying.Except(Ready)];
         // Without its new code or its new identity key, a silo would drop out at once.
         var required = Array.FindAll(waiting, name =>
-            Changes.Touches(Setting.Program) || Changes.Values.ContainsKey(Setting.IdentityKeyOf(name))
+            Changes.Touches(Setting.Program)
+            || Changes.Touches(Setting.FormatVersion)
+            || Changes.Values.ContainsKey(Setting.IdentityKeyOf(name))
         );
         var forQuorum = next.Membership.Cluster.Quorum - (staying.Length - waiting.Length);
         var (silos, of) = forQuorum > required.Length ? (forQuorum, waiting) : (required.Length, required);

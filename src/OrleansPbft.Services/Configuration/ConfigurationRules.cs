@@ -53,6 +53,15 @@ internal static class ConfigurationRules
         // A repeated voting key would come back after its member has replaced it.
         if (current.FindRedundant(changes) is { } redundant)
             throw new InvalidDataException($"{redundant} does not change. Leave it out.");
+        // Builds that have the next version and builds that lack it must decide alike, so this comes first.
+        var raised = FormattableString.Invariant($"{current.Options.FormatVersion + 1}");
+        if (
+            changes.Values.TryGetValue(Setting.FormatVersion, out var version)
+            && (version != raised || changes.Values.Count > 1)
+        )
+            throw new InvalidDataException(
+                $"FormatVersion can only be raised to {raised}, in a proposal that changes nothing else."
+            );
         var next = current.Next(changes);
         return FindProblem(current, next) is { } problem ? throw new InvalidDataException(problem) : next;
     }

@@ -46,6 +46,8 @@ internal static class Setting
     public const string Client = "client:";
     public const string Program = "program:";
 
+    public const string FormatVersion = Option + nameof(ProtocolOptions.FormatVersion);
+
     public static string AddressOf(string member) => $"member:{member}:address";
 
     public static string AdminKeyOf(string member) => $"member:{member}:adminKey";

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using OrleansPbft.Core;
 using OrleansPbft.Security;
 
 namespace OrleansPbft.Services;
@@ -18,6 +19,11 @@ internal sealed record MemberFile(
     Dictionary<string, byte[]> Proofs
 )
 {
+    private const int CurrentVersion = 1;
+
+    /// <summary>The version of the file's format.</summary>
+    public int Version { get; init; } = CurrentVersion;
+
     /// <summary>Describes the holder of these keys.</summary>
     public static MemberFile Of(
         string name,
@@ -47,7 +53,15 @@ internal sealed record MemberFile(
     {
         try
         {
-            var file = JsonSerializer.Deserialize(File.ReadAllBytes(path), EpochJson.Default.MemberFile)
+            var json = JsonElement.Parse(File.ReadAllBytes(path));
+            if (
+                json.ValueKind == JsonValueKind.Object
+                && json.TryGetProperty("version", out var given)
+                && long.TryParse($"{given}", out var version)
+                && version != CurrentVersion
+            )
+                throw new InvalidDataException(Formats.DescribeOther("It", version, CurrentVersion));
+            var file = JsonSerializer.Deserialize(json, EpochJson.Default.MemberFile)
                 ?? throw new JsonException("It is null.");
             _ = (file.ToMember(), file.ToClient());
             return file;

@@ -29,7 +29,9 @@ internal readonly record struct LedgerLeaf(SequenceNumber Sequence, Instant Time
         && reader.TryReadIdentifier(out var client)
         && reader.TryReadDigest(out var body)
             ? new(new(sequence), new(time), new(client), body)
-            : throw new InvalidDataException("Its leaf is malformed, or of another version of OrleansPbft.");
+            : throw new InvalidDataException(
+                version > Version ? Formats.DescribeOther("Its leaf", version, Version) : "Its leaf is malformed."
+            );
 
     public byte[] Encode()
     {

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using OrleansPbft.Core;
@@ -31,6 +32,8 @@ internal sealed partial class BackupJson : JsonSerializerContext;
 /// </remarks>
 internal sealed class BackupFile : IDisposable
 {
+    private const string Title = "OrleansPbft backup ";
+    private const int Version = 3;
     private const int MaxFrameBytes = 128 << 20; // twice the largest result
 
     private readonly Stream _stream;
@@ -38,14 +41,20 @@ internal sealed class BackupFile : IDisposable
     private BackupFile(Stream stream, bool isCertified)
     {
         _stream = stream;
-        var magic = new byte[Magic.Length];
-        if (
-            stream.ReadAtLeast(magic, magic.Length, throwOnEndOfStream: false) < magic.Length
-            || !Magic.SequenceEqual(magic)
-        )
-            throw new InvalidDataException("It is no backup of this version of OrleansPbft.");
+        var line = new byte[Magic.Length];
+        var words = Encoding.ASCII.GetString(line, 0, stream.ReadAtLeast(line, line.Length, throwOnEndOfStream: false));
+        if (!Magic.SequenceEqual(line))
+            throw new InvalidDataException(
+                words.StartsWith(Title, StringComparison.Ordinal)
+                && int.TryParse(words.AsSpan(Title.Length), out var version)
+                && version != Version
+                    ? Formats.DescribeOther("The backup", version, Version)
+                    : "It is no backup of OrleansPbft."
+            );
         var head = ReadHead();
         Cluster = ClusterFile.Of(head.Cluster, allowsUnsigned: !isCertified);
+        if (Formats.FindUnsupported(Cluster.Current.Options) is { } unsupported)
+            throw new InvalidDataException(unsupported);
         Id = head.State.Read().Id;
         Signers = [.. head.State.Signatures.Keys];
         if (isCertified && (Id != Cluster.Start || Signers.Length > 0))
@@ -66,7 +75,7 @@ internal sealed class BackupFile : IDisposable
     /// <summary>Reads and verifies the entries.</summary>
     public StateReader State { get; }
 
-    private static ReadOnlySpan<byte> Magic => "OrleansPbft backup 3\n"u8;
+    private static byte[] Magic { get; } = Encoding.ASCII.GetBytes($"{Title}{Version}\n");
 
     /// <summary>Opens a file, and verifies everything but its entries.</summary>
     /// <param name="isCertified">False for a state that a recovery makes, which nobody has signed yet.</param>

@@ -111,7 +111,7 @@ internal sealed class JournalDirectory : IDisposable
     /// Something that was durable is missing or damaged. Nothing was changed.
     /// </exception>
     /// <exception cref="JournalMismatchException">
-    /// It is the journal of another replica, another cluster or an older program. Nothing was changed.
+    /// It is the journal of another replica, another cluster or another version. Nothing was changed.
     /// </exception>
     /// <exception cref="JournalOutOfSpaceException">There is no room to write the new fencing token.</exception>
     public RecoveredJournal Open()
@@ -202,6 +202,7 @@ internal sealed class JournalDirectory : IDisposable
         StateStore store
     )
     {
+        RequireFormat(storage);
         var layout = JournalLayout.Read(storage);
         if (layout.Segments is not [var first, ..])
             return null;
@@ -225,7 +226,7 @@ internal sealed class JournalDirectory : IDisposable
 
     private (JournalLayout Layout, JournalSummary Summary) Read()
     {
-        RequireFormat();
+        RequireFormat(_storage);
         var layout = JournalLayout.Read(_storage);
         RequireOwnJournal(layout);
         return (layout, JournalSummary.Read(_storage, layout));
@@ -264,22 +265,17 @@ internal sealed class JournalDirectory : IDisposable
         file.Write(0, Encoding.UTF8.GetBytes(_options.Owner + "\n"));
     }
 
-    /// <summary>
-    /// Refuses a journal of an older format. It may be sound, but its states and digests are not those of this program
-    /// (ADR 0027).
-    /// </summary>
-    private void RequireFormat()
+    /// <summary>Refuses a journal of another version. It must not pass for a damaged one, which people would replace.</summary>
+    private static void RequireFormat(IJournalStorage storage)
     {
-        foreach (var name in _storage.List().Where(static name => FileNames.IsSegment(name, out _)))
+        foreach (var name in storage.List().Where(static name => FileNames.IsSegment(name, out _)))
         {
-            using var file = _storage.Open(name);
+            using var file = storage.Open(name);
             var block = new byte[SegmentHead.Bytes];
-            if (file.Read(0, block) < block.Length || !SegmentHead.IsOfOlderFormat(block))
-                continue;
-            throw new JournalMismatchException(
-                $"The journal in {_storage.Name} was written by an older program, in a format that this one does not read. Nothing was changed. "
-                    + "Keep running the older program. To move its data, found a new cluster in other directories, and copy the data there with a client."
-            );
+            if (SegmentHead.FindOtherVersion(block.AsSpan(0, file.Read(0, block))) is { } other)
+                throw new JournalMismatchException(
+                    $"The journal in {storage.Name} cannot be used. {other} Nothing was changed."
+                );
         }
     }
 

@@ -50,12 +50,10 @@ public sealed class TraceViewerTests(BrowserFixture browser)
             await Expect(Span($@"replica-\d: {phase}").First).ToBeVisibleAsync();
         for (var i = 0; i < 4; i++)
             await Expect(Span($"replica-{i}: .*").First).ToBeVisibleAsync();
+        await Expect(page.Locator(".dashboard-message-bar")).ToHaveTextAsync(Array.Empty<string>());
+        Assert.DoesNotMatch("warn:|fail:", host.Output);
         if (ScreenshotTests.Folder is not null)
         {
-            // About certificates.
-            await page.EvaluateAsync(
-                "() => document.querySelectorAll('.dashboard-message-bar').forEach(hint => hint.remove())"
-            );
             await page.Mouse.MoveAsync(0, 0);
             await page.ScreenshotAsync(new() { Path = ScreenshotTests.PathOf("aspire.png") });
         }

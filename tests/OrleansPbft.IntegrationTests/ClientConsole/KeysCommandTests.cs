@@ -230,6 +230,7 @@ public sealed class KeysCommandTests : IDisposable
     [InlineData("once for each of the 4 replicas", "init", "--out", "x", "--address", "a:1")]
     [InlineData("'a' is not the address", "init", "--out", "x", "--replicas", "1", "--address", "a")]
     [InlineData("'LogWidth=3' is not an option", "init", "--out", "x", "--option", "LogWidth=3")]
+    [InlineData("FormatVersion 99 is newer", "init", "--out", "x", "--option", "FormatVersion=99")]
     [InlineData("LogWindow (3)", "init", "--out", "x", "--option", "LogWindow=3")]
     [InlineData("--http-port", "init", "--out", "x", "--http-port", "65535")]
     [InlineData("the name of a replica", "init", "--out", "x", "--client", "replica-0")]

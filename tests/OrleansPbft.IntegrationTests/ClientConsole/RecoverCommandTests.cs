@@ -64,7 +64,7 @@ public sealed class RecoverCommandTests : IDisposable
         Assert.Equal("", run.Errors);
         using var start = BackupFile.Open(PathOf($"new/{ConfigFolder.RecoveredState}"), isCertified: false);
         Assert.Equal(7, start.Cluster.Current.Options.LedgerMiB);
-        Assert.Contains(start.State.Header.Tables, static tree => tree.Name == ILedger.TableName);
+        Assert.Contains(start.State.Header.Tables, static table => table.Name == ILedger.TableName);
     }
 
     [Fact]

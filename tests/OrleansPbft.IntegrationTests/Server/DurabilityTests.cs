@@ -75,6 +75,22 @@ public sealed class DurabilityTests : IDisposable
 
     [Fact]
     [Trait("Category", "Long")]
+    public async Task Journals_of_a_newer_format_version_are_refused_also_after_a_clean_stop()
+    {
+        await (await StartAsync()).DisposeAsync();
+        var program = Path.Combine(_directory.FullName, "replica-2", "program");
+        var newer = File.ReadAllText(program)
+            .Replace($"{Formats.Newest} FormatVersion", "99 FormatVersion", StringComparison.Ordinal);
+        File.WriteAllText(program, newer);
+
+        var refusal = await Assert.ThrowsAsync<JournalMismatchException>(StartAsync);
+
+        Assert.Contains("FormatVersion 99 is newer than this build", refusal.Message, StringComparison.Ordinal);
+        Assert.Equal(newer, File.ReadAllText(program));
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
     public async Task The_bootstrap_markers_are_gone_once_the_journals_exist()
     {
         await (await StartAsync()).DisposeAsync();

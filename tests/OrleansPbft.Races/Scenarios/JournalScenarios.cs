@@ -147,8 +147,8 @@ internal static class JournalScenarios
 
     private static StateTable OneEntry()
     {
-        var tree = new StateTable();
-        tree.Set("key"u8.ToArray(), "value"u8.ToArray());
-        return tree;
+        var table = new StateTable();
+        table.Set("key"u8.ToArray(), "value"u8.ToArray());
+        return table;
     }
 }

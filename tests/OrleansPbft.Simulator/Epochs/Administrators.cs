@@ -1,6 +1,7 @@
 using System.Globalization;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
+using OrleansPbft.Storage;
 
 namespace OrleansPbft.Simulator.Epochs;
 
@@ -11,9 +12,23 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
     private Func<bool> _hasTakenEffect = static () => true;
     private (string Proposer, ConfigurationChanges Changes, Dictionary<string, byte[]> Proofs)? _wanted;
     private (SimulatedSilo Member, PublicKey Key)? _replaced;
+    private SimulatedSilo? _restored;
     private int _confirmations; // that silos have sent for the wanted changes
 
     public bool IsDone => _begun == run.Plan.Changes.Count && _hasTakenEffect();
+
+    /// <summary>The changes that they want to have approved now; null for none.</summary>
+    public ConfigurationChanges? Wanted => _wanted?.Changes;
+
+    /// <summary>The replica that has got furthest in the current epoch; null if none works, or the epoch has ended.</summary>
+    public ReplicaProbe? Furthest =>
+        Members
+            .Select(static one => one.Replica)
+            .Where(one => one?.Epoch == Current.Epoch && one.Machine.Condition == ReplicaCondition.Normal)
+            .MaxBy(static one => one!.Machine.LastExecuted)
+            is { Machine.HasEnded: false } furthest
+            ? furthest
+            : null;
 
     private ClusterConfiguration Current => run.Checker.History.Current;
 
@@ -23,6 +38,8 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
     {
         if (_hasTakenEffect())
             _begun += !IsDone && TryBegin(run.Plan.Changes[_begun]) ? 1 : 0;
+        else if (_restored is { Standing: MemberStanding.Superseded } restored)
+            DeclareLost(restored);
         else if (_replaced is var (member, key))
             Renew(member, key);
         else
@@ -37,12 +54,23 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
 
     private bool TryBegin(EpochChange change)
     {
-        (_wanted, _replaced, _confirmations) = (null, null, 0);
+        (_wanted, _replaced, _restored, _confirmations) = (null, null, null, 0);
+        if (run.Plan.Changes.Skip(_begun + 1).Take(2).Contains(EpochChange.RestoreOldCopy))
+            Array.ForEach(Members, static one => one.KeepCopy());
         switch (change)
         {
             case EpochChange.RaiseOption:
-                var raised = (Current.Options.MaxSessions + 1).ToString(CultureInfo.InvariantCulture);
-                Want([new(Setting.Option + nameof(ProtocolOptions.MaxSessions), raised)], []);
+                var raised = Current.Options.MaxSessions + 1;
+                Want(
+                    [
+                        new(
+                            Setting.Option + nameof(ProtocolOptions.MaxSessions),
+                            raised.ToString(CultureInfo.InvariantCulture)
+                        ),
+                    ],
+                    []
+                );
+                _hasTakenEffect = () => Current.Options.MaxSessions >= raised;
                 return true;
             case EpochChange.AddMember or EpochChange.RemoveMember or EpochChange.ReplaceMember:
                 ChangeMembers(adds: change != EpochChange.RemoveMember, removes: change != EpochChange.AddMember);
@@ -94,15 +122,38 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
         if (candidates.Length == 0 || (change != EpochChange.RenewKey && Members.Any(static one => one.IsRecovering)))
             return false;
         var member = run.Random.Pick(candidates);
-        var old = Current.Find(member.Name)!.VotingKey;
+        if (change == EpochChange.RestoreOldCopy)
+        {
+            // Often the one whose key was replaced since.
+            _restored = Array.Find(candidates, one => one.Renewals > 0 && run.Random.Chance(700)) ?? member;
+            _restored.RestoreCopy();
+            _hasTakenEffect = () => !_restored.IsRecovering;
+            return true;
+        }
+
         if (change == EpochChange.RenewKey)
             member.Rotate();
         else
             member.Lose(keepsKey: change == EpochChange.LoseJournal);
+        AwaitNewKey(member);
+        return true;
+    }
+
+    /// <summary>Follows the advice of a silo whose directory has a retired key.</summary>
+    private void DeclareLost(SimulatedSilo member)
+    {
+        run.Report.Count(Slip.OldDirectoryWithRetiredKey);
+        member.Lose(keepsKey: false);
+        _restored = null;
+        AwaitNewKey(member);
+    }
+
+    private void AwaitNewKey(SimulatedSilo member)
+    {
+        var old = Current.Find(member.Name)!.VotingKey;
         _replaced = (member, old);
         _hasTakenEffect = () => Current.Find(member.Name)!.VotingKey != old;
         run.Report.Count(EpochWitness.KeysRenewed);
-        return true;
     }
 
     private void Want(IEnumerable<KeyValuePair<string, string?>> settings, Dictionary<string, byte[]> proofs)
@@ -122,11 +173,7 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
     private void Pursue()
     {
         var current = Current;
-        var furthest = Members
-            .Select(static one => one.Replica)
-            .Where(one => one?.Epoch == current.Epoch && one.Machine.Condition == ReplicaCondition.Normal)
-            .MaxBy(static one => one!.Machine.LastExecuted);
-        if (_wanted is not var (proposer, changes, proofs) || client.IsBusy || furthest?.Machine.HasEnded != false)
+        if (_wanted is not var (proposer, changes, proofs) || client.IsBusy || Furthest is not { } furthest)
             return;
         var record = furthest.Configuration.RecordOf(proposer);
         if (record.Open is not { } open)
@@ -138,7 +185,7 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
             return;
         }
 
-        if (open.Round is not null)
+        if (open.Round is not null || open.Changes.Digest != changes.Digest)
             return;
         var approver = run.Random.Pick(Array.FindAll(Members, one => !open.Approvals.Contains(one.Name)));
         client.Submit(

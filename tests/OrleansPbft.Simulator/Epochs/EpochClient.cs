@@ -103,7 +103,11 @@ internal sealed class EpochClient : IEnvelopeSink
     {
         if (endsEpoch)
             _run.LastRequests.Add(new(_key.ClientId, _session.Id, _session.NextNumber));
-        Begin([Address(IConfigurationService.ServiceName, command.Encode())], result => done?.Invoke(result));
+        Begin([Address(IConfigurationService.ServiceName, command.Encode())], result =>
+        {
+            _run.Careless?.OnAnswered(command, result);
+            done?.Invoke(result);
+        });
     }
 
     /// <summary>Adds to the counter, in one request with other operations.</summary>

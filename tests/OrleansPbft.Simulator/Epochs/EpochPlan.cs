@@ -20,6 +20,9 @@ internal enum EpochChange
 
     /// <summary>A member loses its journals, but keeps its voting key.</summary>
     LoseJournal,
+
+    /// <summary>A member starts with a copy of its directory from before the last two changes. It needs no new epoch.</summary>
+    RestoreOldCopy,
 }
 
 /// <summary>What goes wrong when the last batch of an epoch is proposed, or a few messages later.</summary>
@@ -80,6 +83,12 @@ internal sealed record EpochPlan(ulong Seed, IReadOnlyList<EpochChange> Changes)
     /// <summary>K; null if the seed decides it.</summary>
     public int? CheckpointInterval { get; init; }
 
+    /// <summary>True if there is a <see cref="CarelessAdministrator"/>.</summary>
+    public bool HasSlips { get; init; }
+
+    /// <summary>With slips, after how many of a thousand accepted commands all members crash.</summary>
+    public int CrashOfAllPerMille { get; init; }
+
     public IEpochObserver? Observer { get; init; }
 
     public static EpochPlan Draw(ulong seed)
@@ -89,7 +98,7 @@ internal sealed record EpochPlan(ulong Seed, IReadOnlyList<EpochChange> Changes)
         var (changes, size) = (new List<EpochChange>(), founders);
         for (var count = random.Between(3, 7); changes.Count < count; )
         {
-            var change = random.Pick(Enum.GetValues<EpochChange>());
+            var change = random.Pick<EpochChange>(Enum.GetValues<EpochChange>().AsSpan()[..^1]);
             var next = size + (change == EpochChange.AddMember ? 1 : 0) - (change == EpochChange.RemoveMember ? 1 : 0);
             if (next is < MinMembers or > MaxMembers)
                 continue;
@@ -120,7 +129,23 @@ internal sealed record EpochPlan(ulong Seed, IReadOnlyList<EpochChange> Changes)
         };
     }
 
+    /// <summary>The member with the old copy is the faulty one, so nobody lies.</summary>
+    public static EpochPlan DrawSlips(ulong seed)
+    {
+        var (plan, random) = (Draw(seed), new Prng(seed + 1));
+        var at = random.Between(1, plan.Changes.Count);
+        return plan with
+        {
+            Changes = [.. plan.Changes.Take(at), EpochChange.RestoreOldCopy, .. plan.Changes.Skip(at)],
+            HasSlips = true,
+            CrashOfAllPerMille = random.Pick(0, 100, 1000),
+            HasThief = false,
+            Byzantine = [],
+        };
+    }
+
     public override string ToString() =>
         $"seed {Seed}: {Founders} founders; {string.Join(", ", Changes)}; {Network}{(HasThief ? "; stolen keys" : "")}{(HasLedger ? "; a ledger" : "")}"
-        + (Byzantine.Count > 0 ? "; Byzantine members" : "");
+        + (Byzantine.Count > 0 ? "; Byzantine members" : "")
+        + (HasSlips ? $"; slips, with {CrashOfAllPerMille}‰ crashes of all" : "");
 }

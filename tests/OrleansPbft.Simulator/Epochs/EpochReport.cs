@@ -101,8 +101,15 @@ internal sealed class EpochReport
 
     public void Count(EpochWitness witness, long times = 1) => _counts[(int)witness] += times;
 
+    /// <summary>How often operators have made each mistake.</summary>
+    public SortedDictionary<Slip, long> Slips { get; } = [];
+
+    public void Count(Slip slip, long times = 1) => Slips[slip] = Slips.GetValueOrDefault(slip) + times;
+
     public void Add(EpochReport run)
     {
+        foreach (var (slip, times) in run.Slips)
+            Count(slip, times);
         foreach (var witness in Enum.GetValues<EpochWitness>())
             Count(witness, run[witness]);
         TraceHash += run.TraceHash;

@@ -54,6 +54,7 @@ internal sealed class EpochRun : Observer, IDisposable
             _writers.Add(new(this, $"writer {i}") { UsesMacs = i > 0 });
         (_reader, _admin) = (new(this, "the reader") { UsesMacs = true }, new(this, "the administrators"));
         (Administrators, Faulty) = (new(this, _admin), new(this, censored: _writers[1].Id));
+        Careless = plan.HasSlips ? new(this) : null;
     }
 
     /// <summary>Gets certificates, from the given epoch on.</summary>
@@ -77,6 +78,9 @@ internal sealed class EpochRun : Observer, IDisposable
     public ProtocolOptions Options { get; }
 
     public Administrators Administrators { get; }
+
+    /// <summary>Null if the plan has no slips.</summary>
+    public CarelessAdministrator? Careless { get; }
 
     public FaultyMembers Faulty { get; }
 
@@ -102,7 +106,8 @@ internal sealed class EpochRun : Observer, IDisposable
 
     private long Epoch => Checker.History.Current.Epoch;
 
-    private IEnumerable<EpochClient> Clients => [.. _writers, _reader, _admin];
+    private IEnumerable<EpochClient> Clients =>
+        [.. _writers, _reader, _admin, .. Careless is null ? [] : new[] { Careless.Client }];
 
     /// <exception cref="SimulationFailedException">A property is broken.</exception>
     public static EpochReport Execute(EpochPlan plan)
@@ -244,7 +249,7 @@ internal sealed class EpochRun : Observer, IDisposable
                     primary.Crash();
                     break;
                 case BoundaryFault.CrashAll:
-                    _members.ForEach(static one => one.Crash());
+                    CrashAll();
                     break;
                 case BoundaryFault.CutOffPrimary:
                     CutOff(primary, until: epoch + Random.Pick(1, 2));
@@ -255,6 +260,8 @@ internal sealed class EpochRun : Observer, IDisposable
             }
         }
     }
+
+    public void CrashAll() => _members.ForEach(static one => one.Crash());
 
     public void Dispose() => Keys.Dispose();
 
@@ -313,6 +320,8 @@ internal sealed class EpochRun : Observer, IDisposable
             Every(TimeSpan.FromMilliseconds(30), AskForReceipt);
         Every(TimeSpan.FromMilliseconds(60), Read);
         Every(TimeSpan.FromMilliseconds(20), Administrators.Poll);
+        if (Careless is not null)
+            Every(TimeSpan.FromMilliseconds(20), Careless.Poll);
         Every(TimeSpan.FromMilliseconds(500), () => _members.ForEach(Faulty.Redraw));
         _reader.StaysBehind = true;
         RunUntil(() => Administrators.IsDone);
@@ -323,7 +332,9 @@ internal sealed class EpochRun : Observer, IDisposable
 
         Heal();
         Checker.Require(
-            RunUntil(() => Administrators.IsDone && !Clients.Any(static one => one.IsBusy)),
+            RunUntil(() =>
+                Administrators.IsDone && Careless?.IsDone != false && !Clients.Any(static one => one.IsBusy)
+            ),
             "Liveness: a call or a change does not end."
         );
         RequireProgress();

@@ -31,6 +31,13 @@ internal sealed class FaultyMembers(EpochRun run, ClientId censored)
         _byEpoch.Add([.. candidates.Take(run.Plan.Byzantine.Count == 0 ? 0 : room)]);
     }
 
+    /// <summary>Counts a member that has forgotten its votes as faulty, in all epochs so far.</summary>
+    public void Add(SimulatedSilo member)
+    {
+        for (var epoch = 0; epoch < _byEpoch.Count; epoch++)
+            _byEpoch[epoch] = [.. _byEpoch[epoch].Union([member])];
+    }
+
     public bool Contains(long epoch, SimulatedSilo member) => _byEpoch[(int)epoch].Contains(member);
 
     /// <summary>True if at most f are faulty when this member loses the journal, and no other one has lost it.</summary>
@@ -47,7 +54,7 @@ internal sealed class FaultyMembers(EpochRun run, ClientId censored)
     /// <summary>Gives a member's replica a fault, or clears it. It does nothing unless the member is Byzantine.</summary>
     public void Set(SimulatedSilo member, bool isFaulty)
     {
-        if (member.Replica is { } replica && Contains(replica.Epoch, member))
+        if (member.Replica is { } replica && run.Plan.Byzantine.Count > 0 && Contains(replica.Epoch, member))
             replica.Fault = isFaulty ? Draw() : null;
     }
 

@@ -85,8 +85,8 @@ internal sealed class KeyThief(EpochRun run)
         var (id, header) = real.State.Read();
         var named = new byte[Digest.Bytes];
         epoch.Next(changes).Digest.CopyTo(named);
-        var trees = header.Tables.SetItem(header.Tables.Length - 1, header.Tables[^1] with { Header = [.. named] });
-        var fork = new CertifiedState(id.Sequence.Value, (header with { Tables = trees }).Encode(), []);
+        var tables = header.Tables.SetItem(header.Tables.Length - 1, header.Tables[^1] with { Header = [.. named] });
+        var fork = new CertifiedState(id.Sequence.Value, (header with { Tables = tables }).Encode(), []);
         var kind = run.Report[EpochWitness.FalseCertificates] % 4; // 0: only f signatures; 3: other changes
         foreach (var (index, member) in epoch.Members.Index())
         {

@@ -163,7 +163,8 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
         if (effect.Kind == EffectKind.Relay)
             return;
         var message = effect.AsInput();
-        _run.Checker.Sent(Epoch, Id, message);
+        if (Epoch > _silo.ForgotUpTo)
+            _run.Checker.Sent(Epoch, Id, message);
         if (message.Kind == InputKind.PrePrepare)
             _run.OnProposed(_silo, Epoch, message.PrePrepare.Batch);
     }

@@ -10,9 +10,11 @@ namespace OrleansPbft.Simulator.Epochs;
 /// <summary>A silo's process, from one start to the next crash. It gives a real node its clock, disk and network.</summary>
 internal sealed class SimulatedProcess : IMemberHost, ILogger
 {
+    private const int NotReady = 1306;
+
     // The node's log messages that no correct node has a reason for here: it is not ready for a proposal, could not
     // report that it is, or was shown another history.
-    private static readonly int[] Alarms = [1306, 1307, 1310];
+    private static readonly int[] Alarms = [NotReady, 1307, 1310];
 
     private readonly EpochRun _run;
     private readonly SimulatedSilo _silo;
@@ -141,6 +143,8 @@ internal sealed class SimulatedProcess : IMemberHost, ILogger
     {
         if (exception is not null)
             OnFailed(exception);
+        else if (_run.Plan.HasSlips && eventId.Id == NotReady)
+            _run.Report.Count(Slip.ValueNotReady);
         else if (Alarms.Contains(eventId.Id))
             OnFailed(new SimulationFailedException($"Log: {_silo.Name} says: {formatter(state, exception)}"));
     }

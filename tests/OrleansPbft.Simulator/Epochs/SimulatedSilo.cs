@@ -23,6 +23,7 @@ internal sealed class SimulatedSilo : IMemberFolder
     private long _lastLeft = -1; // the newest epoch that it has tried to leave
     private bool _isLost; // until its operator has made a new directory
     private ProvenKey? _keyOfNewDirectory;
+    private (SimulatedStorage Disk, ClusterFile File)? _copy;
 
     public SimulatedSilo(EpochRun run, int number)
     {
@@ -74,6 +75,9 @@ internal sealed class SimulatedSilo : IMemberFolder
     /// <summary>True from the loss of its journal until it has a state again.</summary>
     public bool IsRecovering { get; private set; }
 
+    /// <summary>The last epoch in which it may have forgotten votes; -1 for none.</summary>
+    public long ForgotUpTo { get; private set; } = -1;
+
     public bool IsCutOff { get; set; }
 
     /// <summary>True once its node has said that the cluster works without it.</summary>
@@ -121,6 +125,20 @@ internal sealed class SimulatedSilo : IMemberFolder
         _disk.FlushDirectory();
     }
 
+    /// <summary>Copies its directory and folder, as a snapshot of its machine does, unless it has a copy.</summary>
+    public void KeepCopy() => _copy ??= _isLost ? null : (_disk.CopyDurable(), File);
+
+    /// <summary>Stops it, and puts that copy in place. No guide allows this, and it is faulty from then on.</summary>
+    public void RestoreCopy()
+    {
+        KeepCopy();
+        Crash();
+        (_disk, File) = _copy!.Value;
+        (_entered, IsRecovering, ForgotUpTo, _keyOfNewDirectory) = (-1, true, _run.Checker.History.Current.Epoch, null);
+        _run.Faulty.Add(this);
+        _run.Report.Count(Slip.OldDirectory);
+    }
+
     /// <summary>Notes that its administrator replaces a voting key that works.</summary>
     public void Rotate() => (Renewals, _keyOfNewDirectory) = (Renewals + 1, null);
 
@@ -144,7 +162,7 @@ internal sealed class SimulatedSilo : IMemberFolder
 
         if (Replica is { } replica)
         {
-            IsRecovering &= _isLost || !replica.Machine.HasSavedState;
+            IsRecovering &= _isLost || !replica.Machine.HasSavedState || replica.Epoch < ForgotUpTo;
             replica.RequireOldJournal(disk);
         }
 
@@ -167,13 +185,17 @@ internal sealed class SimulatedSilo : IMemberFolder
         var (checker, epoch) = (_run.Checker, file.Current.Epoch);
         _run.OnLearned(this, file);
         checker.Require(epoch >= _entered, $"Handover: {Name} went back to an earlier epoch.");
-        checker.Require(Standing != MemberStanding.Superseded, $"Handover: {Name} has lost its voting key.");
+        checker.Require(
+            Standing != MemberStanding.Superseded || (ForgotUpTo >= 0 && IsRecovering),
+            $"Handover: {Name} has lost its voting key."
+        );
         _entered = epoch;
         RequireErased(file);
         Client.Enter(file.Current);
         if (Replica is { } replica)
         {
-            checker.Votes(Name, replica.Key);
+            if (epoch > ForgotUpTo)
+                checker.Votes(Name, replica.Key);
             replica.OnEntered(_disk, left);
             _run.Faulty.Redraw(this);
         }
@@ -211,6 +233,8 @@ internal sealed class SimulatedSilo : IMemberFolder
     {
         if (!_run.IsHealed && _run.Random.Chance(_run.Plan.StartCrashPerMille))
             StartWithoutVolume();
+        if (!_run.IsHealed && _run.Plan.HasSlips && _run.Random.Chance(200))
+            StartWithVolumeOf(_run.MemberNamed(_run.Random.Pick([.. _run.Checker.History.Current.Members]).Name));
         if (!_run.IsHealed && _run.Random.Chance(_run.Plan.StartCrashPerMille))
             _disk.CrashAt = _disk.Operations + _run.Random.Between(0, StartWrites);
         try
@@ -251,9 +275,36 @@ internal sealed class SimulatedSilo : IMemberFolder
         catch (JournalLostException)
         {
             _run.Report.Count(EpochWitness.StartsWithoutVolume);
+            _run.Report.Count(Slip.MissingDirectory);
         }
 
         _run.Checker.Require(empty.List().Count == 0, $"Lost disks: {Name} has acted without its operator.");
+    }
+
+    /// <summary>Starts it with the directory of a member that votes. It must refuse, and change nothing there.</summary>
+    private void StartWithVolumeOf(SimulatedSilo other)
+    {
+        if (other == this || other.Replica is null)
+            return;
+        var volume = other._disk.CopyDurable();
+        var before = Describe();
+        try
+        {
+            new SimulatedProcess(_run, this, volume).Node.Epochs!.Start();
+            _run.Checker.Require(false, $"Lost disks: {Name} has started with the directory of {other.Name}.");
+        }
+        catch (JournalException)
+        {
+            _run.Report.Count(Slip.OthersDirectory);
+        }
+
+        _run.Checker.Require(
+            Describe().SequenceEqual(before),
+            $"Lost disks: {Name} has changed the directory of {other.Name}."
+        );
+
+        (string, Digest)[] Describe() =>
+            [.. volume.List().Except([FileNames.Lock]).Select(name => (name, Digest.Of(volume.Contents(name))))];
     }
 
     private void RequireErased(ClusterFile file)

@@ -34,10 +34,6 @@ internal static class PropertyCheck
     public static IEnumerable<T> Cases<T>(IEnumerable<T> all) =>
         IsThorough() ? all : all.Where((_, i) => i % (300 / Rounds(300)) == 0);
 
-    /// <summary>Skips a test that needs a large input if PBFT_PROPERTY_TESTS asks for less than usual.</summary>
-    public static void NeedsLargeInput() =>
-        Assert.SkipUnless(IsThorough(), "PBFT_PROPERTY_TESTS asks for little input.");
-
     /// <summary>
     /// Checks that <paramref name="holds"/> does not throw for any input that <paramref name="input"/> generates.
     /// </summary>

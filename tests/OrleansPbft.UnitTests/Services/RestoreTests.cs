@@ -61,7 +61,7 @@ public sealed class RestoreTests
 
         Assert.Equal(root, store.State.Root);
         Assert.Equal(content, Content(store));
-        Assert.True(store.Restore(Tree(revision: 5, version: 5)));
+        Assert.True(store.Restore(Table(revision: 5, version: 5)));
         Assert.Equal((5, 1), (store.Revision, store.Count));
     }
 
@@ -73,7 +73,7 @@ public sealed class RestoreTests
         copy.Apply(Counter.Add(7));
 
         Assert.False(copy.Service.Restore(new()));
-        Assert.False(copy.Service.Restore(Tree(revision: 1, version: 1))); // has a number, but entries too
+        Assert.False(copy.Service.Restore(Table(revision: 1, version: 1))); // has a number, but entries too
         Assert.True(Counter.TryRead(copy.Query(Counter.Add(0)), out var value) && value == 7);
         Assert.True(copy.Service.Restore(counter.Service.State.Fork()));
 
@@ -83,12 +83,12 @@ public sealed class RestoreTests
         Assert.NotEqual(counter.Service.Root, copy.Service.Root);
     }
 
-    private static StateTable Tree(long revision, long version)
+    private static StateTable Table(long revision, long version)
     {
-        var tree = new StateTable();
-        tree.SetHeader(BitConverter.GetBytes(revision));
-        tree.Set(new StateEntry([1], version, [2]));
-        return tree;
+        var table = new StateTable();
+        table.SetHeader(BitConverter.GetBytes(revision));
+        table.Set(new StateEntry([1], version, [2]));
+        return table;
     }
 
     private static void Change(OrderedStore store, Random random, int steps)
@@ -117,9 +117,9 @@ public sealed class RestoreTests
                 ),
         ];
 
-    private static string[] Text(StateTable tree) =>
+    private static string[] Text(StateTable table) =>
         [
-            .. tree.Entries.Select(static e =>
+            .. table.Entries.Select(static e =>
                 $"{Convert.ToHexString(e.Key.AsSpan())}={e.Version}:{Convert.ToHexString(e.Value.AsSpan())}"
             ),
         ];

@@ -101,9 +101,9 @@ public sealed partial class StateRecoveryTests
         );
         var liar = Journal("d", RecordsOf(mixed));
 
-        var tree = Run([.. Honest(), liar]).OpenTables()[1];
+        var table = Run([.. Honest(), liar]).OpenTables()[1];
 
-        Assert.Equal((false, true), (tree.Find("7"u8) is not null, tree.Find("8"u8) is not null));
+        Assert.Equal((false, true), (table.Find("7"u8) is not null, table.Find("8"u8) is not null));
         AssertReported($"Not executed: requests at n7 in the name of {Key("a/client").PublicKey.ClientId}");
         Assert.DoesNotContain("No acknowledged call is lost", _report, StringComparison.Ordinal);
     }
@@ -195,9 +195,9 @@ public sealed partial class StateRecoveryTests
     {
         var liar = Journal("a", [.. RecordsOf(Propose(6, Put(60))), .. RecordsOf(Unsigned(7))], folder: "d");
 
-        var tree = Run([liar, .. Honest()[..2]]).OpenTables()[1];
+        var table = Run([liar, .. Honest()[..2]]).OpenTables()[1];
 
-        Assert.Equal(_states[6].OpenTables()[1].Root, tree.Root);
+        Assert.Equal(_states[6].OpenTables()[1].Root, table.Root);
         AssertReported("both claim to be the journal of a");
     }
 

@@ -141,6 +141,8 @@ const phaseOrder = ['pre-prepare', 'prepare', 'commit', 'execute', 'reply'];
 /** A phase counts as slow if it takes a replica this many times as long as the median replica, and at least this many microseconds. */
 const slowFactor = 2;
 const slowLeastUs = 1000;
+/** Fewer requests than this say nothing about a replica. */
+const slowLeastCount = 20;
 
 function showPhases(phases) {
   const names = [...new Set(phases.map((phase) => phase.phase))].sort((a, b) => phaseOrder.indexOf(a) - phaseOrder.indexOf(b));
@@ -153,7 +155,7 @@ function showPhases(phases) {
   const rows = replicas.map((replica) => el('tr', {}, el('th', { scope: 'row' }, String(replica)), ...names.map((name) => {
     const phase = phases.find((one) => one.replica === replica && one.phase === name);
     if (!phase) return el('td', { class: 'number' }, '–');
-    const isSlow = phase.p99Us > slowLeastUs && phase.p99Us > slowFactor * medians.get(name);
+    const isSlow = phase.count >= slowLeastCount && phase.p99Us > slowLeastUs && phase.p99Us > slowFactor * medians.get(name);
     if (isSlow) slow++;
     const title = `half of ${count(phase.count)} within ${duration(phase.p50Us)}, 99 of 100 within ${duration(phase.p99Us)}${isSlow ? `; more than twice as long as the median replica` : ''}`;
     return el('td', { class: 'number', 'data-slow': isSlow || null, title }, `${isSlow ? '▲ ' : ''}${duration(phase.p99Us)}`);
@@ -162,5 +164,6 @@ function showPhases(phases) {
   replace(byId('phase-rows'), ...rows);
   setText(byId('phase-note'), replicas.length === 0
     ? 'No request was ordered in the last ten seconds.'
-    : slow > 0 ? '▲ more than twice as long as the median replica.' : 'No replica is slower than the others.');
+    : slow > 0 ? '▲ more than twice as long as the median replica.'
+    : phases.every((phase) => phase.count < slowLeastCount) ? 'Too few requests to compare the replicas.' : 'No replica is slower than the others.');
 }

@@ -207,7 +207,10 @@ internal sealed class ReplicaLink(
             }
             else
             {
-                log.LinkEnded(end.IsTold() ? LogLevel.Information : LogLevel.Warning, _problem);
+                log.LinkEnded(
+                    end is LinkEnd.Silent or LinkEnd.NotReading ? LogLevel.Warning : LogLevel.Information,
+                    _problem
+                );
             }
         }
     }
@@ -287,7 +290,11 @@ internal sealed class ReplicaLink(
         }
         catch (OperationCanceledException)
         {
-            OnDialFailed(route, $"{route.PeerName} did not answer within {options.ConnectTimeout.TotalSeconds:0.#} s.");
+            OnDialFailed(
+                route,
+                LogLevel.Information,
+                $"{route.PeerName} did not answer within {options.ConnectTimeout.TotalSeconds:0.#} s."
+            );
         }
         catch (Exception failure) // also an address that .NET refuses to dial: the link must keep trying
         {
@@ -295,7 +302,10 @@ internal sealed class ReplicaLink(
             if (isRefused && _openedAt is not null && _connection is null)
                 route.Inbox.OnGone(route.Peer);
             var cause = failure.GetBaseException().Message.TrimEnd('.');
-            OnDialFailed(route, pinned?.Problem ?? $"{route.PeerName} cannot be reached: {cause}.");
+            if (pinned?.Problem is { } problem)
+                OnDialFailed(route, LogLevel.Warning, problem);
+            else
+                OnDialFailed(route, LogLevel.Information, $"{route.PeerName} cannot be reached: {cause}.");
         }
     }
 
@@ -315,7 +325,13 @@ internal sealed class ReplicaLink(
             }
 
             var atLeast = refusal == nameof(LinkRefusal.Epoch) ? OtherEpochWait : TimeSpan.Zero;
-            OnDialFailed(route, LinkRefusals.Describe(status, refusal, route), atLeast);
+            var passes = refusal is nameof(LinkRefusal.Epoch) or nameof(LinkRefusal.Stopping);
+            OnDialFailed(
+                route,
+                passes ? LogLevel.Information : LogLevel.Warning,
+                LinkRefusals.Describe(status, refusal, route),
+                atLeast
+            );
             return null;
         }
         finally
@@ -325,7 +341,7 @@ internal sealed class ReplicaLink(
     }
 
     /// <param name="problem">Is logged if it is new. Null if the peer's own dial goes first.</param>
-    private void OnDialFailed(LinkRoute route, string? problem, TimeSpan atLeast = default)
+    private void OnDialFailed(LinkRoute route, LogLevel level, string? problem, TimeSpan atLeast = default)
     {
         lock (_gate)
         {
@@ -336,7 +352,7 @@ internal sealed class ReplicaLink(
                 return;
             metrics.OnDialled(route.Peer.Index, isOpen: false);
             if (Interlocked.Exchange(ref _problem, problem) != problem)
-                log.NoLink(problem);
+                log.NoLink(level, problem);
         }
     }
 

@@ -75,14 +75,16 @@ internal readonly record struct SegmentHead(
         return seal;
     }
 
-    /// <summary>Returns true for the head of a segment of an older version.</summary>
-    public static bool IsOfOlderFormat(ReadOnlySpan<byte> block) =>
-        FindDamage(block) is null && VersionOf(block) is >= 1 and < Version;
+    /// <summary>Describes a sound head of another version; null for any other block.</summary>
+    public static string? FindOtherVersion(ReadOnlySpan<byte> block) =>
+        FindDamage(block) is null && VersionOf(block) != Version
+            ? Formats.DescribeOther("It", VersionOf(block), Version)
+            : null;
 
     /// <summary>Reads a head. If it is invalid, returns null and says why.</summary>
     public static SegmentHead? Read(ReadOnlySpan<byte> block, out string problem)
     {
-        problem = FindDamage(block) ?? FindWrongVersion(block) ?? "";
+        problem = FindDamage(block) ?? FindOtherVersion(block)?.TrimEnd('.') ?? "";
         if (problem.Length > 0)
             return null;
         return new(
@@ -107,9 +109,4 @@ internal readonly record struct SegmentHead(
             return "the checksum of the file's head is wrong";
         return block.StartsWith(Magic) ? null : "the file is not of the kind that its name says";
     }
-
-    private static string? FindWrongVersion(ReadOnlySpan<byte> block) =>
-        VersionOf(block) == Version
-            ? null
-            : $"the file has version {VersionOf(block)} of the format, but this program reads version {Version}: use the program that wrote it";
 }

@@ -182,7 +182,7 @@ public sealed class SessionTableTests
     }
 
     /// <summary>
-    /// One replica restores itself from a snapshot again and again. It must rebuild all that is not in the tree, such
+    /// One replica restores itself from a snapshot again and again. It must rebuild all that is not in the table, such
     /// as the quotas.
     /// </summary>
     [Fact]

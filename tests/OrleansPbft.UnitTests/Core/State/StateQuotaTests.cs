@@ -29,7 +29,7 @@ public sealed class StateQuotaTests
     [Fact]
     public void What_would_make_a_full_state_larger_is_refused_and_leaves_no_trace()
     {
-        var before = Trees();
+        var before = Tables();
 
         Assert.All(
             [
@@ -40,10 +40,10 @@ public sealed class StateQuotaTests
             static result => Assert.Equal($"Rejected: {StateQuota.Refusal}", $"{result}")
         );
 
-        Assert.Equal(before, Trees());
+        Assert.Equal(before, Tables());
         Assert.Empty(_recorder.Applied);
 
-        Digest[] Trees() => [.. _state.Services.Select(static service => service.Root)];
+        Digest[] Tables() => [.. _state.Services.Select(static service => service.Root)];
     }
 
     [Fact]

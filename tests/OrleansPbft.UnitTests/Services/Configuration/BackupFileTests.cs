@@ -102,10 +102,10 @@ public sealed class BackupFileTests : IDisposable
 
     private static StateSnapshot StateOf(byte value)
     {
-        var tree = new StateTable();
+        var table = new StateTable();
         for (byte key = 0; key < 10; key++)
-            tree.Set([key], [value]);
-        return StateWith("S/1", tree, new(4096), new(7));
+            table.Set([key], [value]);
+        return StateWith("S/1", table, new(4096), new(7));
     }
 
     private static byte[] Encode(ClusterFile file, StateSnapshot state, string[]? signers = null) =>

@@ -18,6 +18,8 @@ public sealed class ConfigurationRulesTests
     [InlineData("option:MaxSessions", "100", "MaxSessions can only be raised")]
     [InlineData("option:MaxRequestBytes", "4096", "MaxRequestBytes can only be raised")]
     [InlineData("option:LogWindow", "5", "LogWindow (5)")]
+    [InlineData("option:FormatVersion", "0", "can only be raised to 2")]
+    [InlineData("option:FormatVersion", "3", "can only be raised to 2")]
     [InlineData("option:LogWindow", "0512", "must be a number")]
     [InlineData("option:LogWindow", null, "option:LogWindow is missing")]
     [InlineData("option:LogWidth", "5", "'option:LogWidth' is not a setting")]
@@ -34,6 +36,17 @@ public sealed class ConfigurationRulesTests
     [InlineData("member:d:votingKey", "AAAA", "is not a P-256 public key")]
     public void An_unworkable_setting_is_refused(string name, string? value, string reason) =>
         AssertRefused(reason, Current, Changes((name, value)));
+
+    /// <summary>Otherwise a build that knows the next version's settings would decide otherwise than one that does not.</summary>
+    [Fact]
+    public void The_format_version_is_raised_alone_and_a_client_accepts_the_settings_of_a_newer_one()
+    {
+        AssertRefused("changes nothing else", Current, Changes(("option:FormatVersion", "2"), ("group", "1")));
+
+        var newer = ConfigurationRules.Check(Current, Changes(("option:FormatVersion", "2")));
+
+        Assert.Equal("1", newer.Next(Changes(("group", "1"))).Settings["group"]);
+    }
 
     [Fact]
     public void A_proposal_has_a_limited_length() =>

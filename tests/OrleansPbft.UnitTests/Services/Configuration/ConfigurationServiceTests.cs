@@ -148,6 +148,14 @@ public sealed class ConfigurationServiceTests
 
     /// <summary>Here d was ready and went down, and c comes back a day later. Three of five would be no quorum.</summary>
     [Fact]
+    public void New_formats_wait_for_every_silo()
+    {
+        _test.Answer(_test.Open("a", Changes(("option:FormatVersion", "2"))), approving: "bc", ready: "abc");
+
+        Assert.Equal("1 more ready silo, of d", _test.Needs);
+    }
+
+    [Fact]
     public void A_silo_that_is_ready_late_has_all_answer_again()
     {
         var proposal = _test.Open("a", _test.Current.ToMembers("a", "b", "c", "d", "e"));

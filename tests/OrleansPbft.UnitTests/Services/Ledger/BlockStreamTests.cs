@@ -8,10 +8,10 @@ public sealed class BlockStreamTests
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]
-    public void It_behaves_like_a_list_of_bytes_and_its_tree_has_exactly_the_retained_ones(int seed)
+    public void It_behaves_like_a_list_of_bytes_and_its_table_has_exactly_the_retained_ones(int seed)
     {
-        var (random, tree, model) = (new Random(seed), new StateTable(), new List<byte>());
-        var stream = new BlockStream(tree, id: 7, Block, start: 0, length: 0);
+        var (random, table, model) = (new Random(seed), new StateTable(), new List<byte>());
+        var stream = new BlockStream(table, id: 7, Block, start: 0, length: 0);
         var start = 0;
 
         for (var step = 0; step < 1000; step++)
@@ -37,8 +37,8 @@ public sealed class BlockStreamTests
                     break;
                 case 4:
                     stream.Flush();
-                    Assert.Equal(model[start..], tree.Entries.SelectMany(static one => one.Value));
-                    stream = random.Next(2) == 0 ? stream : new(tree, id: 7, Block, start, model.Count);
+                    Assert.Equal(model[start..], table.Entries.SelectMany(static one => one.Value));
+                    stream = random.Next(2) == 0 ? stream : new(table, id: 7, Block, start, model.Count);
                     break;
                 default:
                     Assert.Equal(model[from..to], stream.Read(from, new byte[to - from]).ToArray());

@@ -5,10 +5,7 @@ public sealed class CrashAfterReportTests
 {
     private static readonly TimeSpan Down = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>
-    /// The cluster is idle by then, so no later checkpoint saves the rows. A replica that restarts without its pages
-    /// restores its state. One that goes on repairs them beside its state.
-    /// </summary>
+    /// <summary>The cluster is idle by then, so no later checkpoint saves the rows.</summary>
     [Theory]
     [InlineData(0)]
     [InlineData(50)]

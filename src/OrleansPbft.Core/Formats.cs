@@ -1,0 +1,23 @@
+namespace OrleansPbft.Core;
+
+/// <summary>The versions of formats and behaviour that this build has (docs/reference/compatibility.md).</summary>
+/// <remarks>
+/// Whatever changes a message, a record, a result, a count of steps or a digest needs a new version, and must apply only
+/// while <see cref="ProtocolOptions.FormatVersion"/> is at least that.
+/// </remarks>
+internal static class Formats
+{
+    /// <summary>This build runs every version from 1 to this.</summary>
+    public const int Newest = 1;
+
+    /// <summary>Says that a cluster's version is too new for this build; null if it is not.</summary>
+    public static string? FindUnsupported(ProtocolOptions options) =>
+        options.FormatVersion <= Newest
+            ? null
+            : $"FormatVersion {options.FormatVersion} is newer than this build of OrleansPbft, which has version {Newest}. Use a newer release.";
+
+    /// <summary>Says that something has a version of its format that this build does not read.</summary>
+    public static string DescribeOther(string what, long found, int own) =>
+        $"{what} has version {found} of its format, and this build of OrleansPbft reads version {own}. "
+        + (found > own ? "Use a newer release." : "It is from before the first release: use the build that wrote it.");
+}

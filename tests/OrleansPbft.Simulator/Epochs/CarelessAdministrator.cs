@@ -1,0 +1,171 @@
+using System.Globalization;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Simulator.Epochs;
+
+/// <summary>An honest mistake of an operator, or a mishap right after one of its steps.</summary>
+internal enum Slip
+{
+    /// <summary>A command is sent again in its epoch, out of order.</summary>
+    Repeated,
+
+    /// <summary>A command of an earlier epoch is sent again.</summary>
+    RepeatedLate,
+
+    /// <summary>An approval is signed, and first sent when its proposal may be decided, withdrawn or replaced.</summary>
+    Late,
+
+    /// <summary>An approval is sent for a proposal that is not made yet.</summary>
+    Early,
+    Withdrawn,
+    ValueRefused,
+
+    /// <summary>A quorum approves a value, and a silo says that it is not ready for it.</summary>
+    ValueNotReady,
+    ValueTaken,
+    MissingDirectory,
+    OthersDirectory,
+    OldDirectory,
+
+    /// <summary>The old directory has a voting key that was replaced since, so it is declared lost.</summary>
+    OldDirectoryWithRetiredKey,
+    CrashOfAll,
+}
+
+/// <summary>Makes mistakes beside the <see cref="Administrators"/>, with their keys, until the faults stop.</summary>
+internal sealed class CarelessAdministrator(EpochRun run)
+{
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
+
+    private readonly EpochClient _client = new(run, "the careless administrator");
+    private readonly List<(long Epoch, ConfigurationCommand Command)> _sent = [];
+    private readonly Queue<(Respond Approval, Instant Due)> _heldBack = [];
+    private (string Proposer, ConfigurationChanges Changes, Instant Until)? _mistake;
+
+    public EpochClient Client => _client;
+
+    /// <summary>True if no mistaken proposal is left open.</summary>
+    public bool IsDone => _mistake is null;
+
+    private ClusterConfiguration Current => run.Checker.History.Current;
+
+    /// <summary>Is told of every answer to a command, also of a silo.</summary>
+    public void OnAnswered(ConfigurationCommand command, OperationResult result)
+    {
+        if (result.Status != OperationStatus.Done || run.IsHealed)
+            return;
+        _sent.Add((Current.Epoch, command));
+        if (!run.Random.Chance(run.Plan.CrashOfAllPerMille))
+            return;
+        run.Report.Count(Slip.CrashOfAll);
+        run.Time.After(TimeSpan.Zero, run.CrashAll);
+    }
+
+    public void Poll()
+    {
+        if (_client.IsBusy || run.Administrators.Furthest is not { } furthest)
+            return;
+        var (member, other) = (run.Random.Pick([.. Current.Members]).Name, run.Random.Pick([.. Current.Members]).Name);
+        var record = furthest.Configuration.RecordOf(member);
+        if (record.Open is { } seen && _heldBack.Count < 10)
+            _heldBack.Enqueue(
+                (Sign(other, seen, ProposalResponse.Approve), run.Time.Now.Plus(Patience * run.Random.Between(0, 3)))
+            );
+        if (!run.IsHealed && _heldBack.TryPeek(out var held) && held.Due <= run.Time.Now)
+            Send(Slip.Late, _heldBack.Dequeue().Approval);
+        else if (_mistake is var (proposer, changes, until) && (run.IsHealed || run.Random.Chance(700)))
+            Pursue(furthest.Configuration.RecordOf(proposer), changes, until);
+        else if (run.IsHealed)
+            return;
+        else if (_mistake is null && record.Open is null && run.Random.Chance(500))
+            ProposeMistake(record);
+        else if (record.Open is { } open && run.Random.Chance(100))
+            Send(Slip.Withdrawn, Sign(member, open, ProposalResponse.Withdraw));
+        else if (record.Open is null && run.Administrators.Wanted is { } wanted && run.Random.Chance(300))
+            Send(Slip.Early, Sign(other, new(record.NextProposal, wanted, [], [], null), ProposalResponse.Approve));
+        else if (_sent.Count > 0 && _sent[run.Random.Between(0, _sent.Count - 1)] is var (epoch, command))
+            Send(epoch < Current.Epoch ? Slip.RepeatedLate : Slip.Repeated, command);
+    }
+
+    private void Send(Slip slip, ConfigurationCommand command)
+    {
+        run.Report.Count(slip);
+        _client.Submit(command, endsEpoch: false);
+    }
+
+    private Respond Sign(string member, Proposal proposal, ProposalResponse response) =>
+        Respond.Of(Current, member, proposal, response, run.MemberNamed(member).Admin);
+
+    private void ProposeMistake(MemberRecord record)
+    {
+        var changes = new ConfigurationChanges([DrawMistake()]);
+        _mistake = (record.Name, changes, run.Time.Now.Plus(Patience));
+        _client.Submit(
+            Propose.Of(Current, record, changes, [], run.MemberNamed(record.Name).Admin),
+            endsEpoch: false,
+            result =>
+            {
+                if (result.Status == OperationStatus.Done)
+                    return;
+                run.Report.Count(Slip.ValueRefused);
+                _mistake = null;
+            }
+        );
+    }
+
+    /// <summary>Has a quorum approve it, and withdraws it if the silos stay unready, as their logs advise.</summary>
+    private void Pursue(MemberRecord record, ConfigurationChanges changes, Instant until)
+    {
+        if (record.Open is not { } open || open.Changes.Digest != changes.Digest || Current.Find(record.Name) is null)
+        {
+            if (run.Time.Now < until && Current.FindRedundant(changes) is null)
+                return; // that replica may be behind
+            if (Current.FindRedundant(changes) is not null)
+                run.Report.Count(Slip.ValueTaken);
+            _mistake = null;
+        }
+        else if (open.Round is null)
+        {
+            var approver = Current.Members.First(one => !open.Approvals.Contains(one.Name)).Name;
+            _client.Submit(Sign(approver, open, ProposalResponse.Approve), endsEpoch: false);
+            _mistake = (record.Name, changes, run.Time.Now.Plus(Patience));
+        }
+        else if (run.Time.Now >= until)
+        {
+            Send(Slip.Withdrawn, Sign(record.Name, open, ProposalResponse.Withdraw));
+        }
+    }
+
+    /// <summary>Mostly an option with a value at or beyond a limit, and otherwise any setting with another one's value.</summary>
+    private KeyValuePair<string, string?> DrawMistake()
+    {
+        if (run.Random.Chance(200))
+        {
+            string[] names = [.. Current.Settings.Keys, "option:LogWindwo", Setting.RoleAuthority];
+            string?[] values = [.. Current.Settings.Values, null, "", Current.Members[0].Name];
+            return new(run.Random.Pick(names), run.Random.Pick(values));
+        }
+
+        var name = Setting.Option + run.Random.Pick([.. ClusterParameters.Names]);
+        var now = long.Parse(Current.Settings[name], CultureInfo.InvariantCulture);
+        var value = run.Random.Pick(
+            -1,
+            0,
+            1,
+            2,
+            now / 2,
+            now - 1,
+            now + 1,
+            2 * now,
+            2 * Current.Options.CheckpointInterval,
+            1024,
+            16_384,
+            65_535,
+            1 << 20,
+            64 << 20,
+            int.MaxValue,
+            long.MaxValue
+        );
+        return new(name, value.ToString(CultureInfo.InvariantCulture));
+    }
+}

@@ -1,0 +1,53 @@
+using OrleansPbft.Simulator.Epochs;
+
+namespace OrleansPbft.Simulator.Tests;
+
+/// <summary>Whatever honest operators get wrong, nothing acknowledged is lost, and the cluster goes on.</summary>
+public sealed class SlipSweepTests(ITestOutputHelper output)
+{
+    private const int MaxSeeds = 400;
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public void Values_that_silos_cannot_run_and_wrong_directories_do_no_harm()
+    {
+        var total = new EpochReport();
+
+        for (
+            var seed = 1000UL;
+            !total.Slips.ContainsKey(Slip.ValueNotReady) || !total.Slips.ContainsKey(Slip.OthersDirectory);
+            seed++
+        )
+        {
+            Assert.True(seed < 1010, "These slips do not occur.");
+            total.Add(EpochRun.Execute(EpochPlan.DrawSlips(seed) with { CrashOfAllPerMille = 0 }));
+        }
+    }
+
+    [Fact]
+    [Trait("Category", "Nightly")]
+    [Trait("Category", "Sweep")]
+    public void Thousands_of_slips_of_every_kind_keep_every_property()
+    {
+        var (seeds, total) = (NewSeeds.Count("PBFT_SIM_EPOCH_SEEDS", 40) / 4, new EpochReport());
+        output.WriteLine($"From seed {NewSeeds.First} on; PBFT_SIM_BASE={NewSeeds.First} runs the same again.");
+
+        for (var next = 0; next < seeds || (next < MaxSeeds && !IsCovered()); next += 4)
+        {
+            foreach (
+                var report in ParallelEnumerable
+                    .Range(next, 4)
+                    .WithCancellation(TestContext.Current.CancellationToken)
+                    .Select(static i => EpochRun.Execute(EpochPlan.DrawSlips(NewSeeds.First + (ulong)i)))
+            )
+                total.Add(report);
+            output.WriteLine(
+                $"{next + 4} seeds: {string.Join(", ", total.Slips.Select(static one => $"{one.Value} {one.Key}"))}"
+            );
+        }
+
+        Assert.True(IsCovered());
+
+        bool IsCovered() => total.Slips.Values.Sum() >= 2000 && Enum.GetValues<Slip>().All(total.Slips.ContainsKey);
+    }
+}

@@ -1,0 +1,44 @@
+using Microsoft.CodeAnalysis;
+using OrleansPbft.Server;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.Weaver.Tests;
+
+/// <summary>A patch release does not make the same grains another program (docs/reference/compatibility.md).</summary>
+public sealed class ProgramDigestTests
+{
+    /// <summary>
+    /// Only a minor release, or another Microsoft.CodeAnalysis in these tests, may change the expected digests. A change
+    /// of <see cref="AssemblyDigest"/> never may.
+    /// </summary>
+    [Theory]
+    [InlineData(OptimizationLevel.Debug, "ecaf5ce098999fb0bf4e7493c893e830")]
+    [InlineData(OptimizationLevel.Release, "7ad07b5f781906c44796f1f1ae0b6dc0")]
+    public void The_frozen_grains_are_woven_to_the_digest_of_the_release(
+        OptimizationLevel optimization,
+        string digest
+    ) =>
+        Assert.StartsWith(
+            digest,
+            DigestOf(File.ReadAllText(Path.Combine(Repository.Root, "tests", "frozen", "Archive.cs")), optimization),
+            StringComparison.Ordinal
+        );
+
+    [Fact]
+    public void The_version_of_a_generator_does_not_count_but_other_attributes_do()
+    {
+        Assert.Equal(With("""GeneratedCode("tool", "1.0.9")"""), With("""GeneratedCode("tool", "1.0.10")"""));
+        Assert.NotEqual(With("""Obsolete("1.0.9")"""), With("""Obsolete("1.0.8")"""));
+
+        static string With(string attribute) =>
+            DigestOf($"using System.CodeDom.Compiler; [{attribute}] class Made;", OptimizationLevel.Release);
+    }
+
+    private static string DigestOf(string source, OptimizationLevel optimization)
+    {
+        using var project = new TestProject { Optimization = optimization };
+        var options = project.Compile("Grains", source);
+        Assert.Empty(AssemblyWeaver.Run(options));
+        return AssemblyDigest.OfFile(options.Assembly);
+    }
+}
