@@ -19,13 +19,16 @@ internal enum FaultKind
     AddMember,
     RemoveMember,
     ReplaceMember,
+    DamagedState,
+    Backup,
+    Upgrade,
 }
 
 /// <summary>One fault of a <see cref="Round"/>.</summary>
 /// <param name="Kind">What happens.</param>
 /// <param name="Targets">To which members. A change of members names the one that leaves, if any.</param>
 /// <param name="Delay">When it begins, after the round has.</param>
-/// <param name="Duration">How long it lasts. A change of members takes as long as it needs.</param>
+/// <param name="Duration">How long it lasts. A procedure takes as long as it needs.</param>
 internal sealed record Fault(FaultKind Kind, int[] Targets, TimeSpan Delay, TimeSpan Duration)
 {
     /// <summary>The links that a partition cuts.</summary>
@@ -80,10 +83,14 @@ internal static class FaultKinds
     public static bool ChangesMembers(this FaultKind kind) =>
         kind is FaultKind.AddMember or FaultKind.RemoveMember or FaultKind.ReplaceMember;
 
+    public static bool EndsEpoch(this FaultKind kind) =>
+        kind.ChangesMembers() || kind is FaultKind.LostDisk or FaultKind.Upgrade;
+
     /// <summary>True if it makes a member lie or lack the state. The cluster tolerates one such member.</summary>
     public static bool CountsAsFaulty(this FaultKind kind) =>
-        kind is FaultKind.LostDisk or FaultKind.Byzantine || kind.ChangesMembers();
+        kind is FaultKind.Byzantine or FaultKind.DamagedState || kind.EndsEpoch();
 
     /// <summary>True if it needs its target's process for itself.</summary>
-    public static bool OccupiesNode(this FaultKind kind) => !kind.IsPartition() && kind != FaultKind.ClockStep;
+    public static bool OccupiesNode(this FaultKind kind) =>
+        !kind.IsPartition() && kind is not (FaultKind.ClockStep or FaultKind.Backup or FaultKind.Upgrade);
 }

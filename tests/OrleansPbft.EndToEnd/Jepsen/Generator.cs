@@ -91,7 +91,10 @@ internal sealed class Generator(int seed, FaultKind[] kinds)
                 !kind.OccupiesNode()
                 || !others.Exists(other => other.Kind.OccupiesNode() && other.Targets.Contains(member))
             )
-            .Where(member => kind is not (FaultKind.Byzantine or FaultKind.LostDisk) || member == (_liar ?? member))
+            .Where(member =>
+                kind is not (FaultKind.Byzantine or FaultKind.LostDisk or FaultKind.DamagedState)
+                || member == (_liar ?? member)
+            )
             .Where(member =>
                 kind != FaultKind.LostDisk || _lostDisks.Count(one => one == member) < RenewVotingKey.MaxPerDay
             );
@@ -119,7 +122,8 @@ internal sealed class Generator(int seed, FaultKind[] kinds)
                 Targets = oneOrTwo, // a quorum of wrong clocks would move the agreed time for ever
                 ClockOffset = TimeSpan.FromSeconds(Shuffled(ClockSteps)[0] * (_random.Next(2) == 0 ? 1 : -1)),
             },
-            FaultKind.LostDisk => fault with { Duration = Seconds(0, 5) }, // so it recovers during the other faults
+            FaultKind.Upgrade => fault with { Targets = [] },
+            FaultKind.LostDisk or FaultKind.DamagedState => fault with { Duration = Seconds(0, 5) }, // so it recovers during the other faults
             FaultKind.Byzantine => fault with { Mode = NextMode(), Delay = TimeSpan.Zero },
             FaultKind.AddMember => fault with { Targets = [], Newcomer = _nextMember++ },
             FaultKind.ReplaceMember => fault with { Newcomer = _nextMember++ },
@@ -161,9 +165,7 @@ internal sealed class Generator(int seed, FaultKind[] kinds)
     {
         _liar = Array.Find(faults, static fault => fault.Kind == FaultKind.Byzantine)?.Targets[0] ?? _liar;
         var round = new Round([.. _members], _liar, faults);
-        foreach (
-            var fault in faults.Where(static fault => fault.Kind == FaultKind.LostDisk || fault.Kind.ChangesMembers())
-        )
+        foreach (var fault in faults.Where(static fault => fault.Kind.EndsEpoch()))
         {
             _liar = null; // the epoch ends
             if (fault.Kind == FaultKind.LostDisk)

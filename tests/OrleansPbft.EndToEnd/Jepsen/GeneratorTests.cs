@@ -38,8 +38,10 @@ public sealed class GeneratorTests
                 if (!fault.Kind.ChangesMembers())
                     faulty.UnionWith(fault.Targets);
                 Assert.InRange(faulty.Count, 0, 1);
-                if (fault.Kind != FaultKind.Byzantine)
+                if (fault.Kind.EndsEpoch())
                     faulty.Clear();
+                else if (fault.Kind == FaultKind.DamagedState && round.Liar is null)
+                    faulty.Clear(); // it is repaired within its round
             }
         }
     }

@@ -37,10 +37,11 @@ public sealed class JepsenTests(ITestOutputHelper output)
         await testbed.StartAsync(_options.Mutant);
         await using var registers = new RegisterLoad(testbed.Federation, _history, CallTimeout, _options.Seed);
         await using var bank = new TransferLoad(testbed.Federation, _history, CallTimeout);
+        await using var followers = new Followers(testbed.Federation, _options.Artifacts);
         var nemesis = new Nemesis(testbed, _history, [registers, bank], Report);
 
         // If the run fails, the checkers and the artifacts may explain why.
-        var failure = await Record.ExceptionAsync(() => RunAsync(testbed, nemesis, [registers, bank]));
+        var failure = await Record.ExceptionAsync(() => RunAsync(testbed, nemesis, followers, [registers, bank]));
         await Task.WhenAll(registers.StopAsync(), bank.StopAsync());
 
         var (operations, probes, faults) = (_history.Operations, testbed.Probes, nemesis.Spans);
@@ -60,6 +61,8 @@ public sealed class JepsenTests(ITestOutputHelper output)
             ["SupervisorRestarts"] = testbed.Restarts,
             ["IndeterminateCalls"] = operations.Count(static one => one.Outcome == Outcome.Info),
         };
+        if (faults.Any(static one => one.Fault.Kind == FaultKind.DamagedState))
+            occurred["StatesRepaired"] = nemesis.Repairs;
         Report($"operations: {Counts(operations.CountBy(static one => one.Outcome))}");
         Report($"faults: {Counts(faults.CountBy(static one => one.Fault.Kind))}");
         Report($"situations: {Counts(occurred)}");
@@ -78,8 +81,9 @@ public sealed class JepsenTests(ITestOutputHelper output)
     private static string Counts<TKey, TCount>(IEnumerable<KeyValuePair<TKey, TCount>> counts) =>
         string.Join(", ", counts.OrderBy(static one => one.Key).Select(static one => $"{one.Value} {one.Key}"));
 
-    private async Task RunAsync(Testbed testbed, Nemesis nemesis, Workload[] workloads)
+    private async Task RunAsync(Testbed testbed, Nemesis nemesis, Followers followers, Workload[] workloads)
     {
+        await followers.StartAsync();
         foreach (var workload in workloads)
             workload.Start();
         await nemesis.RecoverAsync();
@@ -92,9 +96,14 @@ public sealed class JepsenTests(ITestOutputHelper output)
                 $"round {index + 1}: members {string.Join(' ', round.Members)}, {workloads.Sum(static one => one.Writes)} writes so far"
             );
             await nemesis.RunAsync(round);
+            await followers.CheckAsync(_history.Operations);
         }
 
         await Task.WhenAll(workloads.Select(static workload => workload.EndAsync()));
+        await followers.CheckAsync(_history.Operations);
+        Report(
+            $"followed: {followers.Items} items of the stream, with {followers.Resumptions} resumptions; {nemesis.Repairs} states repaired"
+        );
         await testbed.Federation.SettledAsync();
         await testbed.RethrowAsync();
     }

@@ -17,6 +17,9 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
     /// <summary>How often Byzantine replicas did what no correct one does.</summary>
     public long ByzantineActs { get; private set; }
 
+    /// <summary>How often replicas have logged that they repaired their states.</summary>
+    public long Repairs { get; private set; }
+
     public async Task RunAsync(Round round)
     {
         var epoch = testbed.Federation.Newest().Current.Epoch;
@@ -47,9 +50,13 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
         async Task OverlapAsync(Fault fault)
         {
             await SleepAsync(fault.Delay);
-            await InflictAsync(round, fault, () =>
-                fault.Kind.ChangesMembers() ? ChangeMembersAsync(round, fault, epoch) : SleepAsync(fault.Duration)
-            );
+            await InflictAsync(round, fault, () => fault.Kind switch
+                {
+                    FaultKind.Backup => BackUpAsync(round, fault),
+                    FaultKind.Upgrade => UpgradeAsync(round, fault, epoch),
+                    var kind when kind.ChangesMembers() => ChangeMembersAsync(round, fault, epoch),
+                    _ => SleepAsync(fault.Duration),
+                });
         }
     }
 
@@ -133,7 +140,11 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
                     fault.Mode!.Replace("<client>", ClientId(), StringComparison.Ordinal)
                 );
                 return async () => ByzantineActs += await testbed.ClearFaultAsync(fault.Targets[0]);
-            default: // a change of members, which stays
+            case FaultKind.DamagedState:
+                await EachAsync(static node => node.KillAsync());
+                await EachAsync(static async node => node.DamageState());
+                return () => EachAsync(static node => node.StartAsync());
+            default: // a procedure, whose effect stays
                 return static () => Task.CompletedTask;
         }
 
@@ -155,18 +166,84 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
         return key.PublicKey.ClientId.ToString();
     }
 
-    /// <summary>Proposes and approves a change with the console. Other faults may let each step fail, so it retries.</summary>
+    /// <summary>Makes a backup as soon as the other faults allow it. It must have all that was acknowledged before.</summary>
+    private async Task BackUpAsync(Round round, Fault fault)
+    {
+        var (before, attempt) = (history.Operations, 0);
+        var (backup, lines) = (testbed.Federation.PathOf("backup.pbft"), testbed.Federation.PathOf("backup.jsonl"));
+        int[] staying =
+        [
+            .. round.Members.Except(
+                round.Faults.Where(static one => one.Kind.ChangesMembers()).SelectMany(static one => one.Targets)
+            ),
+        ];
+        await RetryAsync(fault, () =>
+            AdministerAsync($"replica-{staying[attempt++ % staying.Length]}", "backup", "--out", backup)
+        );
+        var (exitCode, output) = await Federation.RunAsync("backup", "export", backup, "--out", lines);
+        Assert.True(exitCode == 0, $"Backups: {output}");
+        var balances = File.ReadLines(lines)
+            .Select(static line => JsonElement.Parse(line))
+            .Where(static one =>
+                one.TryGetProperty("key", out var key)
+                && key.GetString()!.StartsWith("Account/", StringComparison.Ordinal)
+            )
+            .ToDictionary(
+                static one => one.GetProperty("key").GetString()!["Account/".Length..],
+                static one => one.GetProperty("json").GetProperty("state").GetProperty("1").GetInt64()
+            );
+        Assert.Empty(TransferLoad.FindMissing(before, balances, "Backups"));
+        Assert.Equal(0, balances.Where(static one => char.IsDigit(one.Key[0])).Sum(static one => one.Value));
+        File.Delete(backup);
+        File.Delete(lines);
+    }
+
+    private async Task UpgradeAsync(Round round, Fault fault, long epoch)
+    {
+        var program = testbed.NextProgram;
+        foreach (var member in round.Members)
+            await RetryAsync(fault, () =>
+                AdministerAsync($"replica-{member}", "cluster", "upgrade", "check", "--", "dotnet", program)
+            );
+        await DecideAsync(round, fault, epoch, ["cluster", "upgrade", "propose"]);
+        // A silo that is still ready has not ended yet.
+        await Poll.UntilNoneAsync(
+            async () =>
+                (await testbed.Federation.StatusAsync()).Replicas.FirstOrDefault(static one => one.State != "Normal")
+                    is { } late
+                    ? $"Recovery: {late.Member} is {late.State} after the upgrade."
+                    : null,
+            Testbed.RecoveryLimit
+        );
+    }
+
+    private static Task RetryAsync(Fault fault, Func<Task<(int ExitCode, string Output)>> command) =>
+        Poll.UntilNoneAsync(
+            async () => await command() is (not 0, var output) ? $"Recovery: {fault} fails: {output}" : null,
+            Testbed.RecoveryLimit
+        );
+
     private async Task ChangeMembersAsync(Round round, Fault change, long epoch)
     {
-        var federation = testbed.Federation;
         string[] leaving = [.. change.Targets.Select(static member => $"replica-{member}")];
         string[] joining = change.Newcomer is { } newcomer
-            ? [federation.PathOf($"replica-{newcomer}", ConfigFolder.Member)]
+            ? [testbed.Federation.PathOf($"replica-{newcomer}", ConfigFolder.Member)]
             : [];
         var command =
             leaving is [] ? "add"
             : joining is [] ? "remove"
             : "replace";
+        await DecideAsync(round, change, epoch, ["members", command, .. leaving, .. joining]);
+        foreach (var member in change.Targets)
+        {
+            await testbed.SaidAsync(member, "This silo is safe to stop");
+            await testbed.RemoveAsync(member);
+        }
+    }
+
+    /// <summary>Proposes and approves a change with the console. Other faults may let each step fail, so it retries.</summary>
+    private async Task DecideAsync(Round round, Fault change, long epoch, string[] propose)
+    {
         string[] staying = [.. round.Members.Except(change.Targets).Select(static member => $"replica-{member}")];
         await Poll.UntilNoneAsync(
             async () =>
@@ -178,7 +255,7 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
                 if (listed.GetProperty("epoch").GetInt64() > epoch)
                     return null;
                 if (listed.GetProperty("proposals").EnumerateArray().ToArray() is not [var proposal])
-                    return $"Recovery: {change} is not proposed: {await AdministerAsync(staying[0], ["members", command, .. leaving, .. joining])}";
+                    return $"Recovery: {change} is not proposed: {await AdministerAsync(staying[0], propose)}";
                 var approvals = proposal.GetProperty("approvals").Deserialize<string[]>()!;
                 foreach (var member in staying.Except(approvals).Take(round.Quorum - approvals.Length))
                     await AdministerAsync(member, "members", "approve", proposal.GetProperty("id").GetString()!);
@@ -187,12 +264,6 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
             },
             Testbed.RecoveryLimit
         );
-
-        foreach (var member in change.Targets)
-        {
-            await testbed.SaidAsync(member, "This silo is safe to stop");
-            await testbed.RemoveAsync(member);
-        }
     }
 
     /// <summary>Gives a member a new journal directory as soon as the other faults leave a quorum, and starts its silo.</summary>
@@ -214,9 +285,19 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
 
     private async Task<(int ExitCode, string Output)> AdministerAsync(string member, params string[] arguments)
     {
+        var end = arguments.Contains("--") ? Array.IndexOf(arguments, "--") : arguments.Length;
         await using var console = ProgramProcess.Start(
             "Client",
-            [.. arguments, "--config", testbed.Federation.PathOf(member), "--timeout", "30", "--json"]
+            [
+                .. arguments[..end],
+                "--config",
+                testbed.Federation.PathOf(member),
+                "--timeout",
+                "30",
+                "--json",
+                .. arguments[end..],
+            ],
+            ("Pbft__Client__Token", testbed.Token)
         );
         var exitCode = await console.ExitAsync(Testbed.RecoveryLimit);
         return (exitCode, exitCode == 0 ? console.Output : console.Output + console.Errors);
@@ -229,6 +310,7 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
         {
             foreach (var line in await node.ReadLogAsync())
             {
+                Repairs += line.Contains("has repaired its state", StringComparison.Ordinal) ? 1 : 0;
                 var isWronglyAccused =
                     Accusation().Match(line) is { Success: true } match && match.Groups[1].Value != $"{liar}";
                 Assert.False(

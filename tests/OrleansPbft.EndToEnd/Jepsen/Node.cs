@@ -5,7 +5,8 @@ namespace OrleansPbft.EndToEnd.Jepsen;
 /// <summary>The machine of one member: its disk, its wall clock, and its silo under a supervisor.</summary>
 internal sealed class Node : IAsyncDisposable
 {
-    private const int Halted = 1; // the exit code
+    private const int Halted = 1; // exit codes
+    private const int Upgraded = 3;
 
     private static readonly TimeSpan RestartDelay = TimeSpan.FromSeconds(5);
 
@@ -58,9 +59,27 @@ internal sealed class Node : IAsyncDisposable
 
     public Task KillAsync() => LockedAsync(EndAsync);
 
-    public Task SignalAsync(int signal) => LockedAsync(async () => _silo!.Signal(signal));
+    /// <summary>Sends a signal, unless the silo has just ended for an upgrade.</summary>
+    public Task SignalAsync(int signal) =>
+        LockedAsync(async () =>
+        {
+            if (!_silo!.HasExited)
+                _silo.Signal(signal);
+        });
 
-    /// <summary>Restarts a silo that has ended. Only a failing disk may end one, and only with exit code 1.</summary>
+    /// <summary>Flips bits all over the tables of its state. No process may use them.</summary>
+    public void DamageState()
+    {
+        foreach (var table in Directory.GetFiles(_federation.JournalOf(Member), "*.sst", SearchOption.AllDirectories))
+        {
+            var bytes = File.ReadAllBytes(table);
+            for (var at = 0; at < bytes.Length * 3 / 4; at += 1000)
+                bytes[at] ^= 1;
+            File.WriteAllBytes(table, bytes);
+        }
+    }
+
+    /// <summary>Restarts a silo that has ended. Only an upgrade may end one, or a failing disk with exit code 1.</summary>
     public Task SuperviseAsync(Action onRestart) =>
         LockedAsync(async () =>
         {
@@ -68,12 +87,16 @@ internal sealed class Node : IAsyncDisposable
                 return;
             var exitCode = await ended.ExitAsync();
             Assert.True(
-                exitCode == Halted && Disk.HasFailed,
+                exitCode == Upgraded || (exitCode == Halted && Disk.HasFailed),
                 $"Supervisor: silo {Member} ended with exit code {exitCode}. {ended.Errors}"
             );
             await EndAsync();
-            await Task.Delay(RestartDelay);
-            onRestart();
+            if (exitCode == Halted)
+            {
+                await Task.Delay(RestartDelay);
+                onRestart();
+            }
+
             Start();
         });
 

@@ -2,6 +2,9 @@ using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Http.Json;
 using System.Text.Json;
+using System.Text.Json.Nodes;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.EndToEnd.Jepsen;
 
@@ -24,11 +27,15 @@ internal sealed class Testbed(History history, string artifacts) : IAsyncDisposa
     private readonly ConcurrentDictionary<int, Machine> _machines = [];
     private readonly ConcurrentDictionary<int, Probe> _newestProbes = [];
     private readonly ConcurrentQueue<Probe> _probes = [];
+    private readonly List<string> _programs = []; // upgrades alternate between them
     private int _restarts;
 
     public Federation Federation { get; private set; } = null!;
 
     public BridgedNetwork Network { get; } = new();
+
+    /// <summary>The token of all silos' HTTP APIs.</summary>
+    public string Token { get; } = $"{Guid.NewGuid():N}";
 
     public Probe[] Probes => _probes.ToArray();
 
@@ -38,6 +45,9 @@ internal sealed class Testbed(History history, string artifacts) : IAsyncDisposa
     public int Restarts => _restarts;
 
     public Node this[int member] => _machines[member].Node;
+
+    /// <summary>The build that the next upgrade leads to.</summary>
+    public string NextProgram => _programs[(UpgradesIn(Federation.Newest()) + 1) % _programs.Count];
 
     /// <summary>Says what this machine lacks to run a testbed; null if nothing.</summary>
     public static string? FindMissing()
@@ -51,20 +61,27 @@ internal sealed class Testbed(History history, string artifacts) : IAsyncDisposa
             : "This test needs Debian's packages iproute2, nftables, libfaketime, e2fsprogs and util-linux.";
     }
 
-    /// <summary>Builds the bank's silo, and starts the founders.</summary>
+    /// <summary>Builds two versions of the bank's silo, and starts the founders.</summary>
     /// <param name="mutant">A folder with assemblies that replace the product's; null for none.</param>
     public async Task StartAsync(string? mutant)
     {
-        var program = await SiloBuild.BuildAsync(_builds, "bank", TransferLoad.FirstVersion, "1.0.0");
-        foreach (var assembly in mutant is null ? [] : Directory.GetFiles(mutant, "OrleansPbft.*.dll"))
-            File.Copy(
-                assembly,
-                Path.Combine(Path.GetDirectoryName(program)!, Path.GetFileName(assembly)),
-                overwrite: true
+        foreach (var version in (string[])["1", "2"])
+        {
+            var source = TransferLoad.FirstVersion.Replace(
+                "FromResult(1)",
+                $"FromResult({version})",
+                StringComparison.Ordinal
             );
+            _programs.Add(await SiloBuild.BuildAsync(_builds, $"bank-{version}", source, "1.0.0"));
+            foreach (var assembly in mutant is null ? [] : Directory.GetFiles(mutant, "OrleansPbft.*.dll"))
+                File.Copy(
+                    assembly,
+                    Path.Combine(Path.GetDirectoryName(_programs[^1])!, Path.GetFileName(assembly)),
+                    overwrite: true
+                );
+        }
 
-        var token = $"{Guid.NewGuid():N}";
-        _http.DefaultRequestHeaders.Authorization = new("Bearer", token);
+        _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
         var founders = Enumerable.Range(0, Federation.Replicas).ToArray();
         await Network.CreateAsync();
         Federation = await Federation.CreateAsync(
@@ -74,14 +91,9 @@ internal sealed class Testbed(History history, string artifacts) : IAsyncDisposa
                 "Grains,KeyValueStore",
                 .. founders.SelectMany(member => (string[])["--address", $"{Network.AddressOf(member)}:{PeerPort}"]),
             ],
-            settings:
-            [
-                $"--Urls=http://0.0.0.0:{HttpPort}",
-                $"--Pbft:Http:Token={token}",
-                "--Pbft:FaultInjection:Enabled=true",
-            ],
-            program: program
+            settings: [$"--Pbft:Http:Token={Token}", "--Pbft:FaultInjection:Enabled=true"]
         );
+        Federation.ProgramOf = ProgramOf;
         Federation.Launcher = member => [.. Network.Enter(member), .. this[member].WithClock];
         foreach (var member in founders)
             await AddAsync(member);
@@ -154,6 +166,22 @@ internal sealed class Testbed(History history, string artifacts) : IAsyncDisposa
         _builds.Delete(recursive: true);
     }
 
+    private static int UpgradesIn(ClusterFile file) =>
+        file
+            .Configurations.Zip(file.Configurations.Skip(1))
+            .Count(static two => two.First.DescribeDifference(two.Second.Program) is not null);
+
+    /// <summary>The build of the epoch that a member's journal is in, as the guide to upgrades advises after a power cut.</summary>
+    private string ProgramOf(int member)
+    {
+        var own = Path.Combine(Federation.JournalOf(member), ConfigFolder.Cluster);
+        var file =
+            !this[member].Disk.HasFailed && File.Exists(own)
+                ? ClusterFile.Parse(File.ReadAllText(own))
+                : Federation.Newest();
+        return _programs[UpgradesIn(file) % _programs.Count];
+    }
+
     private Uri UriOf(int member, string path) => new($"http://{Network.AddressOf(member)}:{HttpPort}{path}");
 
     private Uri FaultUriOf(int member) => UriOf(member, $"/v1/replicas/{ReplicaOf(member)}/fault");
@@ -161,6 +189,10 @@ internal sealed class Testbed(History history, string artifacts) : IAsyncDisposa
     private async Task AddAsync(int member)
     {
         await Network.AddAsync(member);
+        var path = Federation.PathOf($"replica-{member}", ConfigFolder.Settings);
+        var settings = JsonNode.Parse(await File.ReadAllTextAsync(path))!;
+        settings["Urls"] = $"http://{Network.AddressOf(member)}:{HttpPort}";
+        await File.WriteAllTextAsync(path, settings.ToJsonString());
         var node = new Node(member, Federation, Path.Combine(artifacts, $"silo-{member}.log"));
         _machines[member] = new(
             node,

@@ -29,6 +29,7 @@ internal sealed class CheckedLoad : IAsyncDisposable
     private readonly List<(long Goal, TaskCompletionSource Reached)> _waiting = []; // under _gate
     private long _acknowledged;
     private long _unknown;
+    private long _failed;
 
     /// <summary>Starts the clients at once.</summary>
     /// <param name="connection">Disposed at the end, as is <paramref name="keys"/>.</param>
@@ -46,6 +47,9 @@ internal sealed class CheckedLoad : IAsyncDisposable
 
     /// <summary>How many operations have an unknown outcome so far.</summary>
     public long Unknown => Interlocked.Read(ref _unknown);
+
+    /// <summary>How many calls have failed so far, whether they may have been executed or not.</summary>
+    public long Failed => Interlocked.Read(ref _failed);
 
     /// <summary>True while the clients pause between operations.</summary>
     public bool IsLight { get; set; }
@@ -137,6 +141,7 @@ internal sealed class CheckedLoad : IAsyncDisposable
         }
         catch (PbftException failure) when (failure is not (PbftFaultyClusterException or PbftOperationException))
         {
+            Interlocked.Increment(ref _failed);
             if (!failure.MayHaveExecuted)
                 return;
             counter.OnUnknown();
@@ -157,6 +162,7 @@ internal sealed class CheckedLoad : IAsyncDisposable
             }
             catch (PbftException failure) when (failure is not (PbftFaultyClusterException or PbftOperationException))
             {
+                Interlocked.Increment(ref _failed);
                 if (failure.MayHaveExecuted)
                 {
                     put.Unknown++;

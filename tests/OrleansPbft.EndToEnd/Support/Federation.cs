@@ -49,6 +49,9 @@ internal sealed class Federation : IAsyncDisposable
     /// <summary>The program that each silo runs.</summary>
     public string Program { get; set; } = "Silo";
 
+    /// <summary>Chooses the program of a member's silo at each start, in place of <see cref="Program"/>.</summary>
+    public Func<int, string>? ProgramOf { get; set; }
+
     /// <summary>The settings with which every silo is started.</summary>
     public string[] Settings { get; init; } = [];
 
@@ -186,7 +189,7 @@ internal sealed class Federation : IAsyncDisposable
     public ProgramProcess BeginAnother(int replica, params string[] settings) =>
         ProgramProcess.StartThrough(
             Launcher(replica),
-            Program,
+            ProgramOf?.Invoke(replica) ?? Program,
             [
                 "--config",
                 PathOf($"replica-{replica}"),

@@ -14,6 +14,7 @@ internal sealed class TransferLoad(Federation cluster, History history, TimeSpan
 {
     /// <summary>The first version of the application. Accounts may be overdrawn, so their sum is 0.</summary>
     public const string FirstVersion = """
+        using Orleans.Streams;
         using OrleansPbft;
 
         return OrleansPbft.PbftHost.Run(args);
@@ -32,6 +33,7 @@ internal sealed class TransferLoad(Federation cluster, History history, TimeSpan
             [Id(1)] public long Cents { get; set; }
         }
 
+        [AllowRead(GrainData.Events | GrainData.Changes)]
         public sealed class Account : ReplicatedGrain<AccountState>, IAccount
         {
             public Task<int> Version() => Task.FromResult(1);
@@ -42,7 +44,9 @@ internal sealed class TransferLoad(Federation cluster, History history, TimeSpan
             {
                 await Add(-cents);
                 await GrainFactory.GetGrain<IAccount>(to).Add(cents);
-                return await GrainFactory.GetGrain<IAccount>(counter).Add(1);
+                var count = await GrainFactory.GetGrain<IAccount>(counter).Add(1);
+                await this.GetStreamProvider("any").GetStream<KeyValuePair<string, long>>("transfers", "all").OnNextAsync(new(counter, count));
+                return count;
             }
 
             public async Task<long> Sum(int accounts)
@@ -102,6 +106,23 @@ internal sealed class TransferLoad(Federation cluster, History history, TimeSpan
             }
         }
     }
+
+    /// <summary>Finds the counters of which a copy lacks a transfer that a client has seen.</summary>
+    public static IEnumerable<string> FindMissing(
+        Operation[] history,
+        IReadOnlyDictionary<string, long> copy,
+        string checker
+    ) =>
+        history
+            .Where(static one => one is { Function: Function.Transfer or Function.Balance, Output: long })
+            .GroupBy(
+                static one => one.Input is Transfer transfer ? transfer.Counter : (string)one.Input,
+                static one => (long)one.Output
+            )
+            .Where(seen => copy.GetValueOrDefault(seen.Key) < seen.Max())
+            .Select(seen =>
+                $"{checker}: {seen.Key} is {copy.GetValueOrDefault(seen.Key)}, and a client has seen {seen.Max()}."
+            );
 
     protected override async Task StepAsync(Caller caller)
     {

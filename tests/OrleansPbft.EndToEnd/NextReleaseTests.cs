@@ -1,0 +1,272 @@
+using System.Buffers.Binary;
+using OrleansPbft.Core;
+using OrleansPbft.Storage;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.EndToEnd;
+
+/// <summary>OrleansPbft itself can be upgraded. The next release is this source with another STATUS and other records.</summary>
+public sealed class NextReleaseTests(ITestOutputHelper output) : IDisposable
+{
+    private const string ThisRelease = "Silo";
+
+    /// <summary>What a release with a new version of the formats does: each change applies only from that version on.</summary>
+    private static readonly (string File, string Old, string New)[] Changes =
+    [
+        ("Core/Formats.cs", "Newest = 1;", "Newest = 2;"),
+        // STATUS gets one more field, and is malformed without it.
+        (
+            "Core/Messages/Status.cs",
+            "=> MessageEncoding.StatusBodyBytes;",
+            "=> MessageEncoding.StatusBodyBytes + (IsLong ? 8 : 0); public bool IsLong { get; init; }"
+        ),
+        (
+            "Core/Messages/Status.cs",
+            "WriteInt64(HighestOpen.Value);",
+            "WriteInt64(HighestOpen.Value); if (IsLong) writer.WriteInt64(0);"
+        ),
+        ("Core/Replica.cs", "ViewsGivenUp = ", "IsLong = _context.Options.FormatVersion >= 2, ViewsGivenUp = "),
+        (
+            "Core/Encoding/WireLimits.cs",
+            "public int Replicas { get; }",
+            "public int Replicas { get; } public int MoreStatusBytes { get; }"
+        ),
+        (
+            "Core/Encoding/WireLimits.cs",
+            "Start = options.Start;",
+            "Start = options.Start; MoreStatusBytes = options.FormatVersion >= 2 ? 8 : 0;"
+        ),
+        (
+            "Core/Encoding/MessageEncoding.cs",
+            "Status => StatusBodyBytes",
+            "Status => StatusBodyBytes + limits.MoreStatusBytes"
+        ),
+        (
+            "Core/Encoding/MessageEncoding.cs",
+            "return TryReadStatus(frame,",
+            "return frame.Body.Length != StatusBodyBytes + limits.MoreStatusBytes ? RejectReason.Malformed : TryReadStatus(frame.InPack(frame.Kind, frame.Body[..StatusBodyBytes]),"
+        ),
+        // A record has the complement of its view, in a segment of the next version.
+        (
+            "Storage/Journal/JournalOptions.cs",
+            "public bool Inline { get; init; }",
+            "public bool Inline { get; init; } public bool IsNext { get; init; }"
+        ),
+        (
+            "Storage/MemberDirectory.cs",
+            "isStart ? state : null,\n                _options",
+            "isStart ? state : null, _options with { IsNext = cluster.Current.Options.FormatVersion >= 2 }"
+        ),
+        (
+            "Node/Epochs/EpochManager.cs",
+            "host.JournalOptions",
+            "host.JournalOptions with { IsNext = cluster.Options.FormatVersion >= 2 }"
+        ),
+        ("Storage/Journal/ReplicaJournal.cs", "_codec = new(cluster);", "_codec = new(cluster, options.IsNext);"),
+        (
+            "Storage/Journal/Format/RecordCodec.cs",
+            "RecordCodec(ClusterId cluster)",
+            "RecordCodec(ClusterId cluster, bool isNext = false)"
+        ),
+        (
+            "Storage/Journal/Format/RecordCodec.cs",
+            "WriteInt64(record.View.Number)",
+            "WriteInt64(isNext ? ~record.View.Number : record.View.Number)"
+        ),
+        (
+            "Storage/Journal/Format/RecordCodec.cs",
+            "record = new(kind, new(view),",
+            "view = view < 0 ? ~view : view; record = new(kind, new(view),"
+        ),
+        (
+            "Storage/Journal/Writing/SegmentAllocator.cs",
+            "options.DrawNonce(), repeats)",
+            "options.DrawNonce(), repeats) { IsNext = options.IsNext }"
+        ),
+        (
+            "Storage/Journal/Format/SegmentHead.cs",
+            "(block[8..], Version);",
+            "(block[8..], IsNext ? Version + 1 : Version);"
+        ),
+        (
+            "Storage/Journal/Format/SegmentHead.cs",
+            "public const int Bytes",
+            "public bool IsNext { get; init; } public const int Bytes"
+        ),
+        (
+            "Storage/Journal/Format/SegmentHead.cs",
+            "VersionOf(block) != Version",
+            "VersionOf(block) is not (Version or Version + 1)"
+        ),
+        (
+            "Storage/Journal/Writing/SegmentAllocator.cs",
+            "{ FencingToken = fencingToken }",
+            "{ FencingToken = fencingToken, IsNext = options.IsNext }"
+        ),
+    ];
+
+    private readonly DirectoryInfo _source = Directory.CreateTempSubdirectory("orleanspbft-next-");
+
+    public void Dispose() => _source.Delete(recursive: true);
+
+    [Fact]
+    public void The_changes_of_the_next_release_still_apply() =>
+        Assert.All(Changes, static change =>
+            Assert.Equal(2, File.ReadAllText(PathOf(Repository.Root, change.File)).Split(change.Old).Length)
+        );
+
+    [Fact]
+    [Trait("Category", "Nightly")]
+    public async Task Silos_are_replaced_one_at_a_time_and_can_go_back_until_the_new_formats_are_on()
+    {
+        var next = await BuildAsync();
+        await using var federation = await Federation.CreateAsync(Federation.SmallWindow);
+        await federation.StartAllAsync();
+        await using var load = federation.BeginLoad();
+
+        await ReplaceAsync(next, 0, 1, 2, 3);
+        await ReplaceAsync(ThisRelease, 3, 2, 1, 0);
+        await ReplaceAsync(next, 0, 1, 2);
+        var (folder, old) = (federation.PathOf("replica-1"), federation.PathOf("old-copy"));
+        await StopAsync(1);
+        await Jepsen.Shell.RunAsync($"cp -a {folder} {old}");
+        await federation.StartAsync(1);
+        await federation.CaughtUpAsync(1);
+
+        // One silo of this release keeps the new formats off.
+        var id = (await federation.AdministerAsync(0, "members", "propose", "--option", "FormatVersion=2"))
+            .GetProperty("id")
+            .GetString()!;
+        await federation.AdministerAsync(1, "members", "approve", id);
+        await federation.AdministerAsync(2, "members", "approve", id);
+        await federation[3].SaidAsync("FormatVersion 2 is newer than this build");
+        await load.GoesOnAsync(200);
+        Assert.Equal(SegmentHead.Version, VersionOfJournal());
+        await ReplaceAsync(next, 3);
+        await Poll.UntilNoneAsync(async () =>
+            federation.Newest().Current.Options.FormatVersion == 2 ? null : federation.Logs()
+        );
+        await ReplaceAsync(next, 1); // which reads the new records
+        Assert.Equal(SegmentHead.Version + 1, VersionOfJournal());
+
+        await StopAsync(1);
+        var before = DigestJournal();
+        federation.Program = ThisRelease;
+        await federation.BeginAnother(1).AssertRefusesAsync(2, "FormatVersion 2 is newer than this build");
+        Assert.Equal(before, DigestJournal());
+
+        // A silo that went back too late stays in its epoch, and so writes nothing of the new one.
+        SwapFolders();
+        await federation.Begin(1).SaidAsync("FormatVersion 2 is newer than this build");
+        await StopAsync(1);
+        Assert.False(Directory.Exists(NewestJournal()));
+        SwapFolders();
+        federation.Program = next;
+        await federation.StartAsync(1);
+
+        // The clients and the console are still of this release.
+        var report = await federation.EndAsync(load);
+        output.WriteLine($"{report}");
+        Assert.Equal(0, load.Failed);
+
+        async Task ReplaceAsync(string program, params int[] members)
+        {
+            foreach (var member in members)
+            {
+                await StopAsync(member);
+                await load.GoesOnAsync();
+                federation.Program = program;
+                await federation.StartAsync(member);
+                await federation.CaughtUpAsync(member);
+                await load.GoesOnAsync();
+                Assert.All((await federation.StatusAsync()).Replicas, static one =>
+                    Assert.DoesNotContain(one.Rejected.Keys, static reason =>
+                        reason is nameof(RejectReason.Malformed) or nameof(RejectReason.TooLarge)
+                    )
+                );
+            }
+        }
+
+        async Task StopAsync(int member)
+        {
+            federation[member].Signal(ProgramProcess.Terminate);
+            Assert.Equal(0, await federation[member].ExitAsync());
+            await federation.KillAsync(member);
+        }
+
+        void SwapFolders()
+        {
+            Directory.Move(folder, $"{old}.new");
+            Directory.Move(old, folder);
+            Directory.Move($"{old}.new", old);
+        }
+
+        string NewestJournal() => Path.Combine(federation.JournalOf(1), $"epoch-{federation.Newest().Current.Epoch}");
+
+        int VersionOfJournal()
+        {
+            var segment = Directory
+                .GetFiles(NewestJournal())
+                .Where(static one => FileNames.IsSegment(Path.GetFileName(one), out _))
+                .Max()!;
+            using var file = new FileStream(
+                segment,
+                FileMode.Open,
+                FileAccess.Read,
+                FileShare.ReadWrite | FileShare.Delete
+            );
+            var head = new byte[12];
+            file.ReadExactly(head);
+            return BinaryPrimitives.ReadInt32LittleEndian(head.AsSpan(8));
+        }
+
+        string[] DigestJournal() =>
+            [
+                .. Directory
+                    .GetFiles(federation.JournalOf(1), "*", SearchOption.AllDirectories)
+                    .Order()
+                    .Select(static one => $"{one} {Digest.Of(File.ReadAllBytes(one))}"),
+            ];
+    }
+
+    private static string PathOf(string root, string file) => Path.Combine(root, "src", $"OrleansPbft.{file}");
+
+    private async Task<string> BuildAsync()
+    {
+        var files = ((string[])["src", "silo", "eng"])
+            .SelectMany(static one =>
+                Directory.EnumerateFiles(Path.Combine(Repository.Root, one), "*", SearchOption.AllDirectories)
+            )
+            .Concat(Directory.EnumerateFiles(Repository.Root));
+        foreach (var file in files.Select(static one => Path.GetRelativePath(Repository.Root, one)))
+        {
+            if (file.Split(Path.DirectorySeparatorChar).Intersect(["bin", "obj", ".git"]).Any())
+                continue;
+            Directory.CreateDirectory(Path.GetDirectoryName(Path.Combine(_source.FullName, file))!);
+            File.Copy(Path.Combine(Repository.Root, file), Path.Combine(_source.FullName, file));
+        }
+
+        foreach (
+            var (path, old, changed) in Changes.Select(one => (PathOf(_source.FullName, one.File), one.Old, one.New))
+        )
+            await File.WriteAllTextAsync(
+                path,
+                (await File.ReadAllTextAsync(path)).Replace(old, changed, StringComparison.Ordinal)
+            );
+        var built = Path.Combine(_source.FullName, "out");
+        await using var build = ProgramProcess.StartCommand(
+            "dotnet",
+            [
+                "build",
+                Path.Combine(_source.FullName, "silo"),
+                "-o",
+                built,
+                "-nodeReuse:false",
+                "-p:RunAnalyzers=false",
+                "-p:TreatWarningsAsErrors=false",
+            ]
+        );
+        Assert.True(await build.ExitAsync(limit: TimeSpan.FromMinutes(15)) == 0, build.Output);
+        return Path.Combine(built, "OrleansPbft.SiloProgram.dll");
+    }
+}
