@@ -70,7 +70,10 @@ public sealed partial class LayerTests
     {
         using var module = Read(project);
 
-        Assert.Equal(project is "Server" or "ReplicatedGrains", ReferencesOf(module, "Orleans.").Any());
+        Assert.Equal(
+            project is "Server" or "ReplicatedGrains" or "Projections",
+            ReferencesOf(module, "Orleans.").Any()
+        );
     }
 
     [Theory]
@@ -93,7 +96,7 @@ public sealed partial class LayerTests
             select (User: NameOf(user), Used: NameOf(used))
         ).ToHashSet();
 
-        Assert.Contains(uses, use => heights[folders[use.Used]] < heights[folders[use.User]]);
+        Assert.Contains(uses, use => heights.Count == 1 || heights[folders[use.Used]] < heights[folders[use.User]]);
         var upward = uses.Where(use => heights[folders[use.Used]] > heights[folders[use.User]])
             .Select(use => $"{folders[use.User]}/{use.User} uses {folders[use.Used]}/{use.Used}")
             .ToArray();

@@ -2,7 +2,6 @@ using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
 using OrleansPbft.Client;
 using OrleansPbft.Services;
-using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -33,7 +32,7 @@ internal sealed class ClientGrainFactory(IPbftClient client) : GrainFactoryBase
         object?[] arguments,
         string? callId,
         ObserverHost? observers,
-        ReplicatedGrainTester? tester = null
+        IFailureSource? tester = null
     )
     {
         GrainCall call;
@@ -80,10 +79,16 @@ internal sealed class ClientGrainFactory(IPbftClient client) : GrainFactoryBase
             arguments,
             callId,
             method.TakesObservers ? Observers : null,
-            client as ReplicatedGrainTester
+            client as IFailureSource
         );
 
     public override TObserver CreateObjectReference<TObserver>(IGrainObserver obj) => Observers.Add<TObserver>(obj);
 
     public override void DeleteObjectReference<TObserver>(IGrainObserver obj) => Observers.Remove(obj);
+}
+
+/// <summary>A client that executes calls in its own process, and so has the exceptions of the grains.</summary>
+internal interface IFailureSource
+{
+    Exception? LastFailure { get; }
 }

@@ -13,7 +13,7 @@ namespace OrleansPbft.Testing;
 /// <remarks>
 /// If they differ in result, state or steps, the call throws <see cref="ReplicasDisagreeException"/>. Thread-safe.
 /// </remarks>
-public sealed class ReplicatedGrainTester : IPbftClient
+public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
 {
     private readonly Lock _gate = new();
     private readonly Type[] _grains;

@@ -16,7 +16,7 @@ public sealed class LineCompleterTests
     [InlineData("help sta", "status")]
     [InlineData("help keys s", "show sign")]
     [InlineData("keys ", "allow assemble client id init list member remove show sign")]
-    [InlineData("cluster ", "journal list recover start stop upgrade")]
+    [InlineData("cluster ", "import journal list recover start stop upgrade")]
     [InlineData("cluster journal inspect --kin", "--kind")]
     [InlineData("cluster journal inspect --kind Prep", "Prepared")]
     [InlineData("put --i", "--if-version")]

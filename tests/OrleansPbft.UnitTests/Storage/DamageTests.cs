@@ -357,32 +357,21 @@ public sealed class DamageTests
         Assert.Contains("of cluster", refusal.Message, StringComparison.Ordinal);
     }
 
-    [Fact]
-    public void A_newer_version_of_the_format_is_refused()
-    {
-        var storage = JournalOfVersion(99);
-
-        Assert.Contains(
-            "version 99",
-            Assert.Throws<JournalDamagedException>(() => Disk.Open(storage)).Message,
-            StringComparison.Ordinal
-        );
-    }
-
     /// <summary>
     /// ADR 0027: this journal is not damaged. Moving it away at every replica, as after damage, would lose the data of
     /// the cluster.
     /// </summary>
-    [Fact]
-    public void A_journal_of_the_first_format_is_refused_and_the_message_says_what_to_do()
+    [Theory]
+    [InlineData(1, "use the build that wrote it")]
+    [InlineData(99, "Use a newer release")]
+    public void Another_version_of_the_format_is_refused_and_the_message_says_what_to_do(byte version, string advice)
     {
-        var storage = JournalOfVersion(1);
+        var storage = JournalOfVersion(version);
 
-        Assert.Contains(
-            "copy the data there with a client",
-            Assert.Throws<JournalMismatchException>(() => Disk.Open(storage)).Message,
-            StringComparison.Ordinal
-        );
+        var refusal = Assert.Throws<JournalMismatchException>(() => Disk.Open(storage));
+
+        Assert.Contains($"version {version} ", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains(advice, refusal.Message, StringComparison.Ordinal);
     }
 
     private static SimulatedStorage JournalOfVersion(byte version)
