@@ -6,9 +6,18 @@ namespace OrleansPbft.Weaver;
 /// <summary>Checks the grains of one assembly, and rewrites its code if they pass.</summary>
 internal static class AssemblyWeaver
 {
-    /// <returns>All errors. If there are any, the assembly is unchanged.</returns>
+    /// <returns>All errors. If there are any, the assembly is as the compiler wrote it.</returns>
     public static IReadOnlyList<BuildError> Run(WeaverOptions options)
     {
+        // A build runs this again if only a reference has changed. It must then see what a clean build sees.
+        var unwoven = Path.Combine(
+            Path.GetDirectoryName(options.Assembly)!,
+            "unwoven",
+            Path.GetFileName(options.Assembly)
+        );
+        if (IsRewritten(options.Assembly))
+            CopyWithSymbols(unwoven, options.Assembly);
+
         using var references = new References(options.References);
         using var module = ModuleDefinition.ReadModule(
             options.Assembly,
@@ -41,14 +50,29 @@ internal static class AssemblyWeaver
         if (declaresGrains && !options.NoWarn.Contains(Rules.GrainClass))
             errors.AddRange(ClassCheck.Run(options.Assembly, references, sources));
         errors.RemoveAll(error => options.NoWarn.Contains(error.Rule));
-        if (errors.Count > 0 || ModuleRewriter.IsRewritten(module))
+        if (errors.Count > 0)
             return [.. errors.OrderBy(static one => one.Location.File).ThenBy(static one => one.Location.Line)];
 
         // Which parts of a library grains use is not known here.
         var isLibrary = options.IsGrainLibrary || grains.Count == 0;
         new ModuleRewriter(module, runtime).Rewrite(isUsedByGrains: method => isLibrary || check.Reaches(method));
         var key = options.KeyFile is null ? null : File.ReadAllBytes(options.KeyFile);
+        CopyWithSymbols(options.Assembly, unwoven);
         module.Write(options.Assembly, new() { WriteSymbols = module.HasSymbols, StrongNameKeyBlob = key });
         return [];
+    }
+
+    private static bool IsRewritten(string assembly)
+    {
+        using var module = ModuleDefinition.ReadModule(assembly);
+        return ModuleRewriter.IsRewritten(module);
+    }
+
+    private static void CopyWithSymbols(string from, string to)
+    {
+        Directory.CreateDirectory(Path.GetDirectoryName(to)!);
+        if (File.Exists(Path.ChangeExtension(from, "pdb")))
+            File.Copy(Path.ChangeExtension(from, "pdb"), Path.ChangeExtension(to, "pdb"), overwrite: true);
+        File.Copy(from, to, overwrite: true);
     }
 }

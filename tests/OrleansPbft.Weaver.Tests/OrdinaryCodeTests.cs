@@ -47,6 +47,7 @@ public sealed class OrdinaryCodeTests : IDisposable
                 yield return (queue.Dequeue(), board[1, 0], more.Count, copy.Contains(things[0]), copy[1..].Length, new Stack<int>(more).Pop());
                 yield return things.Join(copy, x => x.Name, y => y.Name, (x, y) => y).Skip(1).Take(2).ToImmutableList().Add(copy[0])[0];
                 yield return new[] { "1", "2" }.Select(int.Parse).Where(new HashSet<int> { 2 }.Contains).Cast<int>().Average();
+                yield return string.Concat(more.ToImmutableHashSet().Order()) + table.ToImmutableDictionary().GetValueOrDefault("a");
                 yield return new SortedDictionary<int, string> { [2] = "b", [1] = "a" }.First().Value + new LinkedList<int>(more).Last.Value;
             }
 
@@ -86,7 +87,9 @@ public sealed class OrdinaryCodeTests : IDisposable
 
         Assert.Equal(expected, _project.Load("Run")());
         Assert.Equal(expected, Metered.Run(_project.Load("Run")).Result);
-        Assert.Empty(AssemblyWeaver.Run(options)); // a later build checks the woven code again
+        var woven = File.ReadAllBytes(options.Assembly);
+        Assert.Empty(AssemblyWeaver.Run(options)); // as a later build does, if only a reference has changed
+        Assert.Equal(woven, File.ReadAllBytes(options.Assembly));
     }
 
     [Fact]
