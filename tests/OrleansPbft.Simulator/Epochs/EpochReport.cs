@@ -14,6 +14,9 @@ internal enum EpochWitness
     CrashesInStart,
     StartsWithoutVolume,
 
+    /// <summary>A member learned the next epoch before its last checkpoint was stable, and so before it was saved.</summary>
+    UnsavedStatesHandedOver,
+
     /// <summary>A node built a proposed epoch, before it confirmed that it is ready.</summary>
     EpochsTried,
     SilosReady,

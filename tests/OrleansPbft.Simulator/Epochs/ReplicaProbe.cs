@@ -77,8 +77,11 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
     /// <param name="left">The replica that its process ran before; null if none.</param>
     public void OnEntered(SimulatedStorage disk, ReplicaProbe? left)
     {
+        var hadState = left?.Machine.FinalState?.Sequence == File.Start.Sequence;
+        if (hadState && left!.Machine.StableCheckpoint < File.Start.Sequence)
+            _run.Report.Count(EpochWitness.UnsavedStatesHandedOver);
         _run.Checker.Require(
-            left?.Machine.FinalState?.Sequence != File.Start.Sequence || Machine.StableState is not null,
+            !hadState || Machine.StableState is not null,
             $"Handover: {_silo.Name} has lost the last state of epoch {left?.Epoch}."
         );
         _oldJournal = left is not null && HasJournal(disk, left.Epoch) ? left.Epoch : null;

@@ -44,6 +44,10 @@ public sealed class EpochRunTests(ITestOutputHelper output)
         );
 
     [Fact]
+    public void A_member_keeps_a_last_state_that_it_has_not_saved() =>
+        Run(EpochPlan.Draw(1), EpochWitness.UnsavedStatesHandedOver);
+
+    [Fact]
     public void Views_change_at_the_end_of_an_epoch_and_at_the_start_of_the_next() =>
         Run(
             new(Seed: 1, [EpochChange.RenewKey, EpochChange.RenewKey]) { Faults = [BoundaryFault.LoseProposal] },
