@@ -9,9 +9,6 @@ public sealed class ImportTests
 {
     private const int Grains = 1_000_000;
 
-    /// <summary>Other tests keep .NET from optimizing hot code, because their processes are short.</summary>
-    private static readonly (string, string) Optimizing = ("DOTNET_TC_CallCounting", "1");
-
     [Fact]
     public async Task A_million_grains_found_a_cluster_with_bounded_memory_and_a_bad_line_founds_nothing()
     {
@@ -87,7 +84,7 @@ public sealed class ImportTests
         Assert.Equal(0, (await scratch.AskAsync("call", "Certificate", "new", "Issue", "Nut", "2030-12-31")).ExitCode);
 
         ProgramProcess Start(int founder) =>
-            ProgramProcess.Start("Register", ["--config", founders[founder]], Optimizing);
+            ProgramProcess.Start("Register", ["--config", founders[founder]], ProgramProcess.Optimizing);
 
         ProgramProcess Import(string lines, string folder) =>
             ProgramProcess.Start(
@@ -108,7 +105,7 @@ public sealed class ImportTests
                     ProgramProcess.PathOf("Register"),
                 ],
                 ("DOTNET_GCHeapHardLimit", "0x10000000"), // 256 MiB, which cannot hold the lines as strings
-                Optimizing
+                ProgramProcess.Optimizing
             );
 
         async Task<string> DigestAsync(string lines, string folder)

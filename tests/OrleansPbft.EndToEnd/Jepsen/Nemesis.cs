@@ -297,7 +297,8 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
                 "--json",
                 .. arguments[end..],
             ],
-            ("Pbft__Client__Token", testbed.Token)
+            ("Pbft__Client__Token", testbed.Token),
+            ProgramProcess.Optimizing
         );
         var exitCode = await console.ExitAsync(Testbed.RecoveryLimit);
         return (exitCode, exitCode == 0 ? console.Output : console.Output + console.Errors);

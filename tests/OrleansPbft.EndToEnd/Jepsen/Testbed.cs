@@ -91,7 +91,8 @@ internal sealed class Testbed(History history, string artifacts) : IAsyncDisposa
                 "Grains,KeyValueStore",
                 .. founders.SelectMany(member => (string[])["--address", $"{Network.AddressOf(member)}:{PeerPort}"]),
             ],
-            settings: [$"--Pbft:Http:Token={Token}", "--Pbft:FaultInjection:Enabled=true"]
+            settings: [$"--Pbft:Http:Token={Token}", "--Pbft:FaultInjection:Enabled=true"],
+            environment: [ProgramProcess.Optimizing]
         );
         Federation.ProgramOf = ProgramOf;
         Federation.Launcher = member => [.. Network.Enter(member), .. this[member].WithClock];

@@ -27,6 +27,9 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
         ("DOTNET_TC_CallCounting", "0"),
     ];
 
+    /// <summary>Undoes <see cref="ShortLived"/> for a program that hashes much. Otherwise a backup takes minutes.</summary>
+    public static readonly (string Name, string Value) Optimizing = ("DOTNET_TC_CallCounting", "1");
+
     private const nint ByDefault = 0; // for signal(2)
     private const nint Ignored = 1;
 
