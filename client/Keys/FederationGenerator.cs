@@ -122,7 +122,7 @@ internal static class FederationGenerator
                 file = file.WithSignature(signer, signature);
         }
 
-        if (Core.Formats.FindUnsupported(file.Founding.Options) is { } unsupported)
+        if (Core.FormatVersions.FindUnsupported(file.Founding.Options) is { } unsupported)
             throw new InvalidDataException(
                 $"{copies[0]} may have settings that this console cannot check. {unsupported}"
             );

@@ -89,7 +89,7 @@ internal sealed class FoundingOptions(Command command)
         IEnumerable<KeyValuePair<string, string>> more
     )
     {
-        if (Core.Formats.FindUnsupported(options) is { } unsupported)
+        if (Core.FormatVersions.FindUnsupported(options) is { } unsupported)
             throw new UsageException(unsupported);
         try
         {

@@ -93,7 +93,7 @@ public sealed record ProtocolOptions
     /// is raised, a newer release of OrleansPbft behaves like the older one, and can be replaced by it again.
     /// </summary>
     /// <value>By default the newest that this build has, which is 1.</value>
-    public int FormatVersion { get; init; } = Formats.Newest;
+    public int FormatVersion { get; init; } = FormatVersions.Newest;
 
     /// <summary>How many requests may wait at one replica before it answers Busy.</summary>
     /// <value>4096 by default.</value>

@@ -179,7 +179,7 @@ internal sealed class MemberDirectory : IDisposable
                 );
             }
 
-            if (Formats.FindUnsupported((own ?? known).Current.Options) is { } unsupported)
+            if (FormatVersions.FindUnsupported((own ?? known).Current.Options) is { } unsupported)
                 throw new JournalMismatchException(
                     $"{storage.Name} cannot be used. {unsupported} Nothing was changed."
                 );

@@ -13,7 +13,7 @@ public sealed class NextReleaseTests(ITestOutputHelper output) : IDisposable
     /// <summary>What a release with a new version of the formats does: each change applies only from that version on.</summary>
     private static readonly (string File, string Old, string New)[] Changes =
     [
-        ("Core/Formats.cs", "Newest = 1;", "Newest = 2;"),
+        ("Core/FormatVersions.cs", "Newest = 1;", "Newest = 2;"),
         // STATUS gets one more field, and is malformed without it.
         (
             "Core/Messages/Status.cs",

@@ -178,7 +178,7 @@ public sealed class FrozenTests : IDisposable, IGrainServiceObserver
     [Fact]
     public void Each_version_of_the_formats_has_its_files() =>
         Assert.Equal(
-            Enumerable.Range(1, Formats.Newest),
+            Enumerable.Range(1, FormatVersions.Newest),
             Directory
                 .GetDirectories(Root)
                 .Select(static one => ClusterFile.Load(Path.Combine(one, "cluster.json")).Current.Options.FormatVersion)

@@ -226,7 +226,7 @@ internal sealed class EpochManager(IMemberHost host, NodeScheduler scheduler) : 
     /// <summary>Says why the process's build or its own settings do not allow it to run a configuration; null if they do.</summary>
     private string? FindProblemWithOptions(ClusterConfiguration configuration)
     {
-        if (Formats.FindUnsupported(configuration.Options) is { } unsupported)
+        if (FormatVersions.FindUnsupported(configuration.Options) is { } unsupported)
             return unsupported;
         var problems = ClusterParameters.Merge(host.Options, configuration.Options).Problems();
         return problems.Count == 0
@@ -284,7 +284,7 @@ internal sealed class EpochManager(IMemberHost host, NodeScheduler scheduler) : 
     private async Task HandOverAsync(ClusterFile newest, ReplicaHost? replica)
     {
         // It would begin that epoch's journal in an older format.
-        if (Formats.FindUnsupported(newest.Current.Options) is { } unsupported)
+        if (FormatVersions.FindUnsupported(newest.Current.Options) is { } unsupported)
         {
             if (_reportedUnsupported != newest.Current.Epoch)
                 host.Log.NoReplica(LogLevel.Error, newest.Current.Epoch, unsupported);

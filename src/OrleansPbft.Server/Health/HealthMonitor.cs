@@ -11,7 +11,7 @@ internal sealed class HealthMonitor(CurrentEpoch epochs, SiloNodes nodes, TimePr
     private static readonly TimeSpan RepeatAfter = TimeSpan.FromMinutes(10);
 
     private readonly Dictionary<string, long> _warnedAt = [];
-    private readonly AvailabilityLog _availability = new(log);
+    private readonly AvailabilityLogger _availability = new(log);
 
     /// <summary>Is called once a second while the silo's only replica is halted.</summary>
     public Action? OnHalted { get; set; }

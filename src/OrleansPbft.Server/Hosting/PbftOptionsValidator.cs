@@ -18,7 +18,7 @@ internal sealed class PbftOptionsValidator(AddedServices services) : IValidateOp
             $"Replicas ({options.Replicas}) must be 4 to {ClusterSize.MaxReplicas}, or 1 for development."
         );
         problems.AddRange(options.Protocol.Problems());
-        if (Core.Formats.FindUnsupported(options.Protocol) is { } unsupported)
+        if (Core.FormatVersions.FindUnsupported(options.Protocol) is { } unsupported)
             problems.Add(unsupported);
 
         var chosen = options.Service.Split(',');

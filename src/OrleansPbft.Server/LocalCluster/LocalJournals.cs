@@ -78,7 +78,7 @@ internal sealed class LocalJournals(
             return;
         if (ProgramIdentity.Parse(directory.Program).FormatVersion is var stored && stored > identity.FormatVersion)
         {
-            var advice = Formats.FindUnsupported(options.Value.Protocol with { FormatVersion = stored })
+            var advice = FormatVersions.FindUnsupported(options.Value.Protocol with { FormatVersion = stored })
                 ?? $"It cannot be lowered. Set Pbft:FormatVersion to {stored}.";
             throw new JournalMismatchException(
                 $"The journal in {PathOf(replica)} has FormatVersion {stored}. Nothing was changed. {advice}"

@@ -60,7 +60,7 @@ internal sealed class ClusterConfiguration
         Membership = ReadMembership();
         // A client goes on with a cluster of a newer version, which may have more settings.
         if (
-            Options.FormatVersion <= Formats.Newest
+            Options.FormatVersion <= FormatVersions.Newest
             && Settings.Keys.FirstOrDefault(name => !_read.Contains(name)) is { } unknown
         )
             throw new InvalidDataException($"'{unknown}' is not a setting of this cluster.");

@@ -269,7 +269,7 @@ internal sealed class ClusterFile
         if (version != $"{Version}")
             throw new InvalidDataException(
                 long.TryParse(version, out var found)
-                    ? Formats.DescribeOther("The cluster file", found, Version)
+                    ? FormatVersions.DescribeOther("The cluster file", found, Version)
                     : "The cluster file has no valid version.",
                 new NotSupportedException() // which tells it from damage
             );

@@ -60,7 +60,7 @@ internal sealed record MemberFile(
                 && long.TryParse($"{given}", out var version)
                 && version != CurrentVersion
             )
-                throw new InvalidDataException(Formats.DescribeOther("It", version, CurrentVersion));
+                throw new InvalidDataException(FormatVersions.DescribeOther("It", version, CurrentVersion));
             var file = JsonSerializer.Deserialize(json, EpochJson.Default.MemberFile)
                 ?? throw new JsonException("It is null.");
             _ = (file.ToMember(), file.ToClient());

@@ -30,7 +30,9 @@ internal readonly record struct LedgerLeaf(SequenceNumber Sequence, Instant Time
         && reader.TryReadDigest(out var body)
             ? new(new(sequence), new(time), new(client), body)
             : throw new InvalidDataException(
-                version > Version ? Formats.DescribeOther("Its leaf", version, Version) : "Its leaf is malformed."
+                version > Version
+                    ? FormatVersions.DescribeOther("Its leaf", version, Version)
+                    : "Its leaf is malformed."
             );
 
     public byte[] Encode()

@@ -48,12 +48,12 @@ internal sealed class BackupFile : IDisposable
                 words.StartsWith(Title, StringComparison.Ordinal)
                 && int.TryParse(words.AsSpan(Title.Length), out var version)
                 && version != Version
-                    ? Formats.DescribeOther("The backup", version, Version)
+                    ? FormatVersions.DescribeOther("The backup", version, Version)
                     : "It is no backup of OrleansPbft."
             );
         var head = ReadHead();
         Cluster = ClusterFile.Of(head.Cluster, allowsUnsigned: !isCertified);
-        if (Formats.FindUnsupported(Cluster.Current.Options) is { } unsupported)
+        if (FormatVersions.FindUnsupported(Cluster.Current.Options) is { } unsupported)
             throw new InvalidDataException(unsupported);
         Id = head.State.Read().Id;
         Signers = [.. head.State.Signatures.Keys];

@@ -133,7 +133,7 @@ internal sealed class StateRecovery
 
         using var held = MemberDirectory.LockForReading(storage);
         var cluster = MemberDirectory.ReadCluster(storage)!;
-        if (Formats.FindUnsupported(cluster.Current.Options) is { } unsupported)
+        if (FormatVersions.FindUnsupported(cluster.Current.Options) is { } unsupported)
             throw new InvalidDataException(unsupported);
         var store = new StateStore(_storage.Add(storage));
         var stored = store.UnverifiedState; // each range is verified when it is copied

@@ -80,7 +80,7 @@ public sealed class DurabilityTests : IDisposable
         await (await StartAsync()).DisposeAsync();
         var program = Path.Combine(_directory.FullName, "replica-2", "program");
         var newer = File.ReadAllText(program)
-            .Replace($"{Formats.Newest} FormatVersion", "99 FormatVersion", StringComparison.Ordinal);
+            .Replace($"{FormatVersions.Newest} FormatVersion", "99 FormatVersion", StringComparison.Ordinal);
         File.WriteAllText(program, newer);
 
         var refusal = await Assert.ThrowsAsync<JournalMismatchException>(StartAsync);

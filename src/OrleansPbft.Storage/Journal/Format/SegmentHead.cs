@@ -78,7 +78,7 @@ internal readonly record struct SegmentHead(
     /// <summary>Describes a sound head of another version; null for any other block.</summary>
     public static string? FindOtherVersion(ReadOnlySpan<byte> block) =>
         FindDamage(block) is null && VersionOf(block) != Version
-            ? Formats.DescribeOther("It", VersionOf(block), Version)
+            ? FormatVersions.DescribeOther("It", VersionOf(block), Version)
             : null;
 
     /// <summary>Reads a head. If it is invalid, returns null and says why.</summary>

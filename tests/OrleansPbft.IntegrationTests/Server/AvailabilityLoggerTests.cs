@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging.Testing;
 namespace OrleansPbft.Server.Tests;
 
 /// <summary>A restart causes no warning, but a replica that stays away or keeps failing does.</summary>
-public sealed class AvailabilityLogTests
+public sealed class AvailabilityLoggerTests
 {
     /// <param name="observed">For each 8 seconds, the number of unavailable peers, or U if the silo is not ready.</param>
     /// <param name="logged">The ids of the entries.</param>
@@ -17,7 +17,7 @@ public sealed class AvailabilityLogTests
     public void Only_what_lasts_or_recurs_is_a_warning(string observed, int[] logged)
     {
         var log = new FakeLogger();
-        var availability = new AvailabilityLog(log);
+        var availability = new AvailabilityLogger(log);
 
         foreach (var letter in observed.SelectMany(static one => Enumerable.Repeat(one, 8)))
             availability.Observe(letter != 'U', letter == 'U' ? 3 : letter - '0', "detail");

@@ -5,7 +5,7 @@ namespace OrleansPbft.Core;
 /// Whatever changes a message, a record, a result, a count of steps or a digest needs a new version, and must apply only
 /// while <see cref="ProtocolOptions.FormatVersion"/> is at least that.
 /// </remarks>
-internal static class Formats
+internal static class FormatVersions
 {
     /// <summary>This build runs every version from 1 to this.</summary>
     public const int Newest = 1;

@@ -1,7 +1,7 @@
 namespace OrleansPbft.Server;
 
 /// <summary>Warns when availability stays worse than it was, or often is, and says when it is better again.</summary>
-internal sealed class AvailabilityLog(ILogger log)
+internal sealed class AvailabilityLogger(ILogger log)
 {
     /// <summary>A start, a peer's restart and a new epoch take fewer seconds, so they cause no warning.</summary>
     private const int Grace = 20;
