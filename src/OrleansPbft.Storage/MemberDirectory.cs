@@ -151,7 +151,7 @@ internal sealed class MemberDirectory : IDisposable
     /// </param>
     /// <param name="createKey">Makes a voting key; a random one by default.</param>
     /// <exception cref="JournalLostException">The voting key or its journal is missing.</exception>
-    /// <exception cref="JournalException">It is in use, damaged, or of another cluster.</exception>
+    /// <exception cref="JournalException">It is in use, damaged, of another cluster, or of a newer release.</exception>
     public static MemberDirectory Open(
         IJournalStorage storage,
         string name,
@@ -179,7 +179,8 @@ internal sealed class MemberDirectory : IDisposable
                 );
             }
 
-            if (FormatVersions.FindUnsupported((own ?? known).Current.Options) is { } unsupported)
+            var next = own is null ? null : ReadNextCluster(storage, own);
+            if (FormatVersions.FindUnsupported((next ?? own ?? known).Current.Options) is { } unsupported)
                 throw new JournalMismatchException(
                     $"{storage.Name} cannot be used. {unsupported} Nothing was changed."
                 );
@@ -192,8 +193,9 @@ internal sealed class MemberDirectory : IDisposable
             storage.WriteText(FileNames.Owner, options.Owner + "\n");
             if (own is null)
                 directory.Enter(known, directory.HasVotingKeyOf(known) ? loadStart?.Invoke(directory.State) : null);
-            else if (directory.FindInterruptedAdvance() is { } next)
-                directory.Enter(next, new StateStore(directory.State).State);
+            // Once the next epoch's first state has replaced the one that the journal builds on, there is no way back.
+            else if (next is not null && new StateStore(directory.State).State is { } state && state.Id == next.Start)
+                directory.Enter(next, state);
             else
                 directory.ReconcileKeys();
             return directory;
@@ -279,14 +281,11 @@ internal sealed class MemberDirectory : IDisposable
         ReconcileKeys();
     }
 
-    /// <summary>
-    /// Finds the epoch whose first state has replaced the one that the current journal builds on. There is no way back.
-    /// </summary>
-    private ClusterFile? FindInterruptedAdvance() =>
-        ReadCluster(_storage, ClusterFile.ParseVerified, NextClusterFile) is { } next
-        && next.Id == Cluster.Id
-        && next.Current.Epoch > Cluster.Current.Epoch
-        && new StateStore(State).State?.Id == next.Start
+    /// <summary>Reads the cluster up to the epoch that a crash has kept this member from entering; null if there is none.</summary>
+    private static ClusterFile? ReadNextCluster(IJournalStorage storage, ClusterFile own) =>
+        ReadCluster(storage, ClusterFile.ParseVerified, NextClusterFile) is { } next
+        && next.Id == own.Id
+        && next.Current.Epoch > own.Current.Epoch
             ? next
             : null;
 

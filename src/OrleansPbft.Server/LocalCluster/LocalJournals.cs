@@ -97,7 +97,7 @@ internal sealed class LocalJournals(
         {
             throw new JournalMismatchException(
                 $"{refusal} That code did not stop cleanly, so this build would execute its last calls again, perhaps with other results. "
-                    + "Start the previous build, stop it with Ctrl-C or SIGTERM, and then start this one. The same goes for another MaxStateMiB or LedgerMiB."
+                    + "Start the previous build, stop it with Ctrl-C or SIGTERM, and then start this one. The same goes for another MaxStateMiB, LedgerMiB or FormatVersion."
             );
         }
 

@@ -225,6 +225,36 @@ public sealed class MemberDirectoryTests : IDisposable
         );
     }
 
+    /// <summary>Here this build takes the step that only a newer release would.</summary>
+    [Fact]
+    public void After_a_crash_on_the_way_to_a_newer_format_the_directory_is_refused_and_untouched()
+    {
+        var raise = Changes((Setting.FormatVersion, $"{FormatVersions.Newest + 1}"));
+        var (newer, state) = (Founded.Then(raise), Founded.FinalState(raise));
+        Vote(Open(Founded));
+        var (start, refusals) = (_disk, 0);
+
+        for (var (operations, hasCrashed) = (1, true); hasCrashed; operations++)
+        {
+            _disk = start.Copy();
+            var moving = Open(Founded);
+            _disk.CrashAt = _disk.Operations + operations;
+            hasCrashed = Record.Exception(() => moving.Advance(newer, state)) is not null;
+            _disk = _disk.AfterCrash(new((ulong)operations), CrashOutcome.Killed);
+            if (hasCrashed && !_disk.List().Contains("cluster.next.json"))
+                continue;
+            var before = _disk.Operations;
+
+            var refusal = Assert.Throws<JournalMismatchException>(() => Open(Founded));
+
+            Assert.Contains("is newer than this build", refusal.Message, StringComparison.Ordinal);
+            Assert.Equal(before, _disk.Operations);
+            refusals++;
+        }
+
+        Assert.True(refusals > 5);
+    }
+
     [Fact]
     public void A_crash_during_the_first_start_costs_no_key() =>
         CrashEverywhere(() => Open(Founded), static after => Assert.Equal(Voting, after.Standing));
