@@ -199,7 +199,7 @@ internal sealed class ReplicaHost : ILoopObserver, IDisposable
                 View = snapshot?.View.Number ?? _stats.View.Number,
                 LastExecuted = snapshot?.LastExecuted.Value ?? _stats.LastExecuted.Value,
                 StableCheckpoint = snapshot?.StableCheckpoint.Value ?? _stats.StableCheckpoint.Value,
-                StateDigest = snapshot?.StateDigest.ToHex() ?? "",
+                StateDigest = snapshot?.StateDigest?.ToHex() ?? "",
                 Pending = snapshot?.Pending ?? _stats.Pending,
                 InFlight = snapshot?.InFlight ?? _stats.InFlight,
                 Sessions = snapshot?.Sessions ?? 0,

@@ -62,7 +62,7 @@ public class NormalCaseBenchmark
 
     private void Stabilise()
     {
-        var digest = _backup.Snapshot().StateDigest;
+        var digest = _backup.Snapshot().StateDigest!.Value;
         for (var i = 0; i < _options.Cluster.Replicas; i++)
         {
             if (i != 1)

@@ -247,11 +247,12 @@ internal sealed class CheckedObserver : Observer
             !_plan.ComparesEveryState
             || !IsHonest(replica.Id)
             || replica.Service.IsCorrupted
-            || executed == _digested[replica.Id]
+            || (executed == _digested[replica.Id] && !replica.State.IsLost)
         )
             return;
         _digested[replica.Id] = executed;
-        _digests.Digested(replica.Id, executed, replica.State.ComputeDigest());
+        if (replica.Machine.Snapshot().StateDigest is { } reported)
+            _digests.Digested(replica.Id, executed, reported);
     }
 
     public override void OnReplied(SimulatedReplica replica, Reply reply)

@@ -180,7 +180,8 @@ public sealed record ReplicaStatusDocument
     public required long StableCheckpoint { get; init; }
 
     /// <summary>
-    /// The digest of its state after <see cref="LastExecuted"/>, 64 hexadecimal digits; empty if it is not known.
+    /// The digest of its state after <see cref="LastExecuted"/>, 64 hexadecimal digits. Empty if it is not known, as
+    /// after a halt or during a repair.
     /// </summary>
     public required string StateDigest { get; init; }
 

@@ -25,7 +25,8 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
     private Batch? NextBatch =>
         Replica.IsDiverged || HasEnded || IsStateLost ? null : Replica.FindSlot(LastExecuted.Next)?.Committed;
 
-    public Digest ComputeDigest() => state.ComputeDigestOfLastBatch();
+    /// <summary>Null while the state is lost: it may have a part of the batch that met the damage.</summary>
+    public Digest? ComputeDigest() => IsStateLost ? null : state.ComputeDigestOfLastBatch();
 
     /// <inheritdoc cref="IReplicaState.FindReply"/>
     /// <remarks>The sessions of a lost state may be half changed.</remarks>

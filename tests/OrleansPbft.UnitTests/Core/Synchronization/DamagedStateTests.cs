@@ -39,6 +39,23 @@ public sealed class DamagedStateTests
         );
     }
 
+    /// <summary>Otherwise the status would show a contradiction between correct replicas.</summary>
+    [Fact]
+    public void A_replica_reports_no_digest_while_its_state_has_a_part_of_a_batch()
+    {
+        var cluster = new StoreCluster().Fill(Keys);
+        var replicas = cluster.Replicas;
+        replicas.Drop(MessageKind.Chunks);
+        cluster.Rot(3, Damaged);
+
+        cluster.Submit(KeyValueOperation.Increment("counter"), KeyValueOperation.Get(Key(Damaged)));
+
+        Assert.Null(replicas[3].Replica.Snapshot().StateDigest);
+        replicas.AllowAll();
+        cluster.AwaitRepair(3);
+        Assert.Equal(replicas[0].State.ComputeDigest(), replicas[3].Replica.Snapshot().StateDigest);
+    }
+
     [Fact]
     public void A_scan_that_meets_a_damaged_row_gives_no_short_result()
     {
