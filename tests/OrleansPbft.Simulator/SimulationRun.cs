@@ -374,5 +374,8 @@ internal sealed class SimulationRun : IDisposable
             _observer.Digested(replica);
             _observer.Storage.CheckAtEnd(replica);
         }
+
+        foreach (var replica in Correct)
+            _observer.Storage.CheckSnapshots(replica, span => RunUntil(_time.Now.Plus(span), orUntilDone: false));
     }
 }

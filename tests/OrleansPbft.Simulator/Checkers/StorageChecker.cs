@@ -72,18 +72,24 @@ internal sealed class StorageChecker(ProtocolOptions options, SimulationReport r
             && (id is null || (state is not null && (checkpoints.Proves(state) || state.Id == checkpoints.Saved?.Id)));
     }
 
-    /// <summary>Checks both states at the end of a run, and that the engine keeps no more old ones than are needed.</summary>
+    /// <summary>Checks both states at the end of a run.</summary>
     public void CheckAtEnd(SimulatedReplica replica)
     {
         IsWhole(replica, replica.Machine.StableState);
         CheckSaved(replica, replica.Disk.ReadAfterCrash());
+    }
+
+    /// <summary>Checks that the engine keeps no more old states than are needed.</summary>
+    /// <param name="wait">Lets the cluster run. A replica frees them within a second, at its next heartbeat.</param>
+    public void CheckSnapshots(SimulatedReplica replica, Action<TimeSpan> wait)
+    {
         var limit = SpareSnapshots + options.Cluster.Replicas + (options.LogWindow / options.CheckpointInterval);
-        if (
-            replica.Disk is JournalDisk { Storage.Engine.Snapshots: var kept }
-            && kept > limit
-            && replica.Machine.TransferProgress is null
-        )
-            throw new SimulationFailedException($"Storage: the engine of {replica.Id} keeps {kept} snapshots.");
+        if (Kept() > limit)
+            wait(TimeSpan.FromSeconds(1) + (2 * options.HeartbeatInterval));
+        if (Kept() > limit && replica.Machine.TransferProgress is null)
+            throw new SimulationFailedException($"Storage: the engine of {replica.Id} keeps {Kept()} snapshots.");
+
+        int Kept() => (replica.Disk as JournalDisk)?.Storage.Engine?.Snapshots ?? 0;
     }
 
     /// <summary>False if a read fails. That must be the plan's work, and what can be read must be right.</summary>

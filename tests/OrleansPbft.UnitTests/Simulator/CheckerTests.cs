@@ -24,6 +24,11 @@ public sealed class CheckerTests
     public void A_request_that_its_client_no_longer_sends_is_not_owed_progress() =>
         SimulationRun.Execute(SimulationPlan.Parse("seed=999846833584,requests=7,keep=2+3"));
 
+    /// <summary>A replica applies 23 change sets at once, just before the run ends.</summary>
+    [Fact]
+    public void A_replica_that_has_caught_up_frees_its_old_states_within_seconds() =>
+        SimulationRun.Execute(SimulationPlan.Parse("seed=202205,durable=1"));
+
     [Fact]
     public void Agreement_fails_when_two_replicas_execute_different_batches_at_one_sequence()
     {
