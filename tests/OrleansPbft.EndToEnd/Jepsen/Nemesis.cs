@@ -22,7 +22,7 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
 
     public async Task RunAsync(Round round)
     {
-        var epoch = testbed.Federation.Newest().Current.Epoch;
+        var epoch = testbed.Newest().Current.Epoch;
         int? liar = round.Liar is { } member ? testbed.ReplicaOf(member) : null;
         foreach (var newcomer in round.Faults.Select(static fault => fault.Newcomer).OfType<int>())
             await testbed.AddNewcomerAsync(newcomer);

@@ -47,7 +47,7 @@ internal sealed class Testbed(History history, string artifacts) : IAsyncDisposa
     public Node this[int member] => _machines[member].Node;
 
     /// <summary>The build that the next upgrade leads to.</summary>
-    public string NextProgram => _programs[(UpgradesIn(Federation.Newest()) + 1) % _programs.Count];
+    public string NextProgram => _programs[(UpgradesIn(Newest()) + 1) % _programs.Count];
 
     /// <summary>Says what this machine lacks to run a testbed; null if nothing.</summary>
     public static string? FindMissing()
@@ -138,8 +138,15 @@ internal sealed class Testbed(History history, string artifacts) : IAsyncDisposa
     public Task RethrowAsync() =>
         Task.WhenAll(_machines.Values.SelectMany(static one => one.Loops).Where(static loop => loop.IsFaulted));
 
+    /// <summary>The cluster, up to the newest epoch that a member has entered, even if all silos are down now.</summary>
+    public ClusterFile Newest() =>
+        _machines
+            .Keys.Select(member => Federation.PathOf($"replica-{member}", ConfigFolder.Cluster))
+            .Where(File.Exists)
+            .Aggregate(Federation.File, static (newest, path) => newest.Newest(ClusterFile.Load(path)));
+
     /// <summary>The id of a member's replica in the newest epoch.</summary>
-    public int ReplicaOf(int member) => Federation.Newest().Current.ReplicaOf($"replica-{member}")!.Value.Index;
+    public int ReplicaOf(int member) => Newest().Current.ReplicaOf($"replica-{member}")!.Value.Index;
 
     /// <summary>Gives a replica one of the product's fault modes.</summary>
     public async Task SetFaultAsync(int member, string mode)
@@ -177,9 +184,7 @@ internal sealed class Testbed(History history, string artifacts) : IAsyncDisposa
     {
         var own = Path.Combine(Federation.JournalOf(member), ConfigFolder.Cluster);
         var file =
-            !this[member].Disk.HasFailed && File.Exists(own)
-                ? ClusterFile.Parse(File.ReadAllText(own))
-                : Federation.Newest();
+            !this[member].Disk.HasFailed && File.Exists(own) ? ClusterFile.Parse(File.ReadAllText(own)) : Newest();
         return _programs[UpgradesIn(file) % _programs.Count];
     }
 
