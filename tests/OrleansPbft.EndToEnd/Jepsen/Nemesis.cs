@@ -180,7 +180,7 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
         await RetryAsync(fault, () =>
             AdministerAsync($"replica-{staying[attempt++ % staying.Length]}", "backup", "--out", backup)
         );
-        var (exitCode, output) = await Federation.RunAsync("backup", "export", backup, "--out", lines);
+        var (exitCode, output) = await RunConsoleAsync("backup", "export", backup, "--out", lines);
         Assert.True(exitCode == 0, $"Backups: {output}");
         var balances = File.ReadLines(lines)
             .Select(static line => JsonElement.Parse(line))
@@ -283,20 +283,26 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
         await node.StartAsync();
     }
 
-    private async Task<(int ExitCode, string Output)> AdministerAsync(string member, params string[] arguments)
+    private Task<(int ExitCode, string Output)> AdministerAsync(string member, params string[] arguments)
     {
         var end = arguments.Contains("--") ? Array.IndexOf(arguments, "--") : arguments.Length;
+        var folder = testbed.Federation.PathOf(member);
+        return RunConsoleAsync([
+            .. arguments[..end],
+            "--config",
+            folder,
+            "--timeout",
+            "30",
+            "--json",
+            .. arguments[end..],
+        ]);
+    }
+
+    private async Task<(int ExitCode, string Output)> RunConsoleAsync(params string[] arguments)
+    {
         await using var console = ProgramProcess.Start(
             "Client",
-            [
-                .. arguments[..end],
-                "--config",
-                testbed.Federation.PathOf(member),
-                "--timeout",
-                "30",
-                "--json",
-                .. arguments[end..],
-            ],
+            arguments,
             ("Pbft__Client__Token", testbed.Token),
             ProgramProcess.Optimizing
         );
