@@ -300,35 +300,37 @@ public sealed class TelemetryTests
         for (var i = 0; i < Federation.Replicas; i++)
             Assert.Equal(0, await federation[i].ExitAsync());
 
-        var metrics = receiver.Metrics();
-        foreach (var replica in AllReplicas)
-        {
-            var own = metrics.Where(metric => metric.Resource.GetValueOrDefault("pbft.replica") == replica).ToArray();
-            foreach (
-                var (name, unit) in new[]
-                {
-                    ("pbft.phase.duration", "s"),
-                    ("pbft.last_executed", "{sequence}"),
-                    ("pbft.view", "{view}"),
-                    ("pbft.peer.lag", "{sequence}"),
-                    ("pbft.journal.flush.duration", "s"),
-                    ("pbft.journal.written", "By"),
-                    ("pbft.crypto.duration", "s"),
-                    ("pbft.link.queue", "By"),
-                    ("pbft.link.dials", "{dial}"),
-                    ("pbft.replica.state", "{replica}"),
-                }
-            )
-            {
-                Assert.Contains(own, metric =>
-                    metric.Name == name && metric.Unit == unit && metric.Description.Length > 0
-                );
-            }
+        (string Name, string Unit)[] ofEach =
+        [
+            ("pbft.phase.duration", "s"),
+            ("pbft.last_executed", "{sequence}"),
+            ("pbft.view", "{view}"),
+            ("pbft.peer.lag", "{sequence}"),
+            ("pbft.journal.flush.duration", "s"),
+            ("pbft.journal.written", "By"),
+            ("pbft.crypto.duration", "s"),
+            ("pbft.link.queue", "By"),
+            ("pbft.replica.state", "{replica}"),
+        ];
+        // The receiver's output is read in the background.
+        await Poll.UntilNoneAsync(async () => FindMissing().FirstOrDefault());
+        // Either side may dial, so one replica may never have.
+        Assert.Contains(receiver.Metrics(), static metric => metric is (_, "pbft.link.dials", "{dial}", not ""));
 
-            Assert.Contains(receiver.Logs(), log =>
-                log.Resource.GetValueOrDefault("pbft.replica") == replica
-                && log.Body.Contains("replica", StringComparison.OrdinalIgnoreCase)
-            );
+        IEnumerable<string> FindMissing()
+        {
+            var (metrics, logs) = (receiver.Metrics(), receiver.Logs());
+            foreach (var replica in AllReplicas)
+            {
+                var exported = metrics
+                    .Where(one => one.Resource.GetValueOrDefault("pbft.replica") == replica && one.Description != "")
+                    .Select(static one => (one.Name, one.Unit));
+                foreach (var (name, unit) in ofEach.Except(exported))
+                    yield return $"{name} in {unit} of replica {replica}";
+                var said = logs.Where(log => log.Resource.GetValueOrDefault("pbft.replica") == replica);
+                if (!said.Any(static log => log.Body.Contains("replica", StringComparison.OrdinalIgnoreCase)))
+                    yield return $"the log of replica {replica}";
+            }
         }
     }
 }
