@@ -27,13 +27,16 @@ public sealed class TraceViewerTests(BrowserFixture browser)
         );
         var said = await host.SaidAsync("Login URL");
         var page = await browser.NewPageAsync();
-        await page.GotoAsync(said[said.IndexOf("http", StringComparison.Ordinal)..].Trim());
-        await page.GetByRole(AriaRole.Link, new() { Name = "Traces" }).ClickAsync();
+        var login = said[said.IndexOf("http", StringComparison.Ordinal)..].Trim();
+        await page.GotoAsync($"{login}&returnUrl=/traces");
 
         var put = page.GetByText("put: client");
+        var error = page.GetByText("An unhandled error has occurred").Filter(new() { Visible = true });
 
         // Six programs start first, each with `dotnet run`. On two idle cores that takes half of the usual limit.
-        await Expect(put).ToBeVisibleAsync(new() { Timeout = (float)(5 * SafetyNet.Limit).TotalMilliseconds });
+        await Expect(put.Or(error).First)
+            .ToBeVisibleAsync(new() { Timeout = (float)(5 * SafetyNet.Limit).TotalMilliseconds });
+        Assert.False(await error.IsVisibleAsync(), $"Aspire's page has failed: {host.Output}");
         await using var console = ProgramProcess.Start(
             "Client",
             ["put", "greeting", "again"],
