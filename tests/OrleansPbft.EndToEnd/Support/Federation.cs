@@ -337,10 +337,27 @@ internal sealed class Federation : IAsyncDisposable
         );
 
     /// <summary>The status of every replica, in the newest epoch that a running silo has entered.</summary>
-    public Task<StatusDocument> StatusAsync() =>
-        Silos is null
-            ? FederationStatus.FetchAsync(Newest().Current, keys: null, TestContext.Current.CancellationToken)
-            : StatusDocument.FetchAsync(Silos[_silos.Keys.Min()], TestContext.Current.CancellationToken);
+    /// <remarks>It waits until some silo answers. On a busy machine, new ones can take longer than one request may.</remarks>
+    public async Task<StatusDocument> StatusAsync()
+    {
+        var cancellationToken = TestContext.Current.CancellationToken;
+        StatusDocument? status = null;
+        await Poll.UntilNoneAsync(async () =>
+        {
+            try
+            {
+                status = Silos is null
+                    ? await FederationStatus.FetchAsync(Newest().Current, keys: null, cancellationToken)
+                    : await StatusDocument.FetchAsync(Silos[_silos.Keys.Min()], cancellationToken);
+                return null;
+            }
+            catch (PbftConnectionException silence)
+            {
+                return silence.Message;
+            }
+        });
+        return status!;
+    }
 
     /// <summary>Waits until a replica works and has executed what the others have executed by now.</summary>
     public async Task CaughtUpAsync(int replica)
