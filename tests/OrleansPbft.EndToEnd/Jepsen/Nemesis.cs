@@ -285,17 +285,8 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
 
     private Task<(int ExitCode, string Output)> AdministerAsync(string member, params string[] arguments)
     {
-        var end = arguments.Contains("--") ? Array.IndexOf(arguments, "--") : arguments.Length;
         var folder = testbed.Federation.PathOf(member);
-        return RunConsoleAsync([
-            .. arguments[..end],
-            "--config",
-            folder,
-            "--timeout",
-            "30",
-            "--json",
-            .. arguments[end..],
-        ]);
+        return RunConsoleAsync(Federation.AddOptions(arguments, ["--config", folder, "--timeout", "30", "--json"]));
     }
 
     private async Task<(int ExitCode, string Output)> RunConsoleAsync(params string[] arguments)

@@ -139,11 +139,7 @@ internal sealed class Testbed(History history, string artifacts) : IAsyncDisposa
         Task.WhenAll(_machines.Values.SelectMany(static one => one.Loops).Where(static loop => loop.IsFaulted));
 
     /// <summary>The cluster, up to the newest epoch that a member has entered, even if all silos are down now.</summary>
-    public ClusterFile Newest() =>
-        _machines
-            .Keys.Select(member => Federation.PathOf($"replica-{member}", ConfigFolder.Cluster))
-            .Where(File.Exists)
-            .Aggregate(Federation.File, static (newest, path) => newest.Newest(ClusterFile.Load(path)));
+    public ClusterFile Newest() => Federation.NewestOf(_machines.Keys);
 
     /// <summary>The id of a member's replica in the newest epoch.</summary>
     public int ReplicaOf(int member) => Newest().Current.ReplicaOf($"replica-{member}")!.Value.Index;

@@ -164,6 +164,13 @@ internal sealed class Federation : IAsyncDisposable
         throw new InvalidOperationException("There are not enough free ports in a row.");
     }
 
+    /// <summary>Adds options to a command line of the console, before a <c>--</c> that ends its options.</summary>
+    public static string[] AddOptions(string[] arguments, string[] options)
+    {
+        var end = arguments.Contains("--") ? Array.IndexOf(arguments, "--") : arguments.Length;
+        return [.. arguments[..end], .. options, .. arguments[end..]];
+    }
+
     public string PathOf(params string[] names) => Path.Combine([Folder, .. names]);
 
     /// <summary>A member's JournalDirectory.</summary>
@@ -241,10 +248,9 @@ internal sealed class Federation : IAsyncDisposable
             ? ["--config", folder]
             : ["--endpoint", Silos[_silos.ContainsKey(member) ? member : _silos.Keys.Min()].ToString()];
         string[] own = Silos is null || arguments[0] == "backup" ? [] : ["--folder", folder];
-        var end = arguments.Contains("--") ? Array.IndexOf(arguments, "--") : arguments.Length;
         await using var console = ProgramProcess.Start(
             "Client",
-            [.. arguments[..end], .. target, .. own, "--timeout", "50", "--json", .. arguments[end..]],
+            AddOptions(arguments, [.. target, .. own, "--timeout", "50", "--json"]),
             Environment
         );
         Assert.True(
@@ -257,7 +263,7 @@ internal sealed class Federation : IAsyncDisposable
     /// <summary>Has the first member propose a change and the others approve it, and waits until it has taken effect.</summary>
     public async Task DecideAsync(int[] quorum, params string[] proposal)
     {
-        var epoch = (await StatusAsync()).Epoch;
+        var epoch = Newest().Current.Epoch;
         var id = (await AdministerAsync(quorum[0], proposal)).GetProperty("id").GetString()!;
         foreach (var member in quorum[1..])
             await AdministerAsync(member, "members", "approve", id);
@@ -331,33 +337,20 @@ internal sealed class Federation : IAsyncDisposable
             );
 
     /// <summary>The cluster, up to the newest epoch that a running silo has entered.</summary>
-    public ClusterFile Newest() =>
-        _silos.Keys.Aggregate(File, (newest, member) =>
-            newest.Newest(ClusterFile.Load(PathOf($"replica-{member}", ConfigFolder.Cluster)))
-        );
+    public ClusterFile Newest() => NewestOf(_silos.Keys);
+
+    /// <summary>The cluster, up to the newest epoch in the folders of these members.</summary>
+    public ClusterFile NewestOf(IEnumerable<int> members) =>
+        members
+            .Select(member => PathOf($"replica-{member}", ConfigFolder.Cluster))
+            .Where(System.IO.File.Exists)
+            .Aggregate(File, static (newest, path) => newest.Newest(ClusterFile.Load(path)));
 
     /// <summary>The status of every replica, in the newest epoch that a running silo has entered.</summary>
-    /// <remarks>It waits until some silo answers. On a busy machine, new ones can take longer than one request may.</remarks>
-    public async Task<StatusDocument> StatusAsync()
-    {
-        var cancellationToken = TestContext.Current.CancellationToken;
-        StatusDocument? status = null;
-        await Poll.UntilNoneAsync(async () =>
-        {
-            try
-            {
-                status = Silos is null
-                    ? await FederationStatus.FetchAsync(Newest().Current, keys: null, cancellationToken)
-                    : await StatusDocument.FetchAsync(Silos[_silos.Keys.Min()], cancellationToken);
-                return null;
-            }
-            catch (PbftConnectionException silence)
-            {
-                return silence.Message;
-            }
-        });
-        return status!;
-    }
+    public Task<StatusDocument> StatusAsync() =>
+        Silos is null
+            ? FederationStatus.FetchAsync(Newest().Current, keys: null, TestContext.Current.CancellationToken)
+            : StatusDocument.FetchAsync(Silos[_silos.Keys.Min()], TestContext.Current.CancellationToken);
 
     /// <summary>Waits until a replica works and has executed what the others have executed by now.</summary>
     public async Task CaughtUpAsync(int replica)
