@@ -7,6 +7,9 @@ internal sealed record WriteBatch(byte Space, Row[] Rows, KeyRange? Cleared = nu
     /// <summary>True to have the storage give back the room of all that was deleted, without waiting for writes.</summary>
     public bool Compacts { get; init; }
 
+    /// <summary>True to have the storage make it durable as soon as the replica's records are.</summary>
+    public bool Flushes { get; init; }
+
     /// <summary>Finds what it leaves at a key. False if it does not touch that key.</summary>
     public bool TryGet(ReadOnlySpan<byte> key, out Row? row)
     {

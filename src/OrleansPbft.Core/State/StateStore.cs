@@ -62,6 +62,15 @@ internal sealed class StateStore
     /// <summary>Version: that of <see cref="SalvageKey"/> when all rows were last verified.</summary>
     private static ReadOnlySpan<byte> VerifiedKey => "verified"u8;
 
+    /// <summary>Returns true when the rows are marked as verified, and none was dropped since.</summary>
+    /// <inheritdoc cref="IRowReader.Get"/>
+    public static bool IsVerified(IRowReader rows) => rows.Get(MarkSpace, VerifiedKey)?.Version == SalvageOf(rows);
+
+    /// <summary>Reads every row, also those of the index and of the change sets.</summary>
+    /// <inheritdoc cref="IRowReader.Get"/>
+    public static long CountRows(IRowReader rows) =>
+        Enumerable.Range(0, byte.MaxValue).Sum(space => rows.Scan((byte)space, KeyRange.All).LongCount());
+
     /// <summary>Reads the storage again, because it may have dropped rows.</summary>
     public void Reload()
     {
@@ -69,7 +78,7 @@ internal sealed class StateStore
         (Id, Ranges, State, _isUnused) = (null, null, null, false);
         try
         {
-            _salvage = rows.Get(MarkSpace, SalvageKey)?.Version ?? 0;
+            _salvage = SalvageOf(rows);
             _isUnused = !rows.Scan(MarkSpace, KeyRange.All).Any();
             History.Reload();
             if (
@@ -80,10 +89,7 @@ internal sealed class StateStore
             (Id, Header) = (new(new(stored.Version), new(stored.Value.Span[..Digest.Bytes])), header);
             _peakBytes = Math.Max(_peakBytes, header.Bytes + History.Bytes);
             Ranges = StateRange.ReadIndex([.. rows.Scan(IndexSpace, KeyRange.All)], header);
-            if (
-                rows.Get(MarkSpace, VerifiedKey)?.Version == _salvage
-                && Ranges?.All(static one => one.Hash is not null) == true
-            )
+            if (IsVerified(rows) && Ranges?.All(static one => one.Hash is not null) == true)
                 State = UnverifiedState;
         }
         catch (DamagedStateException)
@@ -123,11 +129,11 @@ internal sealed class StateStore
         return true;
     }
 
-    /// <summary>Marks the rows as unverified.</summary>
+    /// <summary>Marks the rows as unverified, so that a restart does not trust them either.</summary>
     public void Invalidate()
     {
         State = null;
-        Storage.Write(Mark(VerifiedKey, Unverified));
+        Storage.Write(Mark(VerifiedKey, Unverified) with { Flushes = true });
     }
 
     /// <summary>Applies the next checkpoint's changes to unverified rows. Those that were right stay right.</summary>
@@ -209,6 +215,8 @@ internal sealed class StateStore
 
     internal static WriteBatch Mark(ReadOnlySpan<byte> key, long version, ReadOnlySpan<byte> value = default) =>
         new(MarkSpace, [new(key, version, value)]);
+
+    private static long SalvageOf(IRowReader rows) => rows.Get(MarkSpace, SalvageKey)?.Version ?? 0;
 
     private static WriteBatch IndexOf(ImmutableArray<StateRange> ranges) =>
         new(IndexSpace, [.. ranges.Select(static range => range.ToRow(withHash: true))], KeyRange.All);

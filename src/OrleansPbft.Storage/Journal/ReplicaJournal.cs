@@ -125,7 +125,9 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
         await _snapshots.SaveAsync(state, _log.UsedBytes).WaitAsync(cancellationToken).ConfigureAwait(false);
         Flush(); // reports a failure
         if (!_snapshots.Has(state.Sequence))
-            throw new JournalOutOfSpaceException(Directory, new StorageFullException());
+            throw _rows.IsDamaged
+                ? new JournalFailedException(Directory, new DamagedStateException())
+                : new JournalOutOfSpaceException(Directory, new StorageFullException());
     }
 
     /// <summary>Makes durable what was appended, marks that it is, and closes the files.</summary>

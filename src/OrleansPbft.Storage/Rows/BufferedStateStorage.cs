@@ -35,6 +35,9 @@ internal sealed class BufferedStateStorage(IStorageEngine engine) : IStateStorag
 
     public long RepairedDamage { get; set; }
 
+    /// <summary>True from when damage is found until it is repaired.</summary>
+    public bool IsDamaged => Damage != RepairedDamage;
+
     /// <summary>How many writes were ever queued.</summary>
     public long Queued => Volatile.Read(ref _queued);
 
@@ -56,7 +59,7 @@ internal sealed class BufferedStateStorage(IStorageEngine engine) : IStateStorag
         }
     }
 
-    /// <summary>Hands the queue to the engine. That does not make it durable.</summary>
+    /// <summary>Hands the queue to the engine. That makes it durable only if a batch asks for it.</summary>
     /// <inheritdoc cref="IStorageEngine.Write"/>
     public void WriteOut()
     {
@@ -65,6 +68,8 @@ internal sealed class BufferedStateStorage(IStorageEngine engine) : IStateStorag
             while (Peek() is var (batches, rows))
             {
                 engine.Write(batches);
+                if (batches.Any(static batch => batch.Flushes))
+                    engine.Flush();
                 lock (_gate)
                 {
                     rows.ReplaceBy(TakeSnapshot());

@@ -5,8 +5,10 @@ namespace OrleansPbft.Storage;
 
 /// <summary>Keeps rows in RocksDB, in the subdirectory <c>state</c> (ADR 0053).</summary>
 /// <remarks>
-/// RocksDB cannot compact a file that has a bad block, and stops all writes when it meets one. So a salvage copies all
-/// that can be read into a new database. RocksDB's own repair is never used: it drops whole files, and reports success.
+/// <para>The promise: a read error that passes costs no rows, even if all replicas have it at once.</para>
+/// <para>RocksDB cannot compact a file that has a bad block, and stops all writes when it meets one. So a salvage copies all
+/// that can be read into a new database. It keeps the original until the copy is repaired, and a start before that goes
+/// back to the original if it can be read again. RocksDB's own repair drops whole files, so it is never used.</para>
 /// </remarks>
 /// <param name="parent">The directory that has that subdirectory.</param>
 /// <param name="isReadOnly">True to change nothing, and to take no lock.</param>
@@ -19,6 +21,7 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
 
     private readonly string _path = Path.Combine(parent, DirectoryName);
     private readonly ReaderWriterLockSlim _gate = new(); // held for reading while the database is used
+    private readonly Lock _discarding = new();
     private RocksDatabase? _database;
     private bool _isDisposed;
     private volatile bool _isDamaged;
@@ -31,12 +34,12 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
     /// <inheritdoc/>
     public string? DamageReport { get; private set; }
 
-    private string NewPath => _path + ".new";
+    // These get deleted, so they have names that no operator would give to a folder.
+    private string CopyPath => _path + ".salvage-copy";
 
-    private string OldPath => _path + ".old";
+    private string OriginalPath => _path + ".salvage-original";
 
-    /// <summary>A database that could not be opened. Little of it may have been copied, so it stays for the operator.</summary>
-    private string UnreadablePath => _path + ".damaged";
+    private string DiscardedPath => _path + ".salvage-discarded";
 
     /// <inheritdoc/>
     public IEngineSnapshot TakeSnapshot()
@@ -61,7 +64,14 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
     }
 
     /// <inheritdoc/>
-    public void Flush() => Change(static database => database.Flush());
+    public void Flush() =>
+        Change(database =>
+        {
+            var isRepaired = Directory.Exists(OriginalPath) && IsVerified(database);
+            database.Flush();
+            if (isRepaired)
+                Discard(OriginalPath);
+        });
 
     /// <inheritdoc/>
     public void CopyTo(IJournalStorage other)
@@ -82,6 +92,41 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
     {
         if (Directory.Exists(path))
             Directory.Delete(path, recursive: true);
+    }
+
+    private static bool IsVerified(RocksDatabase database) => TryCheck(database, StateStore.IsVerified);
+
+    /// <summary>Returns false if the check does, or if it meets a row that cannot be read.</summary>
+    private static bool TryCheck(RocksDatabase database, Func<IRowReader, bool> check)
+    {
+        using var rows = database.TakeSnapshot(static _ => { });
+        try
+        {
+            return check(rows);
+        }
+        catch (DamagedStateException)
+        {
+            return false;
+        }
+    }
+
+    /// <summary>Opens it for writing, because only then does RocksDB notice missing files.</summary>
+    private static bool IsReadable(string path)
+    {
+        using var database = TryOpen(path, isReadOnly: false);
+        return database is not null && TryCheck(database, static rows => StateStore.CountRows(rows) > 0);
+    }
+
+    private static RocksDatabase? TryOpen(string path, bool isReadOnly)
+    {
+        try
+        {
+            return new(path, isReadOnly);
+        }
+        catch (InvalidDataException)
+        {
+            return null;
+        }
     }
 
     /// <summary>Enumerates rows up to the first that cannot be read.</summary>
@@ -223,14 +268,40 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
 
     private RocksDatabase OpenForWriting()
     {
-        // A crash may have interrupted a salvage. Its copy was complete if the original is gone.
-        if (!Directory.Exists(_path) && Directory.Exists(NewPath))
-            Directory.Move(NewPath, _path);
+        CompleteSwap();
+        if (Directory.Exists(OriginalPath))
+            ChooseCopyOrOriginal();
+        return new(_path, isReadOnly: false);
+    }
+
+    /// <summary>A crash may have interrupted a salvage. Its copy was complete if the database is gone.</summary>
+    private void CompleteSwap()
+    {
+        if (!Directory.Exists(_path) && Directory.Exists(CopyPath))
+            Directory.Move(CopyPath, _path);
         new DirectoryStorage(_path).MakeDirectory();
         FileSync.FlushDirectory(parent);
-        Delete(NewPath);
-        Delete(OldPath);
-        return new(_path, isReadOnly: false);
+        Delete(CopyPath);
+        Delete(DiscardedPath);
+    }
+
+    /// <summary>Keeps both while the copy is not repaired and the original is still damaged.</summary>
+    /// <remarks>To the journal, going back is like a crash just before the salvage.</remarks>
+    private void ChooseCopyOrOriginal()
+    {
+        bool isRepaired;
+        using (var copy = TryOpen(_path, isReadOnly: true))
+            isRepaired = copy is not null && IsVerified(copy);
+        if (isRepaired)
+        {
+            Discard(OriginalPath);
+        }
+        else if (IsReadable(OriginalPath))
+        {
+            Discard(_path);
+            Directory.Move(OriginalPath, _path);
+            FileSync.FlushDirectory(parent);
+        }
     }
 
     /// <summary>Snapshots can be read until the copy is complete. Writes wait, so the replica does not vote.</summary>
@@ -238,16 +309,16 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
     {
         if (!_isDamaged || _isDisposed)
             return; // another thread was quicker
-        Delete(NewPath);
+        Delete(CopyPath);
         var size = new DirectoryInfo(_path).GetFiles().Sum(static file => file.Exists ? file.Length : 0);
         if (new DriveInfo(_path).AvailableFreeSpace < size)
             throw new StorageFullException(
                 $"{_path} is damaged, and {size >> 20} MiB are needed to copy what is sound."
             );
-        new DirectoryStorage(NewPath).MakeDirectory();
-        var source = _database ?? TryOpenDamaged();
+        new DirectoryStorage(CopyPath).MakeDirectory();
+        var source = _database ?? TryOpen(_path, isReadOnly: true);
         using (source == _database ? null : source)
-        using (var copy = new RocksDatabase(NewPath, isReadOnly: false))
+        using (var copy = new RocksDatabase(CopyPath, isReadOnly: false))
         {
             using var rows = source?.TakeSnapshot(static _ => { });
             // First, so that not even an unfinished copy can pass for verified rows.
@@ -258,23 +329,27 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
         }
 
         Interlocked.Increment(ref _damage); // before anybody can read the copy, in which rows are simply missing
-        var original = _database is null ? UnreadablePath : OldPath;
         Close();
-        Delete(original);
-        Directory.Move(_path, original);
-        _database = OpenForWriting(); // completes the swap
+        if (Directory.Exists(OriginalPath))
+            Discard(_path); // it is an earlier copy, which was never repaired
+        else
+            Directory.Move(_path, OriginalPath);
+        CompleteSwap();
+        _database = new(_path, isReadOnly: false);
         (_isDamaged, _hasFailed) = (false, 0);
     }
 
-    private RocksDatabase? TryOpenDamaged()
+    /// <summary>Deletes a database so that a crash leaves no part of it under its name.</summary>
+    private void Discard(string path)
     {
-        try
+        lock (_discarding)
         {
-            return new(_path, isReadOnly: true);
-        }
-        catch (InvalidDataException)
-        {
-            return null;
+            if (!Directory.Exists(path))
+                return;
+            Delete(DiscardedPath);
+            Directory.Move(path, DiscardedPath);
+            FileSync.FlushDirectory(parent);
+            Delete(DiscardedPath);
         }
     }
 

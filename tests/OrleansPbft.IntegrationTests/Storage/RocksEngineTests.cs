@@ -14,6 +14,8 @@ public sealed class RocksEngineTests : IDisposable
 
     private string State => Path.Combine(_directory.FullName, RocksEngine.DirectoryName);
 
+    private string Original => State + ".salvage-original";
+
     public void Dispose() => _directory.Delete(recursive: true);
 
     /// <summary>Long runs of deletions make RocksDB turn them into ranges, which is a recent feature.</summary>
@@ -225,7 +227,65 @@ public sealed class RocksEngineTests : IDisposable
         Assert.Equal((2, 2), (after.Scan(1, KeyRange.All).Count(), engine.Damage)); // also what was not flushed
         Assert.NotNull(after.Get(StateStore.MarkSpace, StateStore.SalvageKey));
         Assert.Throws<DamagedStateException>(() => before.Get(0, KeyOf(0)));
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public void A_read_error_that_passes_costs_no_row_however_many_salvages_it_has_caused()
+    {
+        Save(Rows);
+        var file = Assert.Single(Directory.GetFiles(State, "*.sst"));
+        var sound = File.ReadAllBytes(file);
+        foreach (var row in (int[])[1250, 350])
+        {
+            Damage(row, bytes: 1);
+            using var salvaged = OpenAndSalvage();
+            Assert.Superset(new HashSet<int> { 1250, row }, Missing(salvaged).ToHashSet());
+        }
+
+        File.WriteAllBytes(Path.Combine(Original, Path.GetFileName(file)), sound);
+        using var engine = Open();
+
+        Assert.Empty(Missing(engine));
         Assert.Equal([State], Directory.GetFileSystemEntries(_directory.FullName));
+    }
+
+    [Theory]
+    [Trait("Category", "Long")]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void The_original_is_deleted_once_the_repaired_copy_is_durable(bool restarts)
+    {
+        Save(Rows);
+        Damage(1250, bytes: 1);
+        using var engine = OpenAndSalvage();
+        var salvage = engine.TakeSnapshot().Get(StateStore.MarkSpace, StateStore.SalvageKey)!.Value.Version;
+        engine.Write([new(0, Rows), StateStore.Mark("verified"u8, salvage)]);
+        Assert.True(Directory.Exists(Original));
+
+        using var restarted = Open();
+        if (restarts)
+            engine.Dispose();
+        else
+            engine.Flush();
+
+        Assert.Empty(Missing(restarts ? restarted : engine));
+        Assert.Equal([State], Directory.GetFileSystemEntries(_directory.FullName));
+    }
+
+    [Theory]
+    [InlineData(".old")]
+    [InlineData(".new")]
+    [InlineData(".damaged")]
+    public void A_database_that_an_operator_has_renamed_is_left_alone(string suffix)
+    {
+        Save(Rows[..10]);
+        Directory.Move(State, State + suffix);
+
+        using var engine = Open();
+
+        Assert.Null(engine.TakeSnapshot().Get(0, KeyOf(0)));
+        Assert.Single(Directory.GetFiles(State + suffix, "*.sst"));
     }
 
     [Fact]
@@ -288,14 +348,17 @@ public sealed class RocksEngineTests : IDisposable
 
         Assert.NotNull(engine.TakeSnapshot().Get(StateStore.MarkSpace, StateStore.SalvageKey));
         Assert.Equal(1, engine.Damage);
-        Assert.Equal(files, Directory.GetFiles(State + ".damaged", "*.sst").Length);
+        Assert.Equal(files, Directory.GetFiles(Original, "*.sst").Length);
     }
 
     /// <summary>Each case is what a crash leaves after one more step. The directory with all rows is named first.</summary>
     [Theory]
-    [InlineData("state", "state.new")]
-    [InlineData("state.new", "state.old")]
-    [InlineData("state", "state.old")]
+    [InlineData("state", "state.salvage-copy")]
+    [InlineData("state.salvage-original", "state.salvage-copy")]
+    [InlineData("state.salvage-original", "state")]
+    [InlineData("state.salvage-original", "state.salvage-discarded")]
+    [InlineData("state.salvage-copy", "state.salvage-discarded")]
+    [InlineData("state", "state.salvage-discarded")]
     public void A_crash_during_a_salvage_leaves_the_original_or_the_whole_copy(string whole, string other)
     {
         Save(Rows[..10]);
@@ -349,6 +412,14 @@ public sealed class RocksEngineTests : IDisposable
     }
 
     private RocksEngine Open(bool isReadOnly = false) => new(_directory.FullName, isReadOnly);
+
+    private RocksEngine OpenAndSalvage()
+    {
+        var engine = Open();
+        Assert.NotEmpty(Missing(engine));
+        engine.Flush();
+        return engine;
+    }
 
     /// <summary>Saves rows, and an index with the first keys of all ranges.</summary>
     private void Save(Row[] rows)

@@ -235,6 +235,8 @@ internal sealed class JournalInspector
             if (layout.Snapshot?.Sequence > (store.State?.Sequence ?? SequenceNumber.Zero))
                 throw new DamagedStateException("It is missing, older than the journal, or was being fetched.");
             store.State?.Verify();
+            if (store.State is not null)
+                StateStore.CountRows(rows.Current); // the change sets for peers are in no range
             return null;
         }
         catch (JournalDamagedException damage)

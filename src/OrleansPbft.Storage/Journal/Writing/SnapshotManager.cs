@@ -219,8 +219,11 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
     {
         try
         {
-            var state = Unwritten!.State;
+            var (state, isFetched, _, _) = Unwritten!;
             storage.Flush();
+            // A salvage may have dropped rows. Its original is of use only with the records that a snapshot would delete.
+            if (!isFetched && storage.IsDamaged)
+                return ShouldRetry();
             AppendRecord(new(state.Sequence, state.Digest));
             return false;
         }
@@ -243,7 +246,7 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
     }
 
     /// <summary>
-    /// Handles that there was no room. A replica waits for a fetched state, so that is tried until it is kept. For
+    /// Handles that a state was not saved. A replica waits for a fetched one, so that is tried until it is kept. For
     /// others, a later checkpoint will do.
     /// </summary>
     /// <remarks>What must be durable are the records. These still find room, or report that there is none.</remarks>

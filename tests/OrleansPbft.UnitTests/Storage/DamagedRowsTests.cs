@@ -1,0 +1,62 @@
+using OrleansPbft.Core;
+using OrleansPbft.Simulator.Storage;
+
+namespace OrleansPbft.Storage.Tests;
+
+/// <summary>What a journal keeps and reports while rows of its state are damaged.</summary>
+public sealed class DamagedRowsTests
+{
+    private readonly SimulatedStorage _disk = new();
+    private readonly TestCluster _cluster = new TestCluster(replicas: 1).Start();
+
+    public DamagedRowsTests()
+    {
+        _cluster.Submit(Make.Ping());
+        for (var i = 1; i <= 20; i++)
+            _cluster.Submit(Make.Put(i, $"key {i}", valueBytes: 900));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Only_sound_rows_replace_records(bool isDamaged)
+    {
+        var opened = Disk.Open(_disk);
+        if (isDamaged)
+            opened.State.ReportDamage();
+
+        opened.Journal.SaveEach(_cluster.Records[0]);
+
+        Assert.Equal(isDamaged, _disk.List().Contains("0000000001.segment"));
+    }
+
+    [Fact]
+    public void A_crash_does_not_make_doubted_rows_verified_again()
+    {
+        var opened = Disk.Open(_disk);
+        opened.Journal.SaveEach(_cluster.Records[0]);
+        opened.Journal.Flush();
+        Assert.True(IsVerifiedAfterCrash());
+
+        new StateStore(opened.State).Invalidate();
+        opened.Journal.Flush();
+
+        Assert.False(IsVerifiedAfterCrash());
+
+        bool IsVerifiedAfterCrash() =>
+            StateStore.IsVerified(_disk.Copy().AfterCrash(new(1), CrashOutcome.Lost).CreateEngine().TakeSnapshot());
+    }
+
+    [Fact]
+    public void An_inspection_finds_a_damaged_change_set()
+    {
+        var opened = Disk.Open(_disk);
+        opened.Journal.SaveEach(_cluster.Records[0]);
+        opened.State.Write(new WriteBatch(ChangeHistory.ChangeSpace, [new([1], 0, [1])]));
+        opened.Journal.Flush();
+
+        _disk.Engine!.Spoil(static (space, _) => space == ChangeHistory.ChangeSpace);
+
+        Assert.Equal(JournalHealth.Damaged, new JournalInspector(_disk).Inspect().Health);
+    }
+}
