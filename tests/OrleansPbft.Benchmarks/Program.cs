@@ -36,6 +36,12 @@ if (args is ["storage", "etcd" or "compare" or "scale", .. var entries])
     return 0;
 }
 
+if (args is ["storage", "queue"])
+{
+    await QueueReport.CompareAsync();
+    return 0;
+}
+
 if (args is ["speed", var part, .. var numbers])
 {
     int[] given = [.. numbers.Select(int.Parse)];
