@@ -165,10 +165,10 @@ internal static class RecoverCommand
         Instant time
     )
     {
-        // A state can also be the end of an epoch whose certificate no source has.
-        var last = StateRecovery.ConfigurationAfter(state.Header, old) ?? old.Current;
+        var last = StateRecovery.ConfigurationAfter(state, old);
         var used = old
-            .Configurations.SelectMany(static one => one.Members)
+            .Configurations.Append(last)
+            .SelectMany(static one => one.Members)
             .SelectMany(static one => one.Keys)
             .ToHashSet();
         if (Array.Find(founders, one => one.ToMember().Keys.Any(used.Contains)) is { } stale)

@@ -113,9 +113,7 @@ internal sealed class StateStore
             return true;
 
         var isVerified = isFirstState || State is not null;
-        List<WriteBatch> batches = isFirstState
-            ? [.. Clear(state.Header.Tables.Length), Mark(VerifiedKey, _salvage)]
-            : [];
+        List<WriteBatch> batches = isFirstState ? [.. Clear(state.Header.Tables.Length), MarkAsVerified()] : [];
         foreach (var next in unsaved)
         {
             batches.AddRange(next.Unsaved!.Value.Changes.Tables);
@@ -168,7 +166,7 @@ internal sealed class StateStore
             "a transfer ends only when it has every range"
         );
         Ranges = ranges;
-        Storage.Write(IndexOf(ranges), Mark(VerifiedKey, _salvage));
+        Storage.Write(IndexOf(ranges), MarkAsVerified());
         return State = UnverifiedState!;
     }
 
@@ -232,6 +230,22 @@ internal sealed class StateStore
         foreach (var gone in before.Except<StateRange>(after, ReferenceEqualityComparer.Instance))
             rows.Add(Row.Removal([gone.Table, .. gone.Keys.From]));
         return [.. rows];
+    }
+
+    /// <summary>A salvage on another thread may have overtaken <see cref="Reload"/>. All rows must be verified again then.</summary>
+    private WriteBatch MarkAsVerified()
+    {
+        try
+        {
+            if (SalvageOf(Storage.Current) != _salvage)
+                Storage.ReportDamage();
+        }
+        catch (DamagedStateException)
+        {
+            Storage.ReportDamage(); // the storage does not count a read of a snapshot that a salvage has ended
+        }
+
+        return Mark(VerifiedKey, _salvage);
     }
 
     private WriteBatch[] Clear(int tables) =>

@@ -57,9 +57,13 @@ internal sealed class MemberAgent(IMemberHost host, EpochManager epochs, NodeSch
             )
         {
             // Refusals are usual, such as when the others have just decided without this silo.
-            var isUnexpected = failure is not PbftException;
-            if (IsNewMessage("", failure.Message))
-                host.Log.ReportFailed(isUnexpected ? LogLevel.Warning : LogLevel.Debug, failure.Message);
+            var isUnexpected = failure is PbftNotListedException or not PbftException;
+            var reason =
+                failure is PbftNotListedException
+                    ? $"The cluster does not list its client. Put the listed key in place of {ConfigFolder.ClientKey} in {Folder.Path}, and restart the silo. Or have another member run 'pbft keys allow' for it."
+                    : failure.Message;
+            if (IsNewMessage("", reason))
+                host.Log.ReportFailed(isUnexpected ? LogLevel.Warning : LogLevel.Debug, reason);
             await scheduler.Delay(RetryDelay);
         }
     }

@@ -88,7 +88,8 @@ internal static class ClusterParameters
         var name = Encoding.UTF8.GetBytes(
             roleAuthority.IsEmpty ? service : $"{service}\nrole-authority {RoleAuthorityList.Format(roleAuthority)}"
         );
-        var values = ValuesOf(options)[..^3]; // without quota, retention and version, which a restart may change
+        // A restart may change the quota and all that follows it, and a later release may add to those.
+        var values = ValuesOf(options)[..Names.IndexOf(nameof(ProtocolOptions.MaxStateMiB))];
         var bytes = new byte[Domain.Length + sizeof(uint) + name.Length + (values.Length * sizeof(long))];
         var writer = new WireWriter(bytes);
         writer.WriteBytes(Domain);

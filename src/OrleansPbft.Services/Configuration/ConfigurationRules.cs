@@ -78,6 +78,11 @@ internal static class ConfigurationRules
             return current.Access == AccessMode.Open
                 ? "This cluster serves all clients, so it has no list."
                 : "The last client cannot be removed.";
+        var removedClients = current
+            .Clients.Select(static one => one.Name)
+            .Except(next.Clients.Select(static one => one.Name));
+        if (removedClients.FirstOrDefault(client => next.Find(client) is not null) is { } member)
+            return $"The silo of {member} needs its client, to confirm proposals. To replace that key, add another under the same name.";
         if (!next.Program.ContainsKey(Setting.Program + "protocol"))
             return "A program names its version of the protocol. 'pbft cluster upgrade propose' makes such a proposal.";
 

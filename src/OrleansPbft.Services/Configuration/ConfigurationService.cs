@@ -53,12 +53,13 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         KeyPair votingKey
     ) =>
         new(
-            JsonSerializer.Deserialize(
-                final.OpenTables()[^1].Find(LastChanges)!.Value.AsSpan(),
-                EpochJson.Default.ConfigurationChanges
-            )!,
+            LastChangesOf(final.OpenTables()[^1]),
             CertifiedState.Of(configuration, certificate, final.Header, votingKey)
         );
+
+    /// <summary>Reads the changes with which the last epoch ended. One must have ended.</summary>
+    public static ConfigurationChanges LastChangesOf(StateTable table) =>
+        JsonSerializer.Deserialize(table.Find(LastChanges)!.Value.AsSpan(), EpochJson.Default.ConfigurationChanges)!;
 
     public MemberRecord RecordOf(string member) =>
         State.Find(KeyOf("member", member)) is { } entry

@@ -12,6 +12,12 @@ internal sealed class RecoveryStorage : IDisposable
     /// <summary>Opens the state of a member's directory.</summary>
     public IStateStorage Add(IJournalStorage source) => Keep(source.CreateEngine(isReadOnly: true));
 
+    /// <summary>Opens what a member's directory had before a salvage that was never repaired; null if there is none.</summary>
+    public IStateStorage? AddOriginal(DirectoryStorage source) =>
+        Directory.Exists(Path.Combine(source.Name, RocksEngine.OriginalName))
+            ? Keep(new RocksEngine(source.Name, isReadOnly: true, RocksEngine.OriginalName))
+            : null;
+
     /// <summary>Makes an empty storage.</summary>
     public IStateStorage Create()
     {

@@ -52,11 +52,23 @@ internal sealed class StateRecovery
     /// <summary>What was used and what may be lost, in sentences. <see cref="Run"/> writes it.</summary>
     public IReadOnlyList<string> Report => _report;
 
-    /// <summary>Finds the configuration that applies after a state; null if the cluster file lacks it.</summary>
-    public static ClusterConfiguration? ConfigurationAfter(StateHeader state, ClusterFile cluster) =>
-        state.Tables[^1].Header is { Length: Digest.Bytes } named
-            ? cluster.Configurations.LastOrDefault(one => one.Digest == new Digest(named.AsSpan()))
-            : cluster.Founding;
+    /// <summary>The configuration that applies after a recovered state, even if no source has its certificate.</summary>
+    /// <exception cref="InvalidDataException">It needs a newer release.</exception>
+    public static ClusterConfiguration ConfigurationAfter(StateSnapshot state, ClusterFile cluster)
+    {
+        if (FindConfigurationAfter(state.Header, cluster) is { } certified)
+            return certified;
+        var table = state.OpenTables()[^1];
+        var next = cluster.Current.Next(ConfigurationService.LastChangesOf(table));
+        Invariant.RequireEqual(
+            next.Digest,
+            new Digest(table.Header),
+            "only the newest epoch ends without a certificate"
+        );
+        return FormatVersions.FindUnsupported(next.Options) is { } unsupported
+            ? throw new InvalidDataException(unsupported)
+            : next;
+    }
 
     /// <summary>Executes what follows the newest certified state.</summary>
     /// <param name="createServices">
@@ -80,6 +92,12 @@ internal sealed class StateRecovery
             );
         }
     }
+
+    /// <summary>Finds the configuration that applies after a state; null if the cluster file lacks it.</summary>
+    private static ClusterConfiguration? FindConfigurationAfter(StateHeader state, ClusterFile cluster) =>
+        state.Tables[^1].Header is { Length: Digest.Bytes } named
+            ? cluster.Configurations.LastOrDefault(one => one.Digest == new Digest(named.AsSpan()))
+            : cluster.Founding;
 
     private static ClusterFile Read(string path, Func<ClusterFile> read)
     {
@@ -136,7 +154,8 @@ internal sealed class StateRecovery
         if (FormatVersions.FindUnsupported(cluster.Current.Options) is { } unsupported)
             throw new InvalidDataException(unsupported);
         var store = new StateStore(_storage.Add(storage));
-        var stored = store.UnverifiedState; // each range is verified when it is copied
+        var original = _storage.AddOriginal(storage) is { } rows ? new StateStore(rows) : null;
+        StateSnapshot?[] states = [store.UnverifiedState, original?.UnverifiedState]; // each range is verified when it is copied
         foreach (var configuration in cluster.Configurations)
         {
             var epoch = configuration.Epoch;
@@ -147,12 +166,12 @@ internal sealed class StateRecovery
                 throw new InvalidDataException($"Its journal of epoch {epoch} is of another cluster. Leave it out.");
             LogOf(configuration).Add(path, replica, records);
             var end = epoch < cluster.Current.Epoch ? cluster.UpTo(epoch + 1).Start.Sequence : (SequenceNumber?)null;
-            if (
-                stored is not null
-                && stored.Sequence >= cluster.UpTo(epoch).Start.Sequence
-                && !(stored.Sequence >= end)
-            )
-                LogOf(configuration).AddState(path, replica, stored);
+            foreach (var stored in states.OfType<StateSnapshot>())
+            {
+                if (stored.Sequence >= cluster.UpTo(epoch).Start.Sequence && !(stored.Sequence >= end))
+                    LogOf(configuration).AddState(path, replica, stored);
+            }
+
             if (!_journals.TryAdd((epoch, replica), path))
                 _report.Add(
                     $"{_journals[(epoch, replica)]} and {path} both claim to be the journal of {configuration.Members[replica.Index].Name} in epoch {epoch}. They count as one."
@@ -246,7 +265,7 @@ internal sealed class StateRecovery
                         )
                 );
 
-            var next = ConfigurationAfter(state.Header, Cluster);
+            var next = FindConfigurationAfter(state.Header, Cluster);
             hasEnded = next?.Epoch != epoch;
             if (
                 hasEnded
@@ -301,7 +320,7 @@ internal sealed class StateRecovery
         if (
             start is not null
             && (
-                ConfigurationAfter(start.Header, Cluster)?.Epoch != log.Configuration.Epoch
+                FindConfigurationAfter(start.Header, Cluster)?.Epoch != log.Configuration.Epoch
                 || FindBatch(log, first) is null
             )
         )

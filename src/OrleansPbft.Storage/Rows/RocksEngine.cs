@@ -12,14 +12,19 @@ namespace OrleansPbft.Storage;
 /// </remarks>
 /// <param name="parent">The directory that has that subdirectory.</param>
 /// <param name="isReadOnly">True to change nothing, and to take no lock.</param>
-internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngine
+/// <param name="name">Another name of that subdirectory.</param>
+internal sealed class RocksEngine(string parent, bool isReadOnly, string name = RocksEngine.DirectoryName)
+    : IStorageEngine
 {
     /// <summary>The name of the subdirectory.</summary>
     public const string DirectoryName = "state";
 
+    /// <summary>The name of the database from before a salvage, while its copy is not repaired.</summary>
+    public const string OriginalName = DirectoryName + ".salvage-original";
+
     private const int RowsPerCopy = 256;
 
-    private readonly string _path = Path.Combine(parent, DirectoryName);
+    private readonly string _path = Path.Combine(parent, name);
     private readonly ReaderWriterLockSlim _gate = new(); // held for reading while the database is used
     private readonly Lock _discarding = new();
     private RocksDatabase? _database;
@@ -37,7 +42,7 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
     // These get deleted, so they have names that no operator would give to a folder.
     private string CopyPath => _path + ".salvage-copy";
 
-    private string OriginalPath => _path + ".salvage-original";
+    private string OriginalPath => Path.Combine(parent, OriginalName);
 
     private string DiscardedPath => _path + ".salvage-discarded";
 
@@ -67,7 +72,7 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
     public void Flush() =>
         Change(database =>
         {
-            var isRepaired = Directory.Exists(OriginalPath) && IsVerified(database);
+            var isRepaired = Directory.Exists(OriginalPath) && TryCheck(database, StateStore.IsVerified, OnReadFailed);
             database.Flush();
             if (isRepaired)
                 Discard(OriginalPath);
@@ -94,12 +99,14 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
             Directory.Delete(path, recursive: true);
     }
 
-    private static bool IsVerified(RocksDatabase database) => TryCheck(database, StateStore.IsVerified);
-
     /// <summary>Returns false if the check does, or if it meets a row that cannot be read.</summary>
-    private static bool TryCheck(RocksDatabase database, Func<IRowReader, bool> check)
+    private static bool TryCheck(
+        RocksDatabase database,
+        Func<IRowReader, bool> check,
+        Action<Exception>? onFailed = null
+    )
     {
-        using var rows = database.TakeSnapshot(static _ => { });
+        using var rows = database.TakeSnapshot(failure => onFailed?.Invoke(failure));
         try
         {
             return check(rows);
@@ -291,7 +298,7 @@ internal sealed class RocksEngine(string parent, bool isReadOnly) : IStorageEngi
     {
         bool isRepaired;
         using (var copy = TryOpen(_path, isReadOnly: true))
-            isRepaired = copy is not null && IsVerified(copy);
+            isRepaired = copy is not null && TryCheck(copy, StateStore.IsVerified);
         if (isRepaired)
         {
             Discard(OriginalPath);

@@ -39,6 +39,23 @@ public sealed class DamagedRecoveryTests : IDisposable
     }
 
     [Fact]
+    public void The_originals_of_salvages_that_copied_nothing_give_the_whole_state()
+    {
+        string[] journals = [MakeMember(0, damagedValue: 3), MakeMember(1, damagedValue: 12)];
+        foreach (var journal in journals)
+        {
+            Directory.Move(
+                Path.Combine(journal, RocksEngine.DirectoryName),
+                Path.Combine(journal, RocksEngine.OriginalName)
+            );
+            using var empty = new RocksEngine(journal, isReadOnly: false);
+            empty.Flush();
+        }
+
+        Assert.Equal(_state.ReadAll().Select(static one => one.Id), Recover(journals));
+    }
+
+    [Fact]
     public void A_range_that_is_damaged_in_all_journals_stops_the_recovery()
     {
         string[] journals = [MakeMember(0, damagedValue: 3), MakeMember(1, damagedValue: 3)];

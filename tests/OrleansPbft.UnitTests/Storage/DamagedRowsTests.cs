@@ -48,6 +48,19 @@ public sealed class DamagedRowsTests
     }
 
     [Fact]
+    public void A_salvage_that_a_repair_has_not_seen_counts_as_new_damage()
+    {
+        var opened = Disk.Open(_disk);
+        opened.Journal.SaveEach(_cluster.Records[0]);
+        var store = new StateStore(opened.State);
+        opened.State.Write(StateStore.Mark(StateStore.SalvageKey, 7));
+
+        store.Finish(store.Ranges!.Value);
+
+        Assert.Equal(1, opened.State.Damage);
+    }
+
+    [Fact]
     public void An_inspection_finds_a_damaged_change_set()
     {
         var opened = Disk.Open(_disk);

@@ -222,7 +222,21 @@ public sealed partial class StateRecoveryTests
 
         var state = Run([old, Journal("b", [])], until: until);
 
-        Assert.Equal(epoch, StateRecovery.ConfigurationAfter(state.Header, _file)!.Epoch);
+        Assert.Equal(epoch, StateRecovery.ConfigurationAfter(state, _file).Epoch);
+    }
+
+    /// <summary>Otherwise a client that the last proposal has removed would be let into the new cluster.</summary>
+    [Fact]
+    public void A_change_that_was_executed_applies_although_no_source_has_its_certificate()
+    {
+        Execute(EndOfEpoch());
+
+        var state = Run([Journal("a", Committed(1, 7))]);
+
+        Assert.Equal(
+            ConfigurationUnderTest.After(_file, _states[8]).Current.Digest,
+            StateRecovery.ConfigurationAfter(state, _file).Digest
+        );
     }
 
     private string[] Honest() => [.. Founders[..3].Select(member => Journal(member, [.. Committed(1, 6), Stable(4)]))];

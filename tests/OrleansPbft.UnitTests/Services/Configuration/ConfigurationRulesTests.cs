@@ -63,6 +63,17 @@ public sealed class ConfigurationRulesTests
         );
     }
 
+    [Fact]
+    public void The_client_of_a_member_can_be_replaced_but_not_removed()
+    {
+        var listed = Found(isListed: true).Current;
+
+        AssertRefused("The silo of d needs its client", listed, Changes(("client:d", null)));
+
+        var next = ConfigurationRules.Check(listed, Changes(("client:d", $"{Key("x/client")}")));
+        Assert.Contains(new(Key("x/client").PublicKey, "d"), next.Clients);
+    }
+
     [Theory]
     [InlineData("abcd", "abce", null)]
     [InlineData("abcd", "dcba", null)]
