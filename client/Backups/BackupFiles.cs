@@ -117,10 +117,14 @@ internal static class BackupFiles
                 ? missing
                 : null;
         }
-        catch (HttpRequestException failure)
+        catch (Exception failure) when (SiloHttp.IsConnectionFailure(failure))
         {
             throw new PbftConnectionException(
-                failure.HttpRequestError is HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError
+                failure
+                    is HttpRequestException
+                    {
+                        HttpRequestError: HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError
+                    }
                     ? $"No silo answers at {silo}. Is it running? {failure.Message}"
                     : $"The silo at {silo} gave no whole backup. Its log says why, such as damage that its replica is repairing now. Try again. {failure.Message}",
                 mayHaveExecuted: false,

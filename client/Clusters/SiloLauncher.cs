@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Net;
 using System.Text.RegularExpressions;
+using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole.Clusters;
 
@@ -67,7 +68,7 @@ internal sealed partial class SiloLauncher(ConsoleIo io)
                 using var answer = await http.GetAsync(new Uri($"{silo.Endpoint}/health/ready"), cancelled);
                 return answer.StatusCode == HttpStatusCode.ServiceUnavailable;
             }
-            catch (HttpRequestException)
+            catch (Exception failure) when (SiloHttp.IsConnectionFailure(failure))
             {
                 return false; // its settings have given it another address
             }

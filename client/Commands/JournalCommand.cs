@@ -99,7 +99,7 @@ internal static class JournalCommand
             yield return $"... more with --from {next}";
         if (records.Count > 0)
             yield return "";
-        yield return $"{report.Directory}: {report.Replica} of cluster {report.Cluster}, fencing token {report.FencingToken}";
+        yield return $"{report.Directory}: {report.Replica} in the epoch with the id {report.Cluster}, fencing token {report.FencingToken}";
         if (report.Owner is not null)
             yield return $"current or last owner: {report.Owner}";
         foreach (var segment in report.Segments)

@@ -54,7 +54,7 @@ internal static class EventFeed
             using (response)
                 throw await SiloHttp.RefusalAsync(response, endpoint, path, cancellationToken);
         }
-        catch (HttpRequestException e)
+        catch (Exception e) when (SiloHttp.IsConnectionFailure(e))
         {
             throw SiloHttp.Failure(SiloHttp.NobodyAt(endpoint), e);
         }

@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
@@ -95,7 +96,7 @@ internal static class SiloHttp
             // This also reads the content, up to MaxDocumentBytes.
             return await http.SendAsync(request, cancellationToken);
         }
-        catch (HttpRequestException e)
+        catch (Exception e) when (IsConnectionFailure(e))
         {
             throw Failure(NobodyAt(endpoint), e);
         }
@@ -138,6 +139,10 @@ internal static class SiloHttp
             return null; // not the answer of a silo, which the caller reports
         }
     }
+
+    /// <summary>Returns true when a request of an <see cref="HttpClient"/> has found or kept no connection.</summary>
+    /// <remarks>.NET 10 does not wrap the socket's error if the connection is reset just after it was made.</remarks>
+    public static bool IsConnectionFailure(Exception failure) => failure is HttpRequestException or SocketException;
 
     /// <summary>The exception for a request to the HTTP API that got no valid answer.</summary>
     public static PbftConnectionException Failure(string message, Exception? cause = null) =>

@@ -98,7 +98,7 @@ internal static partial class ProtocolLog
         ReplicaId other
     );
 
-    [LoggerMessage(2003, LogLevel.Warning, "{Replica} fetches the state at {Sequence} from its peers")]
+    [LoggerMessage(2003, LogLevel.Information, "{Replica} fetches the state at {Sequence} from its peers")]
     private static partial void TransferStarted(this ILogger log, ReplicaId replica, SequenceNumber sequence);
 
     [LoggerMessage(2005, LogLevel.Debug, "{Replica} has stable checkpoint {Sequence} with digest {Digest}")]

@@ -366,7 +366,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
                         + (
                             budget.Entries < 10_000
                                 ? ""
-                                : " It has used many entries of durable collections. They are sorted, so call Range, Reverse or Last directly on one."
+                                : " It has used many entries of durable collections. They are sorted, so call Range, Reverse or Last directly on one, or read fewer in each call."
                         )
             );
         }

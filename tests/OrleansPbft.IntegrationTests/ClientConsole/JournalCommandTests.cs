@@ -22,7 +22,7 @@ public sealed class JournalCommandTests : IDisposable
         Assert.Contains("Prepared v0 n1", run.Output, StringComparison.Ordinal);
         Assert.Contains("... more with --from 2", run.Output, StringComparison.Ordinal);
         Assert.Contains(
-            "r0 of cluster 0000000000000000000000000000002a, fencing token 1",
+            "r0 in the epoch with the id 0000000000000000000000000000002a, fencing token 1",
             run.Output,
             StringComparison.Ordinal
         );

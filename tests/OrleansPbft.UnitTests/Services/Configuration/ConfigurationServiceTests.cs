@@ -371,7 +371,7 @@ public sealed class ConfigurationServiceTests
     [Fact]
     public void The_list_of_clients_follows_the_configuration()
     {
-        _test.Pass(Changes(("client:d", null), ("client:x", $"{Key("x/client")}")));
+        _test.Pass(Changes(("client:d", $"{Key("d/client-2")}"), ("client:x", $"{Key("x/client")}")));
 
         Assert.Equal(
             [true, false, true],
