@@ -20,14 +20,12 @@ public sealed class FrozenTests : IDisposable, IGrainServiceObserver
 {
     private const string First = "1.0.0-rc.1";
 
-    private static readonly string Root = Path.Combine(Repository.Root, "tests", "frozen");
     private static readonly Type[] Grains = [typeof(Archive), typeof(ArchiveLog)];
 
     private readonly string _copy = Directory.CreateTempSubdirectory("orleanspbft-frozen-").FullName;
     private readonly List<string> _steps = [];
 
-    public static TheoryData<string> Releases =>
-        [.. Directory.GetDirectories(Root).Select(static one => Path.GetFileName(one))];
+    public static TheoryData<string> Releases => [.. Repository.FrozenReleases];
 
     public void Dispose() => Directory.Delete(_copy, recursive: true);
 
@@ -180,7 +178,7 @@ public sealed class FrozenTests : IDisposable, IGrainServiceObserver
         Assert.Equal(
             Enumerable.Range(1, FormatVersions.Newest),
             Directory
-                .GetDirectories(Root)
+                .GetDirectories(Repository.Frozen)
                 .Select(static one => ClusterFile.Load(Path.Combine(one, "cluster.json")).Current.Options.FormatVersion)
                 .Order()
         );
@@ -198,7 +196,7 @@ public sealed class FrozenTests : IDisposable, IGrainServiceObserver
 
     void IGrainServiceObserver.OnHalting(string call, in OperationContext context, Exception failure) { } // the test gets it
 
-    private static string PathOf(string release, string name) => Path.Combine(Root, release, name);
+    private static string PathOf(string release, string name) => Path.Combine(Repository.Frozen, release, name);
 
     private string Unpack(string release)
     {

@@ -5,6 +5,13 @@ internal static class Repository
 {
     public static string Root { get; } = Find();
 
+    /// <summary>The folder with the files of earlier releases.</summary>
+    public static string Frozen => Path.Combine(Root, "tests", "frozen");
+
+    /// <summary>The names of its subfolders.</summary>
+    public static IEnumerable<string> FrozenReleases =>
+        Directory.GetDirectories(Frozen).Select(static one => Path.GetFileName(one));
+
     private static string Find()
     {
         var directory = new DirectoryInfo(AppContext.BaseDirectory);

@@ -13,17 +13,15 @@ public sealed class FrozenCommandsTests
     private const string ForConfiguration = "configuration ";
     private const string Indent = "  ";
 
-    private static readonly string Root = Path.Combine(Repository.Root, "tests", "frozen");
     private static readonly Instant Now = new(1_700_000_000_000_000);
 
-    public static TheoryData<string> Releases =>
-        [.. Directory.GetDirectories(Root).Select(static one => Path.GetFileName(one))];
+    public static TheoryData<string> Releases => [.. Repository.FrozenReleases];
 
     [Theory, MemberData(nameof(Releases))]
     public void Each_command_has_its_frozen_outcome(string release)
     {
-        var founding = Path.Combine(Root, release, "commands.cluster.json");
-        var transcript = Path.Combine(Root, release, "commands.txt");
+        var founding = Path.Combine(Repository.Frozen, release, "commands.cluster.json");
+        var transcript = Path.Combine(Repository.Frozen, release, "commands.txt");
         if (!File.Exists(transcript) && Environment.GetEnvironmentVariable("PBFT_RECORD") == "1")
         {
             var file = Found(isListed: true, hasProgram: false);

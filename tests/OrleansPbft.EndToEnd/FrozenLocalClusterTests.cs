@@ -1,0 +1,84 @@
+using System.Formats.Tar;
+using System.IO.Compression;
+using System.Security.Cryptography;
+using OrleansPbft.Security;
+using OrleansPbft.Storage;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.EndToEnd;
+
+/// <summary>A silo goes on from the directory of a local cluster of each release (docs/reference/compatibility.md).</summary>
+/// <remarks>Its keys follow from the replicas' numbers, so the archive has none. If this fails, never change the archive.</remarks>
+[Trait("Category", "Long")]
+public sealed class FrozenLocalClusterTests : IDisposable
+{
+    private const int Replicas = 4;
+
+    private readonly string _data = Directory.CreateTempSubdirectory("orleanspbft-frozen-").FullName;
+
+    public static TheoryData<string> Releases => [.. Repository.FrozenReleases];
+
+    private string Keys => Path.Combine(_data, "keys");
+
+    public void Dispose() => Directory.Delete(_data, recursive: true);
+
+    [Theory, MemberData(nameof(Releases))]
+    public async Task A_killed_cluster_has_its_saved_state_and_the_calls_after_it(string release)
+    {
+        var path = Path.Combine(Repository.Frozen, release, "local.tar.gz");
+        if (!File.Exists(path) && Environment.GetEnvironmentVariable("PBFT_RECORD") == "1")
+            await RecordAsync(path);
+        await using (var archive = new GZipStream(File.OpenRead(path), CompressionMode.Decompress))
+            await TarFile.ExtractToDirectoryAsync(
+                archive,
+                _data,
+                overwriteFiles: true,
+                TestContext.Current.CancellationToken
+            );
+        WriteKeys();
+
+        Assert.Equal("3"u8.ToArray(), await StartAndIncrementAsync(stopsCleanly: false));
+    }
+
+    private async Task RecordAsync(string path)
+    {
+        WriteKeys();
+        for (var replica = 0; replica < Replicas; replica++)
+            new BootstrapMarker(ConfigFolder.JournalOf(_data, replica)).Create();
+        await StartAndIncrementAsync(stopsCleanly: true); // that saves the state
+        await StartAndIncrementAsync(stopsCleanly: false);
+        Directory.Delete(Keys, recursive: true);
+        string[] unneeded = ["LOG*", "OPTIONS*", "owner", "*.new"];
+        foreach (var file in unneeded.SelectMany(name => Directory.GetFiles(_data, name, SearchOption.AllDirectories)))
+            File.Delete(file);
+        await using var archive = new GZipStream(File.Create(path), CompressionLevel.SmallestSize);
+        await TarFile.CreateFromDirectoryAsync(_data, archive, includeBaseDirectory: false);
+    }
+
+    private void WriteKeys()
+    {
+        Directory.CreateDirectory(Keys);
+        for (var replica = 0; replica < Replicas; replica++)
+        {
+            using var key = KeyPair.FromSecret(SHA256.HashData([(byte)replica]));
+            KeyFile.Save(Path.Combine(Keys, $"replica-{replica}.pem"), key);
+        }
+    }
+
+    private async Task<byte[]> StartAndIncrementAsync(bool stopsCleanly)
+    {
+        await using var silo = await SiloProcess.StartAsync($"--Pbft:JournalDirectory={_data}");
+        await using var client = await PbftClient.ConnectAsync(
+            $"{silo.Address}",
+            new() { RequestTimeout = SafetyNet.Limit }
+        );
+        var answer = await new KeyValueClient(client).IncrementAsync("starts");
+        if (stopsCleanly)
+        {
+            silo.Process.Signal(ProgramProcess.Terminate);
+            await silo.Process.ExitAsync();
+        }
+
+        return answer.Result.Value.ToArray();
+    }
+}
