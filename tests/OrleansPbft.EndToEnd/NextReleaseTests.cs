@@ -6,6 +6,9 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>OrleansPbft itself can be upgraded. The next release is this source with another STATUS and other records.</summary>
+/// <remarks>No call may fail with a client's default time-out, so no other test shares the processors.</remarks>
+[CollectionDefinition(nameof(NextReleaseTests), DisableParallelization = true)]
+[Collection(nameof(NextReleaseTests))]
 public sealed class NextReleaseTests(ITestOutputHelper output) : IDisposable
 {
     private const string ThisRelease = "Silo";
@@ -122,7 +125,8 @@ public sealed class NextReleaseTests(ITestOutputHelper output) : IDisposable
         var next = await BuildAsync();
         await using var federation = await Federation.CreateAsync(Federation.SmallWindow);
         await federation.StartAllAsync();
-        await using var load = federation.BeginLoad();
+        await using var load = federation.BeginLoad(options: new());
+        await GoesOnAsync("the first start");
 
         await ReplaceAsync(next, 0, 1, 2, 3);
         await ReplaceAsync(ThisRelease, 3, 2, 1, 0);
@@ -167,18 +171,29 @@ public sealed class NextReleaseTests(ITestOutputHelper output) : IDisposable
         // The clients and the console are still of this release.
         var report = await federation.EndAsync(load);
         output.WriteLine($"{report}");
-        Assert.Equal(0, load.Failed);
+        AssertNoCallFailed("the last start");
+
+        async Task GoesOnAsync(string step)
+        {
+            await load.GoesOnAsync();
+            AssertNoCallFailed(step);
+        }
+
+        void AssertNoCallFailed(string step)
+        {
+            output.WriteLine($"up to {step}: the slowest call took {load.TakeSlowest().TotalSeconds:N1} s");
+            Assert.True(load.Failed == 0, $"{load.Failed} calls have failed up to {step}.\n{federation.Logs()}");
+        }
 
         async Task ReplaceAsync(string program, params int[] members)
         {
             foreach (var member in members)
             {
                 await StopAsync(member);
-                await load.GoesOnAsync();
                 federation.Program = program;
                 await federation.StartAsync(member);
                 await federation.CaughtUpAsync(member);
-                await load.GoesOnAsync();
+                await GoesOnAsync($"the start of silo {member}");
                 Assert.All((await federation.StatusAsync()).Replicas, static one =>
                     Assert.DoesNotContain(one.Rejected.Keys, static reason =>
                         reason is nameof(RejectReason.Malformed) or nameof(RejectReason.TooLarge)
@@ -192,6 +207,7 @@ public sealed class NextReleaseTests(ITestOutputHelper output) : IDisposable
             federation[member].Signal(ProgramProcess.Terminate);
             Assert.Equal(0, await federation[member].ExitAsync());
             await federation.KillAsync(member);
+            await GoesOnAsync($"the stop of silo {member}");
         }
 
         void SwapFolders()

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Diagnostics;
 using System.Globalization;
 using System.Text;
 using OrleansPbft.Tests;
@@ -30,16 +31,18 @@ internal sealed class CheckedLoad : IAsyncDisposable
     private long _acknowledged;
     private long _unknown;
     private long _failed;
+    private TimeSpan _slowest; // under _gate
 
     /// <summary>Starts the clients at once.</summary>
     /// <param name="connection">Disposed at the end, as is <paramref name="keys"/>.</param>
     /// <param name="keys">The key of all clients.</param>
     /// <param name="clients">How many there are.</param>
-    public CheckedLoad(ClusterConnection connection, KeyPair keys, int clients)
+    /// <param name="options">The options of each.</param>
+    public CheckedLoad(ClusterConnection connection, KeyPair keys, int clients, PbftClientOptions options)
     {
         (_keys, _connection) = (keys, connection);
         _counters = [.. Enumerable.Range(0, Counters).Select(i => new CheckedCounter($"{_name}/counter/{i}"))];
-        _running = Task.WhenAll(Enumerable.Range(0, clients).Select(i => Task.Run(() => RunAsync(i))));
+        _running = Task.WhenAll(Enumerable.Range(0, clients).Select(i => Task.Run(() => RunAsync(i, options))));
     }
 
     /// <summary>How many operations were acknowledged so far.</summary>
@@ -53,6 +56,17 @@ internal sealed class CheckedLoad : IAsyncDisposable
 
     /// <summary>True while the clients pause between operations.</summary>
     public bool IsLight { get; set; }
+
+    /// <summary>How long the slowest operation has taken since this was last called. It is for a test's output.</summary>
+    public TimeSpan TakeSlowest()
+    {
+        lock (_gate)
+        {
+            var slowest = _slowest;
+            _slowest = TimeSpan.Zero;
+            return slowest;
+        }
+    }
 
     /// <summary>Waits until so many more operations were acknowledged.</summary>
     public async Task GoesOnAsync(int more = 20)
@@ -116,16 +130,19 @@ internal sealed class CheckedLoad : IAsyncDisposable
     private static long NumberOf(in KeyValueAnswer answer) =>
         long.Parse(Encoding.UTF8.GetString(answer.Result.Value.Span), CultureInfo.InvariantCulture);
 
-    private async Task RunAsync(int number)
+    private async Task RunAsync(int number, PbftClientOptions options)
     {
-        await using var client = _connection.CreateClient(_keys, new() { RequestTimeout = TimeSpan.FromSeconds(5) });
+        await using var client = _connection.CreateClient(_keys, options);
         var store = new KeyValueClient(client);
         for (var i = 0; !_end.IsCancellationRequested; i++)
         {
+            var began = Stopwatch.GetTimestamp();
             if (i % 2 == 0)
                 await IncrementAsync(store, _counters[(number + (i / 2)) % Counters]);
             else
                 await PutAsync(store, $"{_name}/put/{number}/{i}");
+            lock (_gate)
+                _slowest = new(Math.Max(_slowest.Ticks, Stopwatch.GetElapsedTime(began).Ticks));
             if (IsLight)
                 await Task.Delay(LightPause);
         }

@@ -320,10 +320,12 @@ internal sealed class Federation : IAsyncDisposable
     }
 
     /// <summary>Starts clients that increment and write, and that remember what they are told.</summary>
-    public CheckedLoad BeginLoad(int clients = 4)
+    /// <param name="clients">How many there are.</param>
+    /// <param name="options">By default they give up early, so that faults leave calls whose outcome is unknown.</param>
+    public CheckedLoad BeginLoad(int clients = 4, PbftClientOptions? options = null)
     {
         var keys = KeyFile.Load(PathOf("client", ConfigFolder.ClientKey));
-        return _load = new(Connect(keys), keys, clients);
+        return _load = new(Connect(keys), keys, clients, options ?? new() { RequestTimeout = TimeSpan.FromSeconds(5) });
     }
 
     /// <summary>Connects as a client that knows only the founding document, and where Orleans silos may be.</summary>
