@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
 using System.Text;
+using OrleansPbft.Core;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
@@ -142,7 +143,7 @@ internal sealed class CheckedLoad : IAsyncDisposable
             else
                 await PutAsync(store, $"{_name}/put/{number}/{i}");
             lock (_gate)
-                _slowest = new(Math.Max(_slowest.Ticks, Stopwatch.GetElapsedTime(began).Ticks));
+                _slowest = TimeSpans.Max(_slowest, Stopwatch.GetElapsedTime(began));
             if (IsLight)
                 await Task.Delay(LightPause);
         }
