@@ -88,8 +88,8 @@ internal sealed class ClusterStart(StartOptions options, ParseResult parse, Cons
 
     private async Task<SiloFolder[]> StartAsync(string[] names, LaunchSettings launch, CancellationToken cancelled)
     {
+        var configuration = Cluster.ReadConfiguration(); // first, so that a refused folder gets no lock file
         using var held = Cluster.Lock();
-        var configuration = Cluster.ReadConfiguration();
         var wanted = Array.FindAll(Cluster.Silos(names), silo =>
             names is not [] || ClusterFolder.ReplicaOf(silo, configuration) is not null
         );

@@ -193,7 +193,7 @@ public sealed class ClusterInfo
     {
         var json = await File.ReadAllBytesAsync(path, cancellationToken);
         if (json.AsSpan().IndexOf("\"clusterId\""u8) < 0)
-            return new(ClusterFile.Load(path));
+            return new(ClusterFile.LoadTrustAnchor(path));
 
         return TryParse(json, out var cluster, out var problem)
             ? cluster

@@ -17,7 +17,21 @@ internal static class FormatVersions
             : $"FormatVersion {options.FormatVersion} is newer than this build of OrleansPbft, which has version {Newest}. Use a newer release.";
 
     /// <summary>Says that something has a version of its format that this build does not read.</summary>
-    public static string DescribeOther(string what, long found, int own) =>
-        $"{what} has version {found} of its format, and this build of OrleansPbft reads version {own}. "
-        + (found > own ? "Use a newer release." : "It is from before the first release: use the build that wrote it.");
+    /// <param name="ofRc1">The version that 1.0.0-rc.1 wrote, if the format has changed since.</param>
+    public static string DescribeOther(string what, long found, int own, int? ofRc1 = null)
+    {
+        if (found == ofRc1)
+        {
+            return $"{what} was written by 1.0.0-rc.1, whose formats this build of OrleansPbft does not read. "
+                + "To keep the data of a federation or an Orleans cluster, run 'pbft backup' and 'pbft backup export' with 1.0.0-rc.1, "
+                + "and then 'pbft cluster import' with this build and new folders. A local cluster needs a new JournalDirectory, and starts empty.";
+        }
+
+        return $"{what} has version {found} of its format, and this build of OrleansPbft reads version {own}. "
+            + (
+                found > own
+                    ? "Use a newer release."
+                    : "It is from before the first release: use the build that wrote it."
+            );
+    }
 }

@@ -16,7 +16,7 @@ public sealed class FrozenLocalClusterTests : IDisposable
 
     private readonly string _data = Directory.CreateTempSubdirectory("orleanspbft-frozen-").FullName;
 
-    public static TheoryData<string> Releases => [.. Repository.FrozenReleases];
+    public static TheoryData<string> Releases => FrozenFiles.Releases;
 
     private string Keys => Path.Combine(_data, "keys");
 
@@ -25,19 +25,27 @@ public sealed class FrozenLocalClusterTests : IDisposable
     [Theory, MemberData(nameof(Releases))]
     public async Task A_killed_cluster_has_its_saved_state_and_the_calls_after_it(string release)
     {
-        var path = Path.Combine(Repository.Frozen, release, "local.tar.gz");
-        if (!File.Exists(path) && Environment.GetEnvironmentVariable("PBFT_RECORD") == "1")
+        var path = Path.Combine(release, "local.tar.gz");
+        if (release == Repository.Freezing)
             await RecordAsync(path);
-        await using (var archive = new GZipStream(File.OpenRead(path), CompressionMode.Decompress))
-            await TarFile.ExtractToDirectoryAsync(
-                archive,
-                _data,
-                overwriteFiles: true,
-                TestContext.Current.CancellationToken
-            );
+        FrozenFiles.Unpack(path, _data);
         WriteKeys();
 
         Assert.Equal("3"u8.ToArray(), await StartAndIncrementAsync(stopsCleanly: false));
+    }
+
+    [Fact]
+    public async Task A_directory_of_rc1_is_refused_by_name_and_stays_untouched()
+    {
+        FrozenFiles.Unpack(Path.Combine(Repository.FrozenRc1, "local.tar.gz"), _data);
+        WriteKeys();
+        var before = FrozenFiles.Fingerprint(_data);
+
+        await ProgramProcess
+            .Start("Silo", [$"--Pbft:JournalDirectory={_data}", "--Urls=http://127.0.0.1:0"])
+            .AssertRefusesAsync(1, "written by 1.0.0-rc.1");
+
+        Assert.Equal(before, FrozenFiles.Fingerprint(_data));
     }
 
     private async Task RecordAsync(string path)

@@ -1,11 +1,13 @@
 using System.Buffers.Binary;
-using System.Formats.Tar;
-using System.IO.Compression;
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Serialization;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Frozen;
 using OrleansPbft.Node;
+using OrleansPbft.Security;
 using OrleansPbft.Server;
 using OrleansPbft.Services;
 using OrleansPbft.Storage;
@@ -18,14 +20,19 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 /// <remarks>If one of these fails, change the product, and never the files.</remarks>
 public sealed class FrozenTests : IDisposable, IGrainServiceObserver
 {
-    private const string First = "1.0.0-rc.1";
-
+    private static readonly string Rc1 = Repository.FrozenRc1;
+    private static readonly JsonSerializerOptions ExportJson = new(JsonSerializerDefaults.Web)
+    {
+        Converters = { new JsonStringEnumConverter() },
+    };
     private static readonly Type[] Grains = [typeof(Archive), typeof(ArchiveLog)];
 
     private readonly string _copy = Directory.CreateTempSubdirectory("orleanspbft-frozen-").FullName;
     private readonly List<string> _steps = [];
 
-    public static TheoryData<string> Releases => [.. Repository.FrozenReleases];
+    public static TheoryData<string> Releases => FrozenFiles.Releases;
+
+    public static TheoryData<string> ReleasesAndRc1 => [Rc1, .. Repository.FrozenUnderTest];
 
     public void Dispose() => Directory.Delete(_copy, recursive: true);
 
@@ -41,7 +48,7 @@ public sealed class FrozenTests : IDisposable, IGrainServiceObserver
 
         Assert.Equal(backup.Id, state.Id);
         var steps = PathOf(release, "steps.txt");
-        if (!File.Exists(steps) && Environment.GetEnvironmentVariable("PBFT_RECORD") == "1")
+        if (release == Repository.Freezing)
             File.WriteAllLines(steps, _steps);
         Assert.NotEmpty(_steps);
         Assert.Equal(File.ReadAllLines(steps), _steps);
@@ -72,21 +79,57 @@ public sealed class FrozenTests : IDisposable, IGrainServiceObserver
     }
 
     [Theory, MemberData(nameof(Releases))]
-    public async Task The_backup_the_export_and_the_receipts_are_valid(string release)
+    public void The_backup_and_the_member_file_are_valid(string release)
     {
         using var storage = new RecoveryStorage();
         using var backup = BackupFile.Open(PathOf(release, "backup.pbft"));
-        var grains = new ReplicatedGrainTester(Grains);
-        var trusted = new ClusterInfo(ClusterFile.Load(PathOf(release, "cluster.json")).Founding);
 
         backup.CopyTo(storage.Create()).Verify();
-        grains.Import(File.ReadAllText(PathOf(release, "export.jsonl")));
 
+        Assert.Equal("newcomer", MemberFile.Load(PathOf(release, "member.json")).Name);
+    }
+
+    [Theory, MemberData(nameof(ReleasesAndRc1))]
+    public async Task The_export_is_imported_with_all_its_values(string release)
+    {
+        var export = PathOf(release, "export.jsonl");
+        var state = ImportTests.ImportFile(export, Grains, new KeyValueStore());
+        var grains = new ReplicatedGrainTester(Grains);
+        grains.Import(ImportTests.Export(state));
+
+        var archive = await grains.GetGrain<IArchive>("second").Describe();
+
+        Assert.Equal(["deeds of the old mill maps", "soon, Answered 1.50", "soon"], archive[..3]);
+        Assert.Equal(40 + 2, archive[3..].Length);
+        Assert.Equal(ReadFilings(export), archive[3..].Select(static json => JsonSerializer.Deserialize<Filing>(json)));
+        Assert.Equal(["", "first, second", ""], await grains.GetGrain<IArchive>("other").Describe());
         Assert.Equal(
             2 + 40 + "maps".Length + "deeds of the old mill".Length,
             await grains.GetGrain<IArchiveLog>("second").Count(0)
         );
-        Assert.Equal("newcomer", MemberFile.Load(PathOf(release, "member.json")).Name);
+        Assert.Equal(
+            ["greeting/second hello", "visits 2"],
+            new StateTable(new StateBuffer(state).Tables[2]).Entries.Select(static entry =>
+                $"{Encoding.UTF8.GetString(entry.Key.AsSpan())} {Encoding.UTF8.GetString(entry.Value.AsSpan())}"
+            )
+        );
+
+        // Only the client that had the role may shred.
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(grains.GetGrain<IArchive>("second").Shred);
+        grains.Client = ClusterFile.LoadTrustAnchor(PathOf(release, "cluster.json")).Current.RoleAuthority.Single();
+        await grains.GetGrain<IArchive>("second").Shred();
+        Assert.Equal(archive[..3], await grains.GetGrain<IArchive>("second").Describe());
+    }
+
+    [Theory, MemberData(nameof(ReleasesAndRc1))]
+    public async Task The_receipts_are_valid(string release)
+    {
+        var cluster = await ClusterInfo.LoadAsync(
+            PathOf(release, "cluster.json"),
+            TestContext.Current.CancellationToken
+        );
+        var trusted = new ClusterInfo(cluster.Founding!); // so that the receipts must prove their epochs
+
         Assert.All(["first", "second"], key =>
             Assert.Contains(
                 $"""Archive["{key}"].File("maps", 2)""",
@@ -108,18 +151,46 @@ public sealed class FrozenTests : IDisposable, IGrainServiceObserver
         Assert.All(messages, message => Assert.Contains(message, page, StringComparison.Ordinal));
     }
 
+    [Fact]
+    public void The_directory_and_the_files_of_an_rc1_member_are_refused_by_name_and_stay_untouched()
+    {
+        var directory = new DirectoryStorage(Unpack(Rc1));
+        var (cluster, journal) = (Path.Combine(_copy, "cluster.json"), Path.Combine(_copy, "epoch-2"));
+        var known = ClusterFile.LoadTrustAnchor(cluster);
+        using var votingKey = KeyPair.Create(); // the archive has no private keys
+        directory.WriteText(ConfigFolder.VotingKey, votingKey.ToPem());
+        using var recovery = new RecoveryStorage();
+        var before = FrozenFiles.Fingerprint(_copy);
+        Func<object>[] uses =
+        [
+            () => MemberDirectory.Open(directory, "replica-0", known, new()),
+            () => JournalDirectory.Acquire(journal, known.Current.Membership.Id, new(0)),
+            () => new JournalInspector(journal),
+            () => new StateRecovery(new(Backup: null, [_copy], [], Until: null), recovery),
+            () => ClusterFile.LoadOwn(cluster),
+            () => known.Exchange(cluster),
+            () => BackupFile.Open(PathOf(Rc1, "backup.pbft")),
+        ];
+
+        Assert.All(uses, static use =>
+            Assert.Matches("written by 1.0.0-rc.1.*pbft cluster import", Record.Exception(use)?.Message)
+        );
+
+        Assert.Equal(before, FrozenFiles.Fingerprint(_copy));
+    }
+
     [Theory]
-    [InlineData("backup.pbft", "OrleansPbft backup 3", "OrleansPbft backup 4", "version 4")]
-    [InlineData("cluster.json", "\"version\": 2", "\"version\": 3", "version 3")]
+    [InlineData("backup.pbft", "OrleansPbft backup 3", "OrleansPbft backup 9", "version 9")]
+    [InlineData("cluster.json", "\"version\": 2", "\"version\": 9", "version 9")]
     [InlineData("member.json", "\"version\": 1", "\"version\": 2", "version 2")]
     [InlineData("first.tlog-proof", "extra AR", "extra Ah", "version 2")]
     public void A_newer_file_is_refused_by_its_version(string name, string own, string newer, string version)
     {
-        var (path, latin) = (Path.Combine(_copy, name), System.Text.Encoding.Latin1);
+        var (path, latin) = (Path.Combine(_copy, name), Encoding.Latin1);
         File.WriteAllBytes(
             path,
             latin.GetBytes(
-                latin.GetString(File.ReadAllBytes(PathOf(First, name))).Replace(own, newer, StringComparison.Ordinal)
+                latin.GetString(File.ReadAllBytes(PathOf(Rc1, name))).Replace(own, newer, StringComparison.Ordinal)
             )
         );
 
@@ -139,8 +210,8 @@ public sealed class FrozenTests : IDisposable, IGrainServiceObserver
     [Fact]
     public void A_newer_journal_is_refused_by_its_version_and_stays_untouched()
     {
-        var file = ClusterFile.Load(PathOf(First, "cluster.json"));
-        var journal = Path.Combine(Unpack(First), $"epoch-{file.Current.Epoch}");
+        var file = ClusterFile.LoadTrustAnchor(PathOf(Rc1, "cluster.json"));
+        var journal = Path.Combine(Unpack(Rc1), $"epoch-{file.Current.Epoch}");
         foreach (
             var segment in Directory
                 .GetFiles(journal)
@@ -153,35 +224,36 @@ public sealed class FrozenTests : IDisposable, IGrainServiceObserver
             File.WriteAllBytes(segment, bytes);
         }
 
-        var before = DigestFiles();
-        using (var directory = JournalDirectory.Acquire(journal, file.Current.Membership.Id, new(0)))
-            Assert.Contains(
-                $"has version {SegmentHead.Version + 1} of its format",
-                Assert.Throws<JournalMismatchException>(directory.Open).Message,
-                StringComparison.Ordinal
-            );
+        var before = FrozenFiles.Fingerprint(_copy);
 
-        Assert.Equal(before, DigestFiles());
+        var refusal = Assert.Throws<JournalMismatchException>(() =>
+            JournalDirectory.Acquire(journal, file.Current.Membership.Id, new(0))
+        );
 
-        string[] DigestFiles() =>
-            [
-                .. Directory
-                    .GetFiles(_copy, "*", SearchOption.AllDirectories)
-                    .Where(static one => Path.GetFileName(one) is not (FileNames.Owner or FileNames.Lock))
-                    .Order()
-                    .Select(static one => $"{one} {Digest.Of(File.ReadAllBytes(one))}"),
-            ];
+        Assert.Contains(
+            $"has version {SegmentHead.Version + 1} of its format",
+            refusal.Message,
+            StringComparison.Ordinal
+        );
+        Assert.Equal(before, FrozenFiles.Fingerprint(_copy));
     }
 
+    /// <summary>The tests of releases are skipped while there is none. This ends that with the changelog's entry.</summary>
     [Fact]
-    public void Each_version_of_the_formats_has_its_files() =>
+    public void From_rc2_on_each_version_of_the_formats_has_its_files()
+    {
+        var isReleased = File.ReadLines(Path.Combine(Repository.Root, "CHANGELOG.md"))
+            .Any(static line => line.StartsWith("## 1.0.0-rc.2", StringComparison.Ordinal));
+
         Assert.Equal(
-            Enumerable.Range(1, FormatVersions.Newest),
-            Directory
-                .GetDirectories(Repository.Frozen)
-                .Select(static one => ClusterFile.Load(Path.Combine(one, "cluster.json")).Current.Options.FormatVersion)
+            Enumerable.Range(1, isReleased ? FormatVersions.Newest : 0),
+            Repository
+                .FrozenReleases.Select(static release =>
+                    ClusterFile.Load(PathOf(release, "cluster.json")).Current.Options.FormatVersion
+                )
                 .Order()
         );
+    }
 
     void IGrainServiceObserver.OnEnded(GrainOperationTrace operation) =>
         _steps.AddRange(
@@ -196,17 +268,19 @@ public sealed class FrozenTests : IDisposable, IGrainServiceObserver
 
     void IGrainServiceObserver.OnHalting(string call, in OperationContext context, Exception failure) { } // the test gets it
 
-    private static string PathOf(string release, string name) => Path.Combine(Repository.Frozen, release, name);
+    private static string PathOf(string release, string name) => Path.Combine(release, name);
 
-    private string Unpack(string release)
-    {
-        using var archive = new GZipStream(
-            File.OpenRead(PathOf(release, "journal.tar.gz")),
-            CompressionMode.Decompress
-        );
-        TarFile.ExtractToDirectory(archive, _copy, overwriteFiles: false);
-        return _copy;
-    }
+    /// <summary>Reads the filings of the archive "second" from an export, without the product's code.</summary>
+    private static IEnumerable<Filing?> ReadFilings(string export) =>
+        File.ReadLines(export)
+            .Select(static line => JsonElement.Parse(line))
+            .Where(static row =>
+                row.TryGetProperty("key", out var key)
+                && key.GetString()!.StartsWith("~entry/Archive/6/second/filings/", StringComparison.Ordinal)
+            )
+            .Select(static row => row.GetProperty("json").GetProperty("value").Deserialize<Filing>(ExportJson));
+
+    private string Unpack(string release) => FrozenFiles.Unpack(PathOf(release, "journal.tar.gz"), _copy);
 
     private IStateMachine[] CreateServices(ClusterFile file)
     {

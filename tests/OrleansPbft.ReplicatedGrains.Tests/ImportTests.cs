@@ -92,23 +92,29 @@ public sealed class ImportTests : IDisposable
         );
     }
 
-    private static string Export(StateSnapshot state) =>
+    internal static string Export(StateSnapshot state) =>
         TestReplica.Export(new StateTable(new StateBuffer(state).Tables[1]));
 
     private StateSnapshot Import(string lines)
     {
         File.WriteAllText(_file, lines);
-        var classes = new GrainClasses(Grains, new ServiceCollection().BuildServiceProvider());
+        return ImportFile(_file, Grains);
+    }
+
+    /// <summary>Imports a file as <c>pbft cluster import</c> does.</summary>
+    internal static StateSnapshot ImportFile(string path, Type[] grains, params IStateMachine[] otherServices)
+    {
+        var classes = new GrainClasses(grains, new ServiceCollection().BuildServiceProvider());
         var empty = new ReplicatedState(
             new() { Cluster = new(4) },
             default,
             new MemoryStateStorage(),
             ReplicatedState.DefaultCacheBytes,
-            [new ReplicatedGrainService(classes)]
+            [new ReplicatedGrainService(classes), .. otherServices]
         );
         return new StateImport(empty, new ServiceCollection().AddSingleton(classes).BuildServiceProvider(), static _ =>
         { })
-            .Run(_file)
+            .Run(path)
             .State;
     }
 }

@@ -7,22 +7,25 @@ namespace OrleansPbft.Weaver.Tests;
 /// <summary>A patch release does not make the same grains another program (docs/reference/compatibility.md).</summary>
 public sealed class ProgramDigestTests
 {
+    public static TheoryData<string> Releases => FrozenFiles.Releases;
+
     /// <summary>
     /// Only a minor release, or another Microsoft.CodeAnalysis in these tests, may change the expected digests. A change
     /// of <see cref="AssemblyDigest"/> never may.
     /// </summary>
-    [Theory]
-    [InlineData(OptimizationLevel.Debug, "ecaf5ce098999fb0bf4e7493c893e830")]
-    [InlineData(OptimizationLevel.Release, "7ad07b5f781906c44796f1f1ae0b6dc0")]
-    public void The_frozen_grains_are_woven_to_the_digest_of_the_release(
-        OptimizationLevel optimization,
-        string digest
-    ) =>
-        Assert.StartsWith(
-            digest,
-            DigestOf(File.ReadAllText(Path.Combine(Repository.Root, "tests", "frozen", "Archive.cs")), optimization),
-            StringComparison.Ordinal
-        );
+    [Theory, MemberData(nameof(Releases))]
+    public void The_frozen_grains_are_woven_to_the_digest_of_the_release(string release)
+    {
+        var source = File.ReadAllText(Path.Combine(Repository.Root, "tests", "frozen", "Archive.cs"));
+        var expected = Path.Combine(release, "program.txt");
+        if (release == Repository.Freezing)
+            File.WriteAllLines(expected, Weave());
+
+        Assert.Equal(File.ReadAllLines(expected), Weave());
+
+        string[] Weave() =>
+            [.. Enum.GetValues<OptimizationLevel>().Select(level => $"{level} {DigestOf(source, level)}")];
+    }
 
     [Fact]
     public void The_version_of_a_generator_does_not_count_but_other_attributes_do()

@@ -5,12 +5,23 @@ internal static class Repository
 {
     public static string Root { get; } = Find();
 
-    /// <summary>The folder with the files of earlier releases.</summary>
-    public static string Frozen => Path.Combine(Root, "tests", "frozen");
+    /// <summary>The files of 1.0.0-rc.1. Only its export and its receipts stay readable.</summary>
+    public static string FrozenRc1 => Path.Combine(Frozen, "1.0.0-rc.1");
 
-    /// <summary>The names of its subfolders.</summary>
+    /// <summary>The files that the current build has recorded, and may record again.</summary>
+    public static string FrozenUnreleased => Path.Combine(Frozen, "unreleased");
+
+    /// <summary>The folder of each release that this build must stay compatible with.</summary>
     public static IEnumerable<string> FrozenReleases =>
-        Directory.GetDirectories(Frozen).Select(static one => Path.GetFileName(one));
+        Directory.GetDirectories(Frozen).Except([FrozenRc1, FrozenUnreleased]);
+
+    /// <summary>The folders that the tests of compatibility check: that which eng/freeze is making, or else all releases.</summary>
+    public static IEnumerable<string> FrozenUnderTest => Freezing is null ? FrozenReleases : [Freezing];
+
+    /// <summary>The folder that eng/freeze is making, into which tests record their files; null in any other run.</summary>
+    public static string? Freezing => Environment.GetEnvironmentVariable("PBFT_FREEZING");
+
+    private static string Frozen => Path.Combine(Root, "tests", "frozen");
 
     private static string Find()
     {

@@ -26,6 +26,9 @@ public interface IArchive : IReplicatedGrain, IGrainWithStringKey
     Task Shred();
 
     Task Spin();
+
+    /// <summary>Describes the stored words, notes, reminders and filings, each in a line.</summary>
+    Task<string[]> Describe();
 }
 
 public interface IArchiveLog : IReplicatedGrain, IGrainWithStringKey
@@ -96,6 +99,18 @@ public sealed class Archive(
     {
         while (true)
             _words.Add(_words.Count.ToString(CultureInfo.InvariantCulture));
+    }
+
+    public async Task<string[]> Describe()
+    {
+        var reminders = await this.GetReminders();
+        return
+        [
+            string.Join(' ', _words),
+            string.Join(", ", notes),
+            string.Join(", ", reminders.Select(static reminder => reminder.ReminderName)),
+            .. filings.Select(static entry => JsonSerializer.Serialize(entry.Value)),
+        ];
     }
 
     private Task OnAppraised(OutboxResult<decimal> result) =>

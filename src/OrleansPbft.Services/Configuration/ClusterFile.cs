@@ -24,7 +24,8 @@ internal sealed class ClusterFile
     /// <summary>The most certificates in one answer.</summary>
     public const int PageSize = 16;
 
-    private const int Version = 2;
+    private const int Version = 3;
+    private const int Rc1Version = 2;
     private const int MaxFileBytes = 256 << 20;
 
     // Those of old epochs are made when somebody asks for them.
@@ -129,7 +130,7 @@ internal sealed class ClusterFile
     /// <exception cref="InvalidDataException">The copy is not valid, or of another history.</exception>
     public ClusterFile Exchange(string path)
     {
-        var copy = File.Exists(path) ? Read(path, Decode) : UpTo(0).ToContent();
+        var copy = File.Exists(path) ? Read(path, static json => Decode(json)) : UpTo(0).ToContent();
         RequireSameHistory(copy.Id, copy.Epochs);
         if (copy.Epochs.Length >= Certificates.Count)
             return WithAll(copy.Epochs[Certificates.Count..]);
@@ -158,6 +159,14 @@ internal sealed class ClusterFile
     /// <exception cref="InvalidDataException">The file is not valid. The message names it and says why.</exception>
     public static ClusterFile Load(string path, bool allowsUnsigned = false) =>
         Read(path, json => Parse(json, allowsUnsigned));
+
+    /// <summary>
+    /// Reads and verifies a file only for the keys in it. Receipts stay valid for ever, so this also accepts a file of
+    /// 1.0.0-rc.1, which differs only in its version. No replica may run with the result.
+    /// </summary>
+    /// <inheritdoc cref="Load" path="/exception"/>
+    public static ClusterFile LoadTrustAnchor(string path) =>
+        Read(path, static json => Of(Decode(json, acceptsRc1: true)));
 
     /// <summary>
     /// Reads the file in a member's or client's own folder. A long history is verified once, and a MAC beside the file
@@ -235,11 +244,13 @@ internal sealed class ClusterFile
         }
     }
 
-    private static ClusterFileContent Decode(string json)
+    private static ClusterFileContent Decode(string json, bool acceptsRc1 = false)
     {
         try
         {
             var content = JsonSerializer.Deserialize(json, EpochJson.Default.ClusterFileContent);
+            if (acceptsRc1 && content is { Version: Rc1Version })
+                content = content with { Version = Version };
             RequireVersion($"{content?.Version ?? Version}");
             return content is null ? throw new JsonException("It is null.")
                 : content.Epochs.Contains(null) ? throw new JsonException("An epoch is null.")
@@ -269,7 +280,7 @@ internal sealed class ClusterFile
         if (version != $"{Version}")
             throw new InvalidDataException(
                 long.TryParse(version, out var found)
-                    ? FormatVersions.DescribeOther("The cluster file", found, Version)
+                    ? FormatVersions.DescribeOther("The cluster file", found, Version, Rc1Version)
                     : "The cluster file has no valid version.",
                 new NotSupportedException() // which tells it from damage
             );

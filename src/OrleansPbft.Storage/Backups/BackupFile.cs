@@ -33,7 +33,8 @@ internal sealed partial class BackupJson : JsonSerializerContext;
 internal sealed class BackupFile : IDisposable
 {
     private const string Title = "OrleansPbft backup ";
-    private const int Version = 3;
+    private const int Version = 4;
+    private const int Rc1Version = 3;
     private const int MaxFrameBytes = 128 << 20; // twice the largest result
 
     private readonly Stream _stream;
@@ -48,7 +49,7 @@ internal sealed class BackupFile : IDisposable
                 words.StartsWith(Title, StringComparison.Ordinal)
                 && int.TryParse(words.AsSpan(Title.Length), out var version)
                 && version != Version
-                    ? FormatVersions.DescribeOther("The backup", version, Version)
+                    ? FormatVersions.DescribeOther("The backup", version, Version, Rc1Version)
                     : "It is no backup of OrleansPbft."
             );
         var head = ReadHead();

@@ -46,6 +46,7 @@ internal sealed class JournalDirectory : IDisposable
     /// Takes ownership of a journal in a directory of the file system. The directory is made if it does not exist.
     /// </summary>
     /// <exception cref="JournalInUseException">Another process has it.</exception>
+    /// <exception cref="JournalMismatchException">The journal has another version. Nothing was changed.</exception>
     public static JournalDirectory Acquire(
         string path,
         ClusterId cluster,
@@ -63,6 +64,7 @@ internal sealed class JournalDirectory : IDisposable
     /// </param>
     /// <exception cref="ArgumentException">The options contradict themselves.</exception>
     /// <exception cref="JournalInUseException">Another process has it.</exception>
+    /// <exception cref="JournalMismatchException">The journal has another version. Nothing was changed.</exception>
     public static JournalDirectory Acquire(
         IJournalStorage storage,
         ClusterId cluster,
@@ -93,10 +95,11 @@ internal sealed class JournalDirectory : IDisposable
         var directory = new JournalDirectory(storage, cluster, replica, options, held, sharedState);
         try
         {
+            RequireFormat(storage); // before the first write
             directory.WriteOwner();
             return directory;
         }
-        catch (IOException)
+        catch
         {
             held.Dispose();
             throw;
@@ -111,7 +114,7 @@ internal sealed class JournalDirectory : IDisposable
     /// Something that was durable is missing or damaged. Nothing was changed.
     /// </exception>
     /// <exception cref="JournalMismatchException">
-    /// It is the journal of another replica, another cluster or another version. Nothing was changed.
+    /// It is the journal of another replica or another cluster. Nothing was changed.
     /// </exception>
     /// <exception cref="JournalOutOfSpaceException">There is no room to write the new fencing token.</exception>
     public RecoveredJournal Open()
@@ -226,7 +229,6 @@ internal sealed class JournalDirectory : IDisposable
 
     private (JournalLayout Layout, JournalSummary Summary) Read()
     {
-        RequireFormat(_storage);
         var layout = JournalLayout.Read(_storage);
         RequireOwnJournal(layout);
         return (layout, JournalSummary.Read(_storage, layout));
@@ -266,7 +268,7 @@ internal sealed class JournalDirectory : IDisposable
     }
 
     /// <summary>Refuses a journal of another version. It must not pass for a damaged one, which people would replace.</summary>
-    private static void RequireFormat(IJournalStorage storage)
+    internal static void RequireFormat(IJournalStorage storage)
     {
         foreach (var name in storage.List().Where(static name => FileNames.IsSegment(name, out _)))
         {

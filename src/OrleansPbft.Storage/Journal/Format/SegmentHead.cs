@@ -36,11 +36,12 @@ internal readonly record struct SegmentHead(
     public const int Bytes = 4096;
 
     /// <summary>The version of the format. Journals of other versions are refused.</summary>
-    public const int Version = 8;
+    public const int Version = 9;
 
     /// <summary>The room behind the last record: for a mark, and for the seal at the end of the file.</summary>
     public const int ReservedBytes = 2 * RecordHead.Bytes;
 
+    private const int Rc1Version = 8;
     private const int ChecksumOffset = Bytes - sizeof(uint);
 
     /// <summary>Where the seal is, which says that the next segment exists.</summary>
@@ -78,7 +79,7 @@ internal readonly record struct SegmentHead(
     /// <summary>Describes a sound head of another version; null for any other block.</summary>
     public static string? FindOtherVersion(ReadOnlySpan<byte> block) =>
         FindDamage(block) is null && VersionOf(block) != Version
-            ? FormatVersions.DescribeOther("It", VersionOf(block), Version)
+            ? FormatVersions.DescribeOther("It", VersionOf(block), Version, Rc1Version)
             : null;
 
     /// <summary>Reads a head. If it is invalid, returns null and says why.</summary>

@@ -12,13 +12,14 @@ internal sealed class JournalInspector
     private readonly IJournalStorage _stateStorage;
 
     /// <summary>Inspects a directory. The state of a member's journal is in its parent directory.</summary>
+    /// <exception cref="JournalMismatchException">The journal has another version.</exception>
     public JournalInspector(string path)
         : this(
             new DirectoryStorage(path),
             Directory.Exists(Path.Combine(path, RocksEngine.DirectoryName))
                 ? null
                 : new DirectoryStorage(Path.Combine(path, ".."))
-        ) { }
+        ) => JournalDirectory.RequireFormat(_storage);
 
     /// <summary>Inspects any storage, whose state may be in another.</summary>
     public JournalInspector(IJournalStorage storage, IJournalStorage? stateStorage = null)

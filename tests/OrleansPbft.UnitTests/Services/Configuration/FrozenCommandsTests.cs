@@ -6,7 +6,10 @@ using static OrleansPbft.Tests.TestMembers;
 namespace OrleansPbft.Services.Tests.Configuration;
 
 /// <summary>The members' commands of each release still have the same results, steps and rows (docs/reference/compatibility.md).</summary>
-/// <remarks>No frozen journal has them, because a journal ends with its epoch. If this fails, never change the files.</remarks>
+/// <remarks>
+/// No frozen journal has them, because a journal ends with its epoch. Never change the files of a release. After an
+/// intended change, PBFT_RECORD=1 records those in the folder "unreleased" again.
+/// </remarks>
 public sealed class FrozenCommandsTests
 {
     private const string ForClients = "clients ";
@@ -15,14 +18,16 @@ public sealed class FrozenCommandsTests
 
     private static readonly Instant Now = new(1_700_000_000_000_000);
 
-    public static TheoryData<string> Releases => [.. Repository.FrozenReleases];
+    public static TheoryData<string> Releases => [Repository.FrozenUnreleased, .. Repository.FrozenUnderTest];
 
     [Theory, MemberData(nameof(Releases))]
     public void Each_command_has_its_frozen_outcome(string release)
     {
-        var founding = Path.Combine(Repository.Frozen, release, "commands.cluster.json");
-        var transcript = Path.Combine(Repository.Frozen, release, "commands.txt");
-        if (!File.Exists(transcript) && Environment.GetEnvironmentVariable("PBFT_RECORD") == "1")
+        var founding = Path.Combine(release, "commands.cluster.json");
+        var transcript = Path.Combine(release, "commands.txt");
+        var recordsAgain =
+            release == Repository.FrozenUnreleased && Environment.GetEnvironmentVariable("PBFT_RECORD") == "1";
+        if (recordsAgain || release == Repository.Freezing)
         {
             var file = Found(isListed: true, hasProgram: false);
             file.Save(founding);
