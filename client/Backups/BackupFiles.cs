@@ -93,7 +93,7 @@ internal static class BackupFiles
         CancellationToken cancelled
     )
     {
-        using var handler = new HttpClientHandler { UseProxy = !silo.IsLoopback };
+        using var handler = TlsPolicy.CreateApiHandler(useProxy: !silo.IsLoopback);
         using var http = new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
         using var request = SiloHttp.CreateRequest(
             HttpMethod.Post,

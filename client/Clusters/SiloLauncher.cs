@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Net;
 using System.Text.RegularExpressions;
 using OrleansPbft.Client;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole.Clusters;
 
@@ -47,7 +48,7 @@ internal sealed partial class SiloLauncher(ConsoleIo io)
     /// </returns>
     public async Task<List<SiloStatus>> WaitUntilReadyAsync(List<SiloStatus> silos, CancellationToken cancelled)
     {
-        using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { Timeout = ReadyTimeout };
+        using var http = new HttpClient(TlsPolicy.CreateApiHandler(useProxy: false)) { Timeout = ReadyTimeout };
         var began = io.Time.GetTimestamp();
         while (silos is [var first, ..] && io.Time.GetElapsedTime(began) < ReadyTimeout)
         {

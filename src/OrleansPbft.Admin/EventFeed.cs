@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Runtime.CompilerServices;
 using System.Text;
 using OrleansPbft.Client;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.Admin;
 
@@ -25,7 +26,8 @@ internal static class EventFeed
     )
     {
         var path = string.Create(CultureInfo.InvariantCulture, $"{EventListDocument.Path}?after={after}");
-        using var handler = new SocketsHttpHandler { UseProxy = !endpoint.IsLoopback, ConnectTimeout = ConnectTimeout };
+        using var handler = TlsPolicy.CreateApiHandler(useProxy: !endpoint.IsLoopback);
+        handler.ConnectTimeout = ConnectTimeout;
         using var http = new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
         using var response = await OpenAsync(http, endpoint, path, cancellationToken);
         await using var stream = await response.Content.ReadAsStreamAsync(cancellationToken);
@@ -56,7 +58,7 @@ internal static class EventFeed
         }
         catch (Exception e) when (SiloHttp.IsConnectionFailure(e))
         {
-            throw SiloHttp.Failure(SiloHttp.NobodyAt(endpoint), e);
+            throw SiloHttp.Failure(SiloHttp.DescribeUnreachable(endpoint, e), e);
         }
         catch (TaskCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {

@@ -147,7 +147,7 @@ public sealed partial class LayerTests
             type.CustomAttributes.Any(static one => one.AttributeType.Name == "ExperimentalAttribute");
     }
 
-    private static ModuleDefinition Read(string project) =>
+    internal static ModuleDefinition Read(string project) =>
         ModuleDefinition.ReadModule(Path.Combine(AppContext.BaseDirectory, $"OrleansPbft.{project}.dll"));
 
     private static IEnumerable<string> ReferencesOf(ModuleDefinition module, string prefix) =>

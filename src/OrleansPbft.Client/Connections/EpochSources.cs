@@ -26,7 +26,7 @@ internal static class EpochSources
     /// <summary>A silo's HTTP API.</summary>
     public static EpochSource OfSilo(Uri endpoint) =>
         (from, cancelled) =>
-            FetchAsync(new SocketsHttpHandler { UseProxy = !endpoint.IsLoopback }, endpoint, from, cancelled);
+            FetchAsync(TlsPolicy.CreateApiHandler(useProxy: !endpoint.IsLoopback), endpoint, from, cancelled);
 
     /// <summary>
     /// Adds to a file what any of the sources can prove. All are asked at once, so a slow one holds up no page.

@@ -1,5 +1,4 @@
 using System.Net.Security;
-using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using OrleansPbft.Security;
 
@@ -14,9 +13,7 @@ namespace OrleansPbft.Client;
 /// <param name="own">The certificate to show; null for none.</param>
 internal sealed class PinnedTls(PublicKey? pin, string holder, X509Certificate2? own = null)
 {
-    private readonly SslStreamCertificateContext? _own = own is null
-        ? null
-        : SslStreamCertificateContext.Create(own, additionalCertificates: null, offline: true);
+    private readonly SslStreamCertificateContext? _own = own is null ? null : TlsPolicy.CreateContext(own);
     private volatile string? _problem;
 
     /// <summary>Why the last certificate was not accepted; null if it was, or if there was none.</summary>
@@ -24,30 +21,14 @@ internal sealed class PinnedTls(PublicKey? pin, string holder, X509Certificate2?
 
     /// <summary>Makes an HTTP handler for one connection. The caller disposes it.</summary>
     public SocketsHttpHandler CreateHandler(TimeSpan connectTimeout) =>
-        new()
-        {
-            UseProxy = false,
-            UseCookies = false,
-            AllowAutoRedirect = false,
-            ConnectTimeout = connectTimeout,
-            SslOptions = CreateOptions(host: null),
-        };
+        TlsPolicy.CreatePinnedHandler(CreateOptions(host: null), connectTimeout);
 
     /// <summary>Makes the options of one handshake.</summary>
     /// <param name="host">The server name to send, for proxies that route by it.</param>
     public SslClientAuthenticationOptions CreateOptions(string? host)
     {
         _problem = null;
-        return new()
-        {
-            TargetHost = host,
-            ClientCertificateContext = _own,
-            EnabledSslProtocols = SslProtocols.Tls13,
-            CertificateRevocationCheckMode = X509RevocationMode.NoCheck,
-            AllowRenegotiation = false,
-            AllowTlsResume = false, // so that each connection shows its certificate
-            RemoteCertificateValidationCallback = (_, certificate, _, _) => Accepts(certificate as X509Certificate2),
-        };
+        return TlsPolicy.CreateClientOptions(host, _own, Accepts);
     }
 
     private bool Accepts(X509Certificate2? certificate) =>

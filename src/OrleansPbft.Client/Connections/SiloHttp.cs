@@ -2,6 +2,7 @@ using System.Net.Sockets;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.Client;
 
@@ -89,7 +90,7 @@ internal static class SiloHttp
         CancellationToken cancellationToken
     )
     {
-        using var handler = new HttpClientHandler { UseProxy = !endpoint.IsLoopback };
+        using var handler = TlsPolicy.CreateApiHandler(useProxy: !endpoint.IsLoopback);
         using var http = new HttpClient(handler) { Timeout = Timeout, MaxResponseContentBufferSize = MaxDocumentBytes };
         try
         {
@@ -98,7 +99,7 @@ internal static class SiloHttp
         }
         catch (Exception e) when (IsConnectionFailure(e))
         {
-            throw Failure(NobodyAt(endpoint), e);
+            throw Failure(DescribeUnreachable(endpoint, e), e);
         }
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {
@@ -148,9 +149,15 @@ internal static class SiloHttp
     public static PbftConnectionException Failure(string message, Exception? cause = null) =>
         new(message, mayHaveExecuted: false, cause);
 
-    /// <summary>The message when nobody listens at an address.</summary>
-    public static string NobodyAt(Uri endpoint) =>
-        $"No cluster answers at {endpoint.GetLeftPart(UriPartial.Authority)}. Start one: {LaunchCommands.Silo}";
+    /// <summary>Says why no connection to an address was made: nobody listens there, or the TLS handshake failed.</summary>
+    public static string DescribeUnreachable(Uri endpoint, Exception? cause)
+    {
+        var address = endpoint.GetLeftPart(UriPartial.Authority);
+        return cause is HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError }
+            ? $"The TLS handshake with {address} failed: {cause.GetBaseException().Message.TrimEnd('.')}. "
+                + "The server needs a certificate for that name from an authority that this system trusts, and must send the whole chain."
+            : $"No cluster answers at {address}. Start one: {LaunchCommands.Silo}";
+    }
 }
 
 /// <summary>The members of a silo's problem details (RFC 9457) that clients read.</summary>

@@ -244,7 +244,7 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
         {
             Stream? tcp = null;
             using var handler = _tls?.CreateHandler(_options.ConnectTimeout)
-                ?? new() { UseProxy = !Address.IsLoopback };
+                ?? TlsPolicy.CreateApiHandler(useProxy: !Address.IsLoopback);
             handler.ConnectCallback = async (to, token) => tcp = await PolledStream.ConnectAsync(to.DnsEndPoint, token);
             using var invoker = new HttpMessageInvoker(handler, disposeHandler: false);
             await socket.ConnectAsync(Address, invoker, either.Token);
@@ -257,7 +257,9 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
             // again.
             var isWrong = socket.HttpStatusCode is HttpStatusCode.MisdirectedRequest or HttpStatusCode.Conflict;
             SetProblem(
-                _tls is null ? DescribeSilo(socket.HttpStatusCode) : DescribeReplica(socket.HttpStatusCode, failure),
+                _tls is null
+                    ? DescribeSilo(socket.HttpStatusCode, failure)
+                    : DescribeReplica(socket.HttpStatusCode, failure),
                 isFinal: isWrong && _tls is null
             );
             return default;
@@ -272,7 +274,7 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
         }
     }
 
-    private string DescribeSilo(HttpStatusCode status) =>
+    private string DescribeSilo(HttpStatusCode status, WebSocketException failure) =>
         status switch
         {
             HttpStatusCode.MisdirectedRequest =>
@@ -284,7 +286,7 @@ internal sealed class WebSocketClusterTransport : IClusterTransport, IAsyncDispo
                     + "Connect to all of them with a client's folder, such as cluster/client: in a program in place of the address, and in the console with --config.",
             HttpStatusCode.Gone =>
                 $"The silo at {Name} has left epoch {_membership.Epoch}, but does not prove what followed.",
-            0 => SiloHttp.NobodyAt(new(Name)),
+            0 => SiloHttp.DescribeUnreachable(new(Name), failure.InnerException),
             _ =>
                 $"{Name} answers {(int)status} to GET {LinkFrame.ClientPath}: it is not a silo of OrleansPbft. Give the silo's address.",
         };

@@ -1,6 +1,7 @@
 using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Security.Cryptography;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
@@ -12,33 +13,29 @@ public static class Signatures
     private const int StepsPerKey = 20_000;
     private const int StepsPerVerification = 50_000;
 
-    /// <summary>How a SubjectPublicKeyInfo begins, its length, and how it ends: P-256, P-384, P-521, and three of RSA.</summary>
-    private static readonly (byte[] Start, int Bytes, byte[] End)[] Forms =
+    /// <summary>How the SubjectPublicKeyInfo of an RSA key begins, and its length: for 2,048, 3,072 and 4,096 bits.</summary>
+    private static readonly (byte[] Start, int Bytes)[] RsaForms =
     [
-        Form("3059301306072a8648ce3d020106082a8648ce3d03010703420004", 91, ""),
-        Form("3076301006072a8648ce3d020106052b8104002203620004", 120, ""),
-        Form("30819b301006072a8648ce3d020106052b810400230381860004", 158, ""),
-        Form("30820122300d06092a864886f70d01010105000382010f003082010a0282010100", 294, "0203010001"),
-        Form("308201a2300d06092a864886f70d01010105000382018f003082018a0282018100", 422, "0203010001"),
-        Form("30820222300d06092a864886f70d01010105000382020f003082020a0282020100", 550, "0203010001"),
+        (Convert.FromHexString("30820122300d06092a864886f70d01010105000382010f003082010a0282010100"), 294),
+        (Convert.FromHexString("308201a2300d06092a864886f70d01010105000382018f003082018a0282018100"), 422),
+        (Convert.FromHexString("30820222300d06092a864886f70d01010105000382020f003082020a0282020100"), 550),
     ];
+
+    /// <summary>The exponent 65,537 in DER, which follows the modulus.</summary>
+    private static ReadOnlySpan<byte> RsaExponent => [2, 3, 1, 0, 1];
 
     /// <summary>Refuses a SubjectPublicKeyInfo that some machines would take, and others not.</summary>
     /// <exception cref="CryptographicException">It is not one of the usual forms.</exception>
     public static void PublicKey(ReadOnlySpan<byte> key)
     {
         GrainMeter.Charge(StepsPerKey);
-        foreach (var (start, bytes, end) in Forms)
-        {
-            if (
-                key.Length == bytes
-                && key.StartsWith(start)
-                && key.EndsWith(end)
-                && (end is [] ? IsOnCurve(key) : key[^(end.Length + 1)] % 2 == 1)
-            )
-                return;
-        }
-
+        if (
+            NistCurve.P256.ContainsKey(key)
+            || NistCurve.P384.ContainsKey(key)
+            || NistCurve.P521.ContainsKey(key)
+            || IsRsaKey(key)
+        )
+            return;
         if (GrainMeter.IsReplicated)
             throw GrainMeter.Throw(
                 new CryptographicException(
@@ -61,21 +58,14 @@ public static class Signatures
     /// <summary>Charges for the verification of a signature.</summary>
     public static void Verify() => GrainMeter.Charge(StepsPerVerification);
 
-    /// <summary>Each system has an exception of its own for an invalid point.</summary>
-    private static bool IsOnCurve(ReadOnlySpan<byte> key)
+    private static bool IsRsaKey(ReadOnlySpan<byte> key)
     {
-        try
+        foreach (var (start, bytes) in RsaForms)
         {
-            using var trial = ECDsa.Create();
-            trial.ImportSubjectPublicKeyInfo(key, out _);
-            return true;
+            if (key.Length == bytes && key.StartsWith(start) && key.EndsWith(RsaExponent))
+                return key[^(RsaExponent.Length + 1)] % 2 == 1; // a modulus is odd
         }
-        catch (Exception invalid) when (invalid is CryptographicException or PlatformNotSupportedException)
-        {
-            return false;
-        }
-    }
 
-    private static (byte[], int, byte[]) Form(string start, int bytes, string end) =>
-        (Convert.FromHexString(start), bytes, Convert.FromHexString(end));
+        return false;
+    }
 }

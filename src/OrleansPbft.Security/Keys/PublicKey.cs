@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Runtime.Intrinsics;
 using System.Security.Cryptography;
 using OrleansPbft.Core;
+using OrleansPbft.Security;
 
 namespace OrleansPbft;
 
@@ -25,12 +26,6 @@ public readonly struct PublicKey : IEquatable<PublicKey>
         ArgumentOutOfRangeException.ThrowIfNotEqual(bytes.Length, Bytes);
         _coordinates = Vector512.Create(bytes);
     }
-
-    // The prime of the field of P-256. A coordinate that is not below it would be a second encoding of the same key.
-    // OpenSSL refuses that, but other platforms do not promise to.
-    private static readonly byte[] FieldPrime = Convert.FromHexString(
-        "ffffffff00000001000000000000000000000000ffffffffffffffffffffffff"
-    );
 
     /// <summary>The id of the client with this key.</summary>
     public ClientId ClientId
@@ -65,11 +60,12 @@ public readonly struct PublicKey : IEquatable<PublicKey>
     internal void CopyTo(Span<byte> destination) => _coordinates.CopyTo(destination);
 
     /// <summary>True if this is a point of the curve in its only valid encoding, so that it can
-    /// have signatures. Costs as much as a signature.</summary>
+    /// have signatures.</summary>
     internal bool IsValid()
     {
-        using var key = TryImport();
-        return key is not null;
+        Span<byte> bytes = stackalloc byte[Bytes];
+        CopyTo(bytes);
+        return NistCurve.P256.Contains(bytes);
     }
 
     /// <inheritdoc/>
@@ -102,25 +98,16 @@ public readonly struct PublicKey : IEquatable<PublicKey>
     private T? TryImport<T>(Func<ECParameters, T> create)
         where T : class
     {
+        if (!IsValid())
+            return null;
         var bytes = new byte[Bytes];
         CopyTo(bytes);
-        var x = bytes[..CoordinateBytes];
-        var y = bytes[CoordinateBytes..];
-        if (x.AsSpan().SequenceCompareTo(FieldPrime) >= 0 || y.AsSpan().SequenceCompareTo(FieldPrime) >= 0)
-            return null;
-        try
-        {
-            return create(
-                new ECParameters
-                {
-                    Curve = ECCurve.NamedCurves.nistP256,
-                    Q = new() { X = x, Y = y },
-                }
-            );
-        }
-        catch (CryptographicException)
-        {
-            return null; // not on the curve: .NET has no other way to say so
-        }
+        return create(
+            new ECParameters
+            {
+                Curve = ECCurve.NamedCurves.nistP256,
+                Q = new() { X = bytes[..CoordinateBytes], Y = bytes[CoordinateBytes..] },
+            }
+        );
     }
 }

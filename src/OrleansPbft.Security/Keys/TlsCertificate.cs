@@ -43,13 +43,10 @@ internal static class TlsCertificate
         key = default;
         try
         {
-            using var ecdsa = certificate?.GetECDsaPublicKey();
-            if (ecdsa is null)
+            var keyInfo = certificate?.PublicKey.ExportSubjectPublicKeyInfo(); // only encodes, and imports nothing
+            if (!NistCurve.P256.ContainsKey(keyInfo))
                 return false;
-            var parameters = ecdsa.ExportParameters(includePrivateParameters: false);
-            if (parameters.Curve.Oid?.Value != ECCurve.NamedCurves.nistP256.Oid.Value)
-                return false;
-            key = new([.. parameters.Q.X!, .. parameters.Q.Y!]);
+            key = new(keyInfo.AsSpan(^PublicKey.Bytes));
             return true;
         }
         catch (CryptographicException)

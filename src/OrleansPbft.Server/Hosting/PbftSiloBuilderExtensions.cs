@@ -1,5 +1,4 @@
 using System.Net;
-using System.Security.Authentication;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
@@ -344,22 +343,13 @@ public static class PbftSiloBuilderExtensions
 
         // Keys and members are those of the newest epoch that this silo has heard of.
         TlsOptions TlsOf(IConnectionBuilder connections) =>
-            new()
-            {
-                LocalCertificate = folder.Certificate, // Orleans requires one even beside the selectors, which decide
-                LocalServerCertificateSelector = (_, _) => folder.Certificate,
-                LocalClientCertificateSelector = (_, _, _, _, _) => folder.Certificate,
-                SslProtocols = SslProtocols.Tls13,
-                RemoteCertificateMode = RemoteCertificateMode.RequireCertificate,
-                ClientCertificateMode = RemoteCertificateMode.RequireCertificate,
-                RemoteCertificateValidation = (certificate, _, _) =>
-                    TlsCertificate.TryReadKey(certificate, out var key)
-                    && connections
+            SiloTls.CreateOptions(
+                () => folder.Certificate,
+                key =>
+                    connections
                         .ApplicationServices.GetRequiredService<MemberHost>()
-                        .Epochs.Newest.Current.Membership.TryFind(key, out _),
-                // The key decides, not the name.
-                OnAuthenticateAsClient = static (_, authentication) => authentication.TargetHost = "silo",
-            };
+                        .Epochs.Newest.Current.Membership.TryFind(key, out _)
+            );
     }
 
     /// <summary>Without this, Orleans and Polly log some forty lines at each start, with false warnings.</summary>

@@ -21,17 +21,11 @@ internal sealed class ClusterConfiguration
     private const int MaxLength = 100_000; // it is one entry of the state
 
     private readonly HashSet<string> _read = [];
-    private readonly HashSet<PublicKey> _validKeys;
 
     /// <summary>Reads the settings.</summary>
     /// <exception cref="InvalidDataException">They describe no cluster. The message says why.</exception>
     public ClusterConfiguration(ConfigurationChanges settings)
-        : this(settings, validKeys: []) { }
-
-    // Checking a key is slow, and most keys stay the same from one epoch to the next.
-    private ClusterConfiguration(ConfigurationChanges settings, HashSet<PublicKey> validKeys)
     {
-        _validKeys = validKeys;
         Require(settings.Length <= MaxLength, $"A configuration has at most {MaxLength} characters.");
         Require(!settings.Values.ContainsValue(null), "A setting has no value.");
         Settings = settings.Values!;
@@ -154,10 +148,7 @@ internal sealed class ClusterConfiguration
     /// <summary>Makes the configuration of the next epoch.</summary>
     /// <inheritdoc cref="ClusterConfiguration(ConfigurationChanges)"/>
     public ClusterConfiguration Next(ConfigurationChanges changes) =>
-        new(
-            Linked(changes.ApplyTo(Settings), Epoch + 1, Digest, Membership.ClusterId),
-            [.. Members.SelectMany(static one => one.Keys), .. Clients.Select(static one => one.Key)]
-        );
+        new(Linked(changes.ApplyTo(Settings), Epoch + 1, Digest, Membership.ClusterId));
 
     /// <summary>Adds the settings that give a configuration its place in the cluster's history.</summary>
     public static ConfigurationChanges Linked(
@@ -315,9 +306,7 @@ internal sealed class ClusterConfiguration
             : throw new InvalidDataException($"{name} must have 64 hexadecimal digits.");
 
     private PublicKey KeyIn(string name) =>
-        PublicKey.TryParse(Text(name), out var key)
-        && key.ToString() == Text(name)
-        && (_validKeys.Contains(key) || key.IsValid())
+        PublicKey.TryParse(Text(name), out var key) && key.ToString() == Text(name) && key.IsValid()
             ? key
             : throw new InvalidDataException($"{name} is not a P-256 public key in 128 hexadecimal digits.");
 

@@ -1,10 +1,9 @@
-using System.Diagnostics.CodeAnalysis;
 using System.Net.Security;
-using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection.Extensions;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 
@@ -96,11 +95,6 @@ internal static class ReplicaLinkExtensions
         return listen;
     }
 
-    [SuppressMessage(
-        "Security",
-        "CA5359:Do not disable certificate validation",
-        Justification = "The handshake proves the key. ConnectionIdentity says whose it is."
-    )]
     private static Func<SslServerAuthenticationOptions> TlsOptionsOf(Func<X509Certificate2> certificate)
     {
         SslStreamCertificateContext? shown = null; // making it takes a millisecond
@@ -108,21 +102,8 @@ internal static class ReplicaLinkExtensions
         {
             var (current, context) = (certificate(), shown);
             if (!ReferenceEquals(context?.TargetCertificate, current))
-                context = shown = SslStreamCertificateContext.Create(
-                    current,
-                    additionalCertificates: null,
-                    offline: true
-                );
-            return new()
-            {
-                ServerCertificateContext = context,
-                EnabledSslProtocols = SslProtocols.Tls13,
-                CertificateRevocationCheckMode = X509RevocationMode.NoCheck,
-                ClientCertificateRequired = true,
-                RemoteCertificateValidationCallback = static (_, _, _, _) => true, // also if there is none
-                AllowTlsResume = false, // so that every connection shows its certificate
-                AllowRenegotiation = false,
-            };
+                context = shown = TlsPolicy.CreateContext(current);
+            return TlsPolicy.CreateServerOptions(context!);
         };
     }
 }

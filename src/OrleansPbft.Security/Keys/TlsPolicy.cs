@@ -1,0 +1,120 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Net.Security;
+using System.Security.Authentication;
+using System.Security.Cryptography.X509Certificates;
+
+namespace OrleansPbft.Security;
+
+/// <summary>Makes all TLS options and HTTP handlers. None of them downloads a certificate or checks for revocation.</summary>
+/// <remarks>
+/// .NET builds the chain of the other side's certificate before it asks our callback, and by default it may use the
+/// network for that. A certificate that nobody has accepted yet must not cause requests or keep a thread waiting.
+/// <c>TlsPolicyTests</c> fails if other code makes such options.
+/// </remarks>
+internal static class TlsPolicy
+{
+    /// <summary>What TLS 1.3 signs can never be one of our messages, so one key can serve both (ADR 0012).</summary>
+    private const SslProtocols PinnedProtocols = SslProtocols.Tls13;
+
+    /// <summary>Prepares an own certificate for handshakes. That takes a millisecond, so keep the result.</summary>
+    public static SslStreamCertificateContext CreateContext(X509Certificate2 own) =>
+        SslStreamCertificateContext.Create(own, additionalCertificates: null, offline: true);
+
+    /// <summary>Makes the options of a replica's port, which asks for a certificate, and accepts any or none.</summary>
+    [SuppressMessage(
+        "Security",
+        "CA5359:Do not disable certificate validation",
+        Justification = "The handshake proves the key. ConnectionIdentity says whose it is."
+    )]
+    public static SslServerAuthenticationOptions CreateServerOptions(SslStreamCertificateContext own)
+    {
+        var options = new SslServerAuthenticationOptions
+        {
+            ServerCertificateContext = own,
+            ClientCertificateRequired = true,
+            RemoteCertificateValidationCallback = static (_, _, _, _) => true,
+        };
+        ApplyPinned(options);
+        return options;
+    }
+
+    /// <summary>Makes the options of a connection to a replica's port.</summary>
+    /// <param name="host">The server name to send, for proxies that route by it.</param>
+    /// <param name="own">The certificate to show; null for none.</param>
+    /// <param name="accepts">Alone decides whether the server's certificate is the right one.</param>
+    public static SslClientAuthenticationOptions CreateClientOptions(
+        string? host,
+        SslStreamCertificateContext? own,
+        Func<X509Certificate2?, bool> accepts
+    )
+    {
+        var options = new SslClientAuthenticationOptions
+        {
+            TargetHost = host,
+            ClientCertificateContext = own,
+            RemoteCertificateValidationCallback = (_, certificate, _, _) => accepts(certificate as X509Certificate2),
+        };
+        ApplyPinned(options);
+        return options;
+    }
+
+    /// <summary>Applies the rules for connections on which a pinned key decides, and no certificate authority.</summary>
+    public static void ApplyPinned(SslServerAuthenticationOptions options)
+    {
+        options.EnabledSslProtocols = PinnedProtocols;
+        options.CertificateChainPolicy = CreateOfflinePolicy(X509ChainTrustMode.CustomRootTrust);
+        options.CertificateRevocationCheckMode = X509RevocationMode.NoCheck;
+        options.AllowRenegotiation = false;
+        options.AllowTlsResume = false; // so that every connection shows its certificate
+    }
+
+    /// <inheritdoc cref="ApplyPinned(SslServerAuthenticationOptions)"/>
+    public static void ApplyPinned(SslClientAuthenticationOptions options)
+    {
+        options.EnabledSslProtocols = PinnedProtocols;
+        options.CertificateChainPolicy = CreateOfflinePolicy(X509ChainTrustMode.CustomRootTrust);
+        options.CertificateRevocationCheckMode = X509RevocationMode.NoCheck;
+        options.AllowRenegotiation = false;
+        options.AllowTlsResume = false;
+    }
+
+    /// <summary>Makes an HTTP handler for a replica's port. The caller disposes it.</summary>
+    /// <param name="options">A result of <see cref="CreateClientOptions"/>.</param>
+    public static SocketsHttpHandler CreatePinnedHandler(
+        SslClientAuthenticationOptions options,
+        TimeSpan connectTimeout
+    ) =>
+        new()
+        {
+            UseProxy = false,
+            UseCookies = false,
+            AllowAutoRedirect = false,
+            ConnectTimeout = connectTimeout,
+            SslOptions = options,
+        };
+
+    /// <summary>Makes an HTTP handler for a silo's HTTP API. The caller disposes it.</summary>
+    /// <remarks>
+    /// An https address is that of a reverse proxy. Its certificate needs the right name and an authority that the
+    /// system trusts, and the reverse proxy must send the intermediate certificates itself.
+    /// </remarks>
+    /// <param name="useProxy">Whether to connect through the system's HTTP proxy, if it has one.</param>
+    public static SocketsHttpHandler CreateApiHandler(bool useProxy) =>
+        new()
+        {
+            UseProxy = useProxy,
+            SslOptions = new()
+            {
+                CertificateChainPolicy = CreateOfflinePolicy(X509ChainTrustMode.System),
+                CertificateRevocationCheckMode = X509RevocationMode.NoCheck,
+            },
+        };
+
+    private static X509ChainPolicy CreateOfflinePolicy(X509ChainTrustMode trust) =>
+        new()
+        {
+            DisableCertificateDownloads = true,
+            RevocationMode = X509RevocationMode.NoCheck,
+            TrustMode = trust,
+        };
+}

@@ -1,0 +1,32 @@
+using System.Net.Security;
+using System.Security.Cryptography.X509Certificates;
+using Orleans.Connections.Security;
+using OrleansPbft.Security;
+
+namespace OrleansPbft.Server;
+
+/// <summary>Has Orleans' connections between silos follow <see cref="TlsPolicy"/>.</summary>
+internal static class SiloTls
+{
+    /// <summary>Makes the options for inbound and outbound connections.</summary>
+    /// <param name="own">Gets this silo's certificate, which changes with its identity key.</param>
+    /// <param name="isMember">Decides whether the other side's key is admitted.</param>
+    public static TlsOptions CreateOptions(Func<X509Certificate2> own, Func<PublicKey, bool> isMember) =>
+        new()
+        {
+            LocalCertificate = own(), // Orleans requires one even beside the selectors, which decide
+            LocalServerCertificateSelector = (_, _) => own(),
+            LocalClientCertificateSelector = (_, _, _, _, _) => own(),
+            RemoteCertificateMode = RemoteCertificateMode.RequireCertificate,
+            ClientCertificateMode = RemoteCertificateMode.RequireCertificate,
+            RemoteCertificateValidation = (certificate, _, _) =>
+                TlsCertificate.TryReadKey(certificate, out var key) && isMember(key),
+            OnAuthenticateAsServer = static (_, handshake) =>
+                TlsPolicy.ApplyPinned((SslServerAuthenticationOptions)handshake.SslServerAuthenticationOptions),
+            OnAuthenticateAsClient = static (_, handshake) =>
+            {
+                handshake.TargetHost = "silo"; // the key decides, not the name
+                TlsPolicy.ApplyPinned((SslClientAuthenticationOptions)handshake.SslClientAuthenticationOptions);
+            },
+        };
+}
