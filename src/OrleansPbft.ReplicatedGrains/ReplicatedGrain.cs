@@ -15,18 +15,25 @@ namespace OrleansPbft;
 /// </remarks>
 [StatelessWorker] // both are for the Orleans activation that only forwards calls to the replicas
 [Reentrant]
+[RequiresReplica]
 public abstract class ReplicatedGrain : IGrainBase
 {
-    private readonly GrainActivation? _activation = GrainActivation.TakeConstructing();
+    private readonly GrainActivation _activation;
+
+    /// <summary>Binds the grain to the call that a replica is executing.</summary>
+    /// <exception cref="InvalidOperationException">
+    /// Something other than a replica creates the grain. Its methods would run unreplicated and without authorization.
+    /// </exception>
+    protected ReplicatedGrain() =>
+        _activation = GrainActivation.TakeConstructing()
+            ?? throw new InvalidOperationException(
+                $"Only a replica can create a {GetType().Name}. Get a reference with GetGrain. In a test, use {nameof(ReplicatedGrainTester)}."
+            );
 
     /// <inheritdoc/>
     IGrainContext IGrainBase.GrainContext => Activation.Context;
 
-    internal GrainActivation Activation =>
-        _activation?.RequireOpen()
-        ?? throw new InvalidOperationException(
-            $"Only a replica can create a {GetType().Name}. In a test, use {nameof(ReplicatedGrainTester)}."
-        );
+    internal GrainActivation Activation => _activation.RequireOpen();
 
     /// <summary>
     /// The grain's key as text: a string, a decimal number or a Guid with hyphens, and after a plus sign the extension

@@ -88,7 +88,11 @@ public sealed class TestClusterTests
         var (builder, started) = (HostTests.Builder(1), 0);
         builder.ConfigureSiloHost(static (_, host) => host.Logging.ClearProviders());
         builder.ConfigureSilo(
-            (_, silo) => HostTests.AddGrain(hasReplicas(++started) ? silo.AddPbftLocalCluster() : silo, typeof(Kettle))
+            (_, silo) =>
+                HostTests.AddGrain(
+                    hasReplicas(++started) ? silo.AddPbftLocalCluster() : silo.WithoutPbftReplica(),
+                    typeof(Kettle)
+                )
         );
         var cluster = builder.Build();
         await cluster.DeployAsync(Cancelled);

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Orleans.Concurrency;
+using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
 
@@ -8,6 +9,7 @@ namespace OrleansPbft.Server;
 /// </summary>
 [StatelessWorker]
 [Reentrant]
+[RequiresReplica]
 internal sealed class GatewayGrain(CurrentEpoch epochs, GatewayMailboxes mailboxes) : Grain, IGatewayGrain
 {
     public Task<string> Describe() => Task.FromResult(epochs.Cluster.Info.ToJson());

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Orleans.Concurrency;
 using OrleansPbft.Client;
+using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
 
@@ -11,6 +12,7 @@ namespace OrleansPbft.Server;
 /// </remarks>
 [Reentrant]
 [StatelessWorker(1)]
+[RequiresReplica]
 internal sealed class ClientGrain(SiloClient client) : Grain, IClientGrain
 {
     public Task<BundleOutcome> Submit(

@@ -1,5 +1,6 @@
 using Orleans.GrainDirectory;
 using Orleans.Placement;
+using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
 
@@ -12,6 +13,7 @@ namespace OrleansPbft.Server;
 [Immovable]
 [MemberSiloPlacement]
 [GrainDirectory(ReplicaDirectory.Name)]
+[RequiresReplica]
 internal sealed class LeaderGrain(SiloNodes nodes) : Grain, ILeaderGrain, IDisposable
 {
     private IDisposable? _attachment;

@@ -3,6 +3,7 @@ using Orleans.GrainDirectory;
 using Orleans.Placement;
 using OrleansPbft.Admin;
 using OrleansPbft.Node;
+using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
 
@@ -16,6 +17,7 @@ namespace OrleansPbft.Server;
 [Immovable]
 [MemberSiloPlacement]
 [GrainDirectory(ReplicaDirectory.Name)]
+[RequiresReplica]
 internal sealed class ReplicaGrain(SiloNodes nodes, CurrentEpoch epochs, MemberHost? member = null)
     : Grain,
         IReplicaGrain,

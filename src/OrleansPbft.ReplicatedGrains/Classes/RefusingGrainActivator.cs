@@ -1,0 +1,28 @@
+using Orleans.Metadata;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>On a silo without a replica, fails each activation of a class with <see cref="RequiresReplicaAttribute"/>.</summary>
+internal sealed class RefusingGrainActivator(GrainClassMap classes, IServiceProvider services)
+    : IConfigureGrainTypeComponents,
+        IGrainActivator
+{
+    public void Configure(GrainType grainType, GrainProperties properties, GrainTypeSharedContext shared)
+    {
+        if (
+            !RequiresReplicaAttribute.HasReplica(services)
+            && classes.TryGetGrainClass(grainType, out var type)
+            && type.IsDefined(typeof(RequiresReplicaAttribute), inherit: true)
+        )
+            shared.SetComponent<IGrainActivator>(this);
+    }
+
+    // After an OrleansException, a client from CreatePbftClientAsync tries another gateway.
+    public object CreateInstance(IGrainContext context) =>
+        throw new OrleansException(
+            $"The call of {context.GrainId} was not executed, because the silo {context.Address.SiloAddress} has no PBFT replica. "
+                + $"Call from a silo that has one, or give this silo a replica. {RequiresReplicaAttribute.Advice}"
+        );
+
+    public ValueTask DisposeInstance(IGrainContext context, object instance) => default;
+}

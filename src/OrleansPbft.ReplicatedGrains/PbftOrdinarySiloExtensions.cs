@@ -1,0 +1,33 @@
+using Microsoft.Extensions.DependencyInjection;
+using OrleansPbft;
+using OrleansPbft.ReplicatedGrains;
+
+namespace Orleans.Hosting;
+
+/// <summary>Sets up a silo that hosts only ordinary grains.</summary>
+public static class PbftOrdinarySiloExtensions
+{
+    /// <summary>
+    /// Lets a silo start without a replica, although its program refers to replicated grains or to OrleansPbft.Server.
+    /// Otherwise its start fails with an <see cref="OrleansConfigurationException"/>.
+    /// </summary>
+    /// <remarks>
+    /// On this silo, calls of replicated grains through <see cref="IGrainFactory"/> and calls through
+    /// <c>GetPbftClient</c> fail with an <see cref="OrleansException"/>, and are not executed. So do those of Orleans
+    /// clients that use its gateway. A <see cref="PbftClient"/> with its own connection works as in any program.
+    /// On a silo that has a replica, this method changes nothing.
+    /// </remarks>
+    public static ISiloBuilder WithoutPbftReplica(this ISiloBuilder builder)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        builder.Services.AddPbftSerializer().AddSingleton<RefusingGrainActivator>();
+        // Before Orleans' own activator, which would complain about the constructor's parameters instead.
+        builder.Services.Insert(
+            0,
+            ServiceDescriptor.Singleton<IConfigureGrainTypeComponents>(static provider =>
+                provider.GetRequiredService<RefusingGrainActivator>()
+            )
+        );
+        return builder;
+    }
+}
