@@ -72,6 +72,9 @@ internal interface IReplicaState
     /// <summary>True once the last batch of the epoch is executed. Later slots are never executed.</summary>
     bool HasEnded { get; }
 
+    /// <summary>True if a checkpoint is not computed yet, but this replica has all the batches that lead to it.</summary>
+    bool IsAboutToReach(SequenceNumber checkpoint);
+
     /// <summary>
     /// The final reply to a request that was executed or never will be. Null if it may still be executed.
     /// </summary>

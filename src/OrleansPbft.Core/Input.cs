@@ -94,7 +94,7 @@ internal readonly struct Input
     public InputKind Kind { get; }
 
     /// <summary>The replica that sent it; null unless it is a vote or another message between replicas.</summary>
-    public ReplicaId? Sender => Kind == InputKind.Vote ? _vote.Sender : (_subject as IPeerMessage)?.Sender;
+    public ReplicaId? Sender => Kind == InputKind.Vote ? _vote.Sender : PeerMessage?.Sender;
 
     public static Input Tick => new(InputKind.Tick, null);
 
@@ -113,6 +113,9 @@ internal readonly struct Input
     public Instant WallTime => new(_number);
 
     public Request Request => (Request)_subject!;
+
+    /// <summary>The message, unless this is a vote or does not come from a peer.</summary>
+    public IPeerMessage? PeerMessage => _subject as IPeerMessage;
 
     /// <summary>The replica that passed the request on; null if its client sent it.</summary>
     public ReplicaId? ForwardedBy => Kind == InputKind.Request && _number > 0 ? new((int)_number - 1) : null;

@@ -57,7 +57,7 @@ internal sealed class Replica : IReplicaState
             _agreement,
             _viewChanger,
             _donor = new(_context, state),
-            new Scrubber(_context),
+            new Scrubber(_context, state.Store.Storage),
         ];
     }
 
@@ -148,6 +148,8 @@ internal sealed class Replica : IReplicaState
 
     Slot? IReplicaState.FindSlot(SequenceNumber sequence) => _agreement.Log.Find(sequence);
 
+    bool IReplicaState.IsAboutToReach(SequenceNumber checkpoint) => _executor.IsAboutToReach(checkpoint);
+
     StateSnapshot? IReplicaState.FindSnapshot(SequenceNumber sequence) => _checkpointer.FindSnapshot(sequence);
 
     Reply? IReplicaState.FindReply(Request request) => _executor.FindReply(request);
@@ -199,7 +201,8 @@ internal sealed class Replica : IReplicaState
     }
 
     /// <summary>Continues with what was recovered. The host calls it once, before the first input.</summary>
-    public void Start(Instant now, Outbox outbox)
+    /// <param name="scheduler">Schedules the work of all later steps; null to do everything within the steps.</param>
+    public void Start(Instant now, Outbox outbox, IReplicaScheduler? scheduler = null)
     {
         _context.Outbox = outbox;
         _context.Clock.Start(now);
@@ -209,6 +212,7 @@ internal sealed class Replica : IReplicaState
         _viewChanger.Start();
         _agreement.Resume();
         RunToCompletion();
+        _context.Scheduler = scheduler ?? InlineScheduler.Instance;
     }
 
     /// <summary>Handles one authenticated input.</summary>

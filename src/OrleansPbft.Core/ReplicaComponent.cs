@@ -17,6 +17,11 @@ internal sealed class ReplicaContext(ReplicaId self, ProtocolOptions options, IR
     /// <summary>The host's outbox for this step.</summary>
     public Outbox Outbox { get; set; } = new();
 
+    public IReplicaScheduler Scheduler { get; set; } = InlineScheduler.Instance;
+
+    /// <summary>The jobs that may still be running, also those whose results are no longer wanted.</summary>
+    public List<Job> Jobs { get; } = [];
+
     /// <summary>How much evidence against peers was reported since the start.</summary>
     public int Accusations { get; private set; }
 
@@ -27,6 +32,20 @@ internal sealed class ReplicaContext(ReplicaId self, ProtocolOptions options, IR
     {
         Accusations++;
         Outbox.Add(Effect.Accuse(evidence));
+    }
+
+    /// <summary>Starts a job that reads the rows of <paramref name="snapshot"/>. It may be done when this returns.</summary>
+    public Job<TResult> StartJob<TResult>(
+        StateSnapshot snapshot,
+        Func<IRowReader, TResult> compute,
+        ReplicaId? requester = null
+    )
+    {
+        var job = new Job<TResult>(snapshot, compute) { Requester = requester };
+        Scheduler.Start(job);
+        if (!job.IsDone)
+            Jobs.Add(job);
+        return job;
     }
 }
 
@@ -73,6 +92,8 @@ internal abstract class ReplicaComponent(ReplicaContext context)
     public virtual void Poll() { }
 
     protected void Emit(in Effect effect) => context.Outbox.Add(effect);
+
+    protected WorkloadScope Measure(WorkloadKind kind) => new(context.Scheduler, kind);
 
     protected void Raise(ReplicaEvent raised) => context.Events.Enqueue(raised);
 

@@ -29,7 +29,7 @@ internal abstract record ReplicaEvent
     public sealed record BatchExecuted(SequenceNumber Sequence, Batch Batch, IReadOnlySet<RequestId> Deferred)
         : ReplicaEvent;
 
-    /// <summary>The batch at a multiple of K was executed.</summary>
+    /// <summary>The digest of the state at a multiple of K is computed.</summary>
     public sealed record CheckpointReached(StateSnapshot Snapshot) : ReplicaEvent;
 
     /// <summary>A quorum has signed a later checkpoint than any known before. It may not be stable here yet.</summary>

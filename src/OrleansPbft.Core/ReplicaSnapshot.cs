@@ -23,7 +23,7 @@ internal enum ReplicaCondition
 }
 
 /// <summary>Where one replica stands, for status pages. Nothing in the protocol depends on it.</summary>
-/// <param name="StateDigest">The digest of its replicated state after <paramref name="LastExecuted"/>; null during a repair.</param>
+/// <param name="StateDigest">The digest of its replicated state after <paramref name="LastExecuted"/>; null during a repair, and while a checkpoint is computed.</param>
 /// <param name="InFlight">How many sequence numbers were proposed or voted on, and are not executed yet.</param>
 /// <param name="Evidence">How much evidence against peers it has reported since it started.</param>
 /// <param name="AgreedTime">The agreed time of the last executed batch with requests; zero before the first.</param>

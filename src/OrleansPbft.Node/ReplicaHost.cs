@@ -26,6 +26,7 @@ internal sealed class ReplicaHost : ILoopObserver, IDisposable
     private readonly RejectCounter _rejects = new();
     private readonly HealthTracker _health;
     private readonly PeerProgress _peers;
+    private readonly LongestStep _longestStep;
     private readonly long[] _ignored = new long[IgnoreNames.Length];
 
     // Replaced, never changed, because others read it while the loop runs.
@@ -45,6 +46,7 @@ internal sealed class ReplicaHost : ILoopObserver, IDisposable
     {
         (_machine, _context, _options, _observer, _log) = (machine, context, context.Options, context.Observer, log);
         (_health, _peers) = (new(Id, _options, context.Clock), new(_options.Cluster.Replicas));
+        _longestStep = new(Id, log);
         Loop = new(machine, context with { Observer = this });
     }
 
@@ -92,7 +94,8 @@ internal sealed class ReplicaHost : ILoopObserver, IDisposable
                 Loop.Inbox.Count,
                 stats.Queued,
                 Loop.WaitingReplies,
-                _peers
+                _peers,
+                _longestStep.Duration
             );
         }
     }
@@ -157,6 +160,7 @@ internal sealed class ReplicaHost : ILoopObserver, IDisposable
             Outgoing = new OutgoingEnvelopes(cluster.SignerOf(id), cluster.Options.Cluster, sessions, network),
             Observer = resources.Observe(machine),
             Wake = resources.Wake,
+            RunInBackground = resources.RunInBackground,
             Sessions = sessions,
             Faults = resources.AllowsFaults ? new(id, network, resources.Clock.Time) : null,
             VerifiesInParallel = resources.VerifiesInParallel,
@@ -368,6 +372,8 @@ internal sealed class ReplicaHost : ILoopObserver, IDisposable
         _log.Halted(Id, reason);
         _observer.OnHalted(reason);
     }
+
+    void ILoopObserver.OnIterated(in IterationCost cost) => _longestStep.OnIterated(_context.Clock.Now, cost);
 
     void ILoopObserver.OnPerformed()
     {

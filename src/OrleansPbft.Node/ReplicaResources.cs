@@ -16,6 +16,9 @@ internal sealed record ReplicaResources
     /// <inheritdoc cref="LoopContext.Wake"/>
     public required Action Wake { get; init; }
 
+    /// <inheritdoc cref="LoopContext.RunInBackground"/>
+    public Action<Action> RunInBackground { get; init; } = static job => job();
+
     /// <summary>Makes the observer, once the replica has recovered.</summary>
     public required Func<Replica, ILoopObserver> Observe { get; init; }
 

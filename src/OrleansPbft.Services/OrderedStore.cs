@@ -45,6 +45,13 @@ internal sealed class OrderedStore
         set => _table.BytesVisited = value;
     }
 
+    /// <inheritdoc cref="StateTable.RowsScanned"/>
+    public long RowsScanned
+    {
+        get => _table.RowsScanned;
+        set => _table.RowsScanned = value;
+    }
+
     /// <summary>All entries with their versions. The header is the revision.</summary>
     public StateTable State
     {
@@ -183,6 +190,7 @@ internal sealed class OrderedStore
             return false;
         _undo.Clear();
         _inTransaction = false;
+        state.RowsScanned = RowsScanned;
         state.BytesVisited = BytesVisited; // an operation that is rolled back has still cost its work
         (_table, Revision) = (state, BinaryPrimitives.ReadInt64LittleEndian(state.Header));
         _mayHaveHidden = state.Fork().Scan(Marks).Any();
@@ -193,12 +201,12 @@ internal sealed class OrderedStore
     {
         if (!_mayHaveHidden)
             return null;
-        var visited = BytesVisited;
+        var counted = (BytesVisited, RowsScanned);
         var before = _table
             .Scan(Marks.Below([HiddenMark, .. key, 0]), isDescending: true)
             .Cast<Row?>()
             .FirstOrDefault();
-        BytesVisited = visited;
+        (BytesVisited, RowsScanned) = counted;
         return before is { } mark && key.StartsWith(mark.KeySpan[1..]) ? KeyRange.OfPrefix(mark.KeySpan[1..]) : null;
     }
 

@@ -84,7 +84,6 @@ internal sealed class MessageTarget : ITarget
         _ = EnvelopeEncoding.IsRepeated(envelope.Span, relayedBy: 1, R0);
         _ = ReplyHeader.TryRead(envelope, Limits, Membership.Id, out _, out _);
         _ = ReplyHeader.AnyInPack(envelope, Limits, static (_, _) => false);
-        _ = ReplyHeader.IsRefusal(envelope, Limits, out _);
         _ = verifier.TryVerifyOfClient(envelope, out _, out _);
 
         List<Input> inputs = [];

@@ -20,7 +20,7 @@ public sealed partial class LayerTests
         ["Core"] = (
             "",
             "Primitives | . Agreement Checkpoints Clients Encoding Execution Messages Ordering Pacemaker Quorums "
-                + "Requests Rows State Synchronization"
+                + "Requests Rows Scheduling State Synchronization"
         ),
         ["Security"] = ("Core", "Files | . | Keys | Signatures | SessionKeys | Envelopes"),
         ["Services"] = ("Core Security", ". | KeyValue | Clients | Ledger | Configuration"),

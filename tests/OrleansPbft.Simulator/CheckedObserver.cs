@@ -325,8 +325,17 @@ internal sealed class CheckedObserver : Observer
     }
 
     /// <summary>Compares the final state of a replica.</summary>
-    public void Digested(SimulatedReplica replica) =>
-        _digests.Digested(replica.Id, replica.Machine.LastExecuted, replica.State.ComputeDigest());
+    public void Digested(SimulatedReplica replica)
+    {
+        // The run may have ended before the job of the last checkpoint.
+        var state = replica.State;
+        while (
+            !state.IsLost
+            && (state.SealedCheckpoint ?? (state.IsCheckpointDue ? state.SealCheckpoint() : null)) is { } builder
+        )
+            state.TryCompleteCheckpoint(builder.TryBuild(builder.Previous.Rows));
+        _digests.Digested(replica.Id, replica.Machine.LastExecuted, state.ComputeDigest());
+    }
 
     private ClientCall AddCall(Request request)
     {

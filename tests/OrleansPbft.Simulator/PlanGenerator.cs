@@ -473,6 +473,7 @@ internal static class PlanGenerator
                 EnvelopesPerIteration = inputs,
                 WakeTime = TimeSpan.FromMicroseconds(random.Between(1, 100)),
                 FlushTime = fault == FaultKind.Slow ? 100 * flush : flush,
+                JobTime = 10 * flush, // several batches, so that certificates and view changes overtake checkpoints
                 ClockOffset =
                     fault == FaultKind.ClockFarOff ? farOff
                     : hasEqualClocks ? TimeSpan.Zero

@@ -107,42 +107,6 @@ internal static class ReplyHeader
         return true;
     }
 
-    /// <summary>Reads the id that replies to a client's request or read will have. Nothing is verified.</summary>
-    public static RequestId AnswerTo(in EnvelopeFrame frame, ClientId client)
-    {
-        var reader = new WireReader(frame.Body);
-        var session = SessionId.None.Value; // reads have none
-        if (frame.Kind == MessageKind.Request)
-            reader.TryReadInt64(out session);
-        reader.TryReadInt64(out var number);
-        return new(client, new(session), number);
-    }
-
-    /// <summary>
-    /// True if a reply refuses a request or a read, because the replica is busy or the number is outside of the
-    /// session's window. Nothing is verified.
-    /// </summary>
-    public static bool IsRefusal(ReadOnlyMemory<byte> envelope, WireLimits limits, out RequestId refused)
-    {
-        refused = default;
-        if (
-            EnvelopeFrame.TryRead(envelope, limits, out var frame) != RejectReason.None
-            || frame.Kind is not (MessageKind.Reply or MessageKind.ReadReply)
-        )
-            return false;
-        var reader = new WireReader(frame.Body);
-        if (
-            !TryReadRequest(ref reader, frame.Kind, out refused)
-            || !reader.TryReadInt64(out _) // the sequence number
-            || (frame.Kind == MessageKind.ReadReply && !reader.TryReadInt64(out _)) // the highest prepared one
-            || !reader.TryReadByte(out var status)
-        )
-            return false;
-        return frame.Kind == MessageKind.Reply
-            ? (ReplyStatus)status is ReplyStatus.Busy or ReplyStatus.AboveWindow or ReplyStatus.BelowWindow
-            : (ReadStatus)status == ReadStatus.Busy;
-    }
-
     private static bool TryReadSession(ref WireReader reader, MessageKind kind, out long session)
     {
         session = SessionId.None.Value; // reads have none

@@ -149,14 +149,16 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
     {
         foreach (var dropped in _missing.Keys.TakeWhile(n => n <= LowWatermark).ToArray())
             _missing.Remove(dropped);
-        if (_awaitingWindow is not { } newView)
+        if (_awaitingWindow is not { } newView || newView.Decision.Start.Sequence > LowWatermark)
         {
             Resume();
             return;
         }
 
         _awaitingWindow = null;
-        if (!IsPast(newView))
+        if (IsPast(newView))
+            Resume();
+        else
             Enter(newView);
     }
 

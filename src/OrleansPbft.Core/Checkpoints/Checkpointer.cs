@@ -16,6 +16,7 @@ internal sealed class Checkpointer(ReplicaContext context, StateStore store) : R
     // May be ahead of Stable.
     private CheckpointCertificate _latest = CheckpointCertificate.OfStart(context.Options.Start);
     private StateSnapshot? _wrongState; // our own, where it differed from the certified one
+    private CheckpointCertificate? _awaitingOwn; // becomes stable once our own digest can be compared with it
     private SequenceNumber? _lastFetched;
     private Instant _dropEarlierAt = Instant.Never;
     private SequenceNumber _lastSplit;
@@ -126,6 +127,14 @@ internal sealed class Checkpointer(ReplicaContext context, StateStore store) : R
             return;
         Invariant.Require(sequence.Value % Options.CheckpointInterval == 0, "h is a multiple of K");
         Invariant.RequireAtLeast(certificate.Checkpoints.Length, Cluster.Quorum, "a certificate has q signers");
+        if (Replica.IsAboutToReach(sequence))
+        {
+            // Moving the window now would drop the batches, and fetch a state that this replica has in a moment.
+            _awaitingOwn = _awaitingOwn?.Sequence > sequence ? _awaitingOwn : certificate;
+            return;
+        }
+
+        using var measured = Measure(WorkloadKind.Checkpoint);
         var own = IsDiverged ? null : FindSnapshot(sequence);
         if (own is not null && own.Digest != digest)
         {
@@ -194,6 +203,12 @@ internal sealed class Checkpointer(ReplicaContext context, StateStore store) : R
     /// </summary>
     public override void Poll()
     {
+        if (_awaitingOwn is { } certificate && !Replica.IsAboutToReach(certificate.Sequence))
+        {
+            _awaitingOwn = null;
+            MakeStable(certificate);
+        }
+
         if (_lastFetched == Replica.LastExecuted && !NeedsState)
             SkipToLatest();
         if (Now < _dropEarlierAt)

@@ -6,6 +6,7 @@ namespace OrleansPbft.Core;
 internal sealed class Executor(ReplicaContext context, ReplicatedState state) : ReplicaComponent(context)
 {
     private readonly Outbox _discarded = new(); // takes the replies while this replica may send none
+    private (CheckpointBuilder Builder, Job<StateSnapshot?> Job)? _checkpoint;
 
     public SequenceNumber LastExecuted => state.LastExecuted;
 
@@ -22,11 +23,33 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
     /// <inheritdoc cref="ReplicatedState.Size"/>
     public long StateSize => state.Size;
 
-    private Batch? NextBatch =>
-        Replica.IsDiverged || HasEnded || IsStateLost ? null : Replica.FindSlot(LastExecuted.Next)?.Committed;
+    /// <summary>At once, if the scheduler has made a batch wait.</summary>
+    public override Instant NextDue => NextBatch is null ? Instant.Never : Now;
 
-    /// <summary>Null while the state is lost: it may have a part of the batch that met the damage.</summary>
-    public Digest? ComputeDigest() => IsStateLost ? null : state.ComputeDigestOfLastBatch();
+    private Batch? NextBatch =>
+        Replica.IsDiverged || state.IsCheckpointDue || HasEnded || IsStateLost
+            ? null
+            : Replica.FindSlot(LastExecuted.Next)?.Committed;
+
+    /// <summary>Null while the last checkpoint is being computed, and while the state is lost and may have half a batch.</summary>
+    public Digest? ComputeDigest() =>
+        IsStateLost || state.IsCheckpointDue || state.SealedCheckpoint is not null
+            ? null
+            : state.ComputeDigestOfLastBatch();
+
+    /// <inheritdoc cref="IReplicaState.IsAboutToReach"/>
+    public bool IsAboutToReach(SequenceNumber checkpoint)
+    {
+        if (Replica.NeedsState || checkpoint <= state.Checkpoint.Sequence)
+            return false;
+        for (var sequence = LastExecuted.Next; sequence <= checkpoint; sequence = sequence.Next)
+        {
+            if (HasEnded || Replica.FindSlot(sequence)?.Committed is null)
+                return false;
+        }
+
+        return true;
+    }
 
     /// <inheritdoc cref="IReplicaState.FindReply"/>
     /// <remarks>The sessions of a lost state may be half changed.</remarks>
@@ -43,10 +66,19 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
     /// </summary>
     public override void Poll()
     {
+        AdvanceCheckpoint();
         var sequence = LastExecuted.Next;
-        if (NextBatch is not { } batch)
+        if (Context.Events.Count > 0 || NextBatch is not { } batch || !Context.Scheduler.TryBeginBatch())
             return;
-        var isExecuted = state.Execute(sequence, batch, LastActiveView, Self, CanReply ? Context.Outbox : _discarded);
+        using var measured = Measure(WorkloadKind.Batch);
+        var isExecuted = state.Execute(
+            sequence,
+            batch,
+            LastActiveView,
+            Self,
+            CanReply ? Context.Outbox : _discarded,
+            Context.Scheduler
+        );
         _discarded.Clear();
         if (!isExecuted)
             return;
@@ -58,7 +90,28 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
 
         Report(ProtocolEventKind.Executed, sequence, batch.Digest, amount: batch.Requests.Length, batch: batch);
         Raise(new ReplicaEvent.BatchExecuted(sequence, batch, state.Deferred));
-        if (LastExecuted.Value % Options.CheckpointInterval == 0)
+    }
+
+    /// <summary>Has a job compute the checkpoint that is due, and takes its result.</summary>
+    /// <remarks>Execution goes on meanwhile, but no further than the end of the next interval.</remarks>
+    private void AdvanceCheckpoint()
+    {
+        if (_checkpoint?.Builder != state.SealedCheckpoint)
+            _checkpoint = null; // a fetched state has replaced ours
+        if (Replica.NeedsState)
+            return;
+        if (_checkpoint is null && state.IsCheckpointDue)
+        {
+            using var sealing = Measure(WorkloadKind.Checkpoint);
+            var builder = state.SealCheckpoint();
+            _checkpoint = (builder, Context.StartJob(builder.Previous, builder.TryBuild));
+        }
+
+        if (_checkpoint?.Job is not { IsDone: true } job)
+            return;
+        using var completing = Measure(WorkloadKind.Checkpoint);
+        _checkpoint = null;
+        if (state.TryCompleteCheckpoint(job.Result))
             Raise(new ReplicaEvent.CheckpointReached(state.Checkpoint));
     }
 }

@@ -6,12 +6,11 @@ namespace OrleansPbft.Core;
 /// </remarks>
 internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state) : ReplicaComponent(context)
 {
-    private readonly ReadAdmission _admission = new(context.Options);
     private readonly Queue<(Read Read, SequenceNumber Prepared)> _waiting = [];
     private readonly LongPolls _polls = new(context.Options.MaxPendingRequests);
     private readonly IWatchedService? _watched = state.Services.OfType<IWatchedService>().FirstOrDefault();
-    private long _waitingBytes;
-    private (SequenceNumber Executed, Instant At)? _lastWrite;
+    private readonly Dictionary<ClientId, long> _waitingByClient = []; // in the units of RoomOf
+    private long _usedRoom;
 
     /// <summary>
     /// False once the epoch has ended, because the next one may have changed the state. Every quorum of readers then
@@ -20,8 +19,8 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
     private bool CanAnswer => CanReply && !Replica.HasEnded && !state.IsLost;
 
     /// <summary>Handles a READ. It waits until everything is executed that is prepared now.</summary>
-    /// <remarks>Under load something always is, and a client would not accept an answer from before that. If there is
-    /// no room to wait, the read is answered at once.</remarks>
+    /// <remarks>Under load something always is, and a client would not accept an answer from before that. A client
+    /// may have as much waiting as there is room left, and gets Busy beyond that.</remarks>
     public void OnRead(Read read)
     {
         if (!CanAnswer)
@@ -32,37 +31,33 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
             return;
         }
 
-        var prepared = Replica.HighestPrepared;
-        if (!_admission.HasRoom(read.Client, Now))
+        if (read.WaitedFor is { } awaited)
         {
-            Refuse(read, prepared);
+            if (Replica.IsAllowed(read.Client)) // the batches for which it has waited may have removed its client
+                Answer(read, awaited);
             return;
         }
 
-        _admission.Charge(read.Client, ReadAdmission.CostOf(read));
-        var canWait =
-            _waiting.Count < Options.MaxPendingRequests
-            && _waitingBytes + read.Envelope.Length <= Options.MaxPendingBytes;
-        if (prepared > state.LastExecuted && canWait && !HasGapBelow(prepared))
-        {
-            _waiting.Enqueue((read, prepared));
-            _waitingBytes += read.Envelope.Length;
-        }
-        else
+        var prepared = Replica.HighestPrepared;
+        if (prepared <= state.LastExecuted || HasGapBelow(prepared))
         {
             Answer(read, prepared);
         }
+        else if (_waitingByClient.GetValueOrDefault(read.Client) + RoomOf(read) <= Options.MaxPendingBytes - _usedRoom)
+        {
+            _waiting.Enqueue((read, prepared));
+            UseRoom(read.Client, RoomOf(read));
+        }
+        else
+        {
+            Report(ProtocolEventKind.RefusedBusy, default, amount: _waiting.Count);
+            Send(read, prepared, ReadStatus.Busy, RetryHint.Encode(Options.BusyRetryAfter));
+        }
     }
 
-    /// <summary>
-    /// Answers the reads whose state is reached. Many may be due at once, so each must pass admission again.
-    /// </summary>
+    /// <summary>Resumes the reads whose state is reached. Thousands may be due at once, so each waits for its client's turn.</summary>
     public override void Poll()
     {
-        if (Replica.HasPendingRequests || _lastWrite?.Executed != state.LastExecuted)
-            _lastWrite = (state.LastExecuted, Now);
-        _admission.HasNoWrites = Now >= _lastWrite!.Value.At.Plus(Options.HeartbeatInterval);
-
         if (_watched is not null && CanAnswer)
         {
             foreach (var poll in _polls.Take(_watched.TakeChanged()))
@@ -72,14 +67,22 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
         while (_waiting.TryPeek(out var waiting) && (!CanAnswer || waiting.Prepared <= state.LastExecuted))
         {
             var (read, prepared) = _waiting.Dequeue();
-            _waitingBytes -= read.Envelope.Length;
-            if (!CanAnswer || !Replica.IsAllowed(read.Client)) // what it has waited for may have removed its client
-                continue;
-            if (_admission.HasRoom(read.Client, Now, charged: ReadAdmission.CostOf(read)))
-                Answer(read, prepared);
-            else
-                Refuse(read, prepared);
+            UseRoom(read.Client, -RoomOf(read));
+            var resumed = read.AfterWaitingFor(prepared);
+            if (CanAnswer && !Context.Scheduler.TryRequeue(resumed))
+                OnRead(resumed);
         }
+    }
+
+    /// <summary>The bytes of a read, but so many that at most <see cref="ProtocolOptions.MaxPendingRequests"/> fit.</summary>
+    private int RoomOf(Read read) =>
+        Math.Max(read.Envelope.Length, Options.MaxPendingBytes / Options.MaxPendingRequests);
+
+    private void UseRoom(ClientId client, int bytes)
+    {
+        _usedRoom += bytes;
+        if ((_waitingByClient[client] = _waitingByClient.GetValueOrDefault(client) + bytes) == 0)
+            _waitingByClient.Remove(client);
     }
 
     /// <summary>
@@ -99,20 +102,13 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state)
     private void Answer(Read read, SequenceNumber prepared)
     {
         Invariant.Require(CanAnswer, "a read is answered only from a right and durable state");
-        var results = state.Query(read, out var work);
-        _admission.Charge(read.Client, work);
+        var results = state.Query(read, out _);
         var awaited = _watched?.TakeAwaited();
         if (
             results is not null
             && (awaited is null || read.Operations.Length > 1 || !_polls.TryAdd(read, awaited, results, Now))
         )
             Send(read, prepared, ReadStatus.Answered, results);
-    }
-
-    private void Refuse(Read read, SequenceNumber prepared)
-    {
-        Report(ProtocolEventKind.RefusedBusy, default, amount: _waiting.Count);
-        Send(read, prepared, ReadStatus.Busy, RetryHint.Encode(Options.BusyRetryAfter));
     }
 
     private void Send(Read read, SequenceNumber prepared, ReadStatus status, ReadOnlyMemory<byte> results) =>

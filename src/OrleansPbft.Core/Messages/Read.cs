@@ -30,6 +30,16 @@ internal sealed class Read(
     /// <inheritdoc cref="Request.KeyGeneration"/>
     public long KeyGeneration { get; init; }
 
+    /// <summary>
+    /// For a read that has waited at this replica: the highest sequence number that was prepared when it first arrived.
+    /// Otherwise null. It is not part of the message.
+    /// </summary>
+    public SequenceNumber? WaitedFor { get; private init; }
+
+    /// <summary>Returns a copy that has <see cref="WaitedFor"/>.</summary>
+    public Read AfterWaitingFor(SequenceNumber prepared) =>
+        new(Client, Number, Operations, Envelope) { KeyGeneration = KeyGeneration, WaitedFor = prepared };
+
     Input IMessage.AsInput() => Input.Of(this);
 
     public override string ToString() => $"READ {Client.ToString()[..8]}/{Number} ({Operations.Length} operations)";

@@ -73,6 +73,9 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
             case LeaderInputKind.WallClock:
                 _wallOffset = input.WallTime.Microseconds - _now.Microseconds;
                 break;
+            case LeaderInputKind.Throttle:
+                _queue.Pause(input.Throttled.Client, input.Throttled.Until);
+                break;
             case LeaderInputKind.Close:
                 IsClosed = true;
                 break;
@@ -195,6 +198,15 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
             return _next <= _requestedCheckpoint && IsDue(_mayPadAt, outbox); // empty batches lead there
 
         _queue.ComputeShares(_now, areShared: _load.IsBusy);
+        if (_queue.Ready == 0 && _outstanding.Count == 0)
+        {
+            // Only throttled clients wait. If nobody else asks for a while, they go on, or the backups would suspect us.
+            if (!IsDue(Instant.Min(_queue.PausedUntil, _executedAt.Plus(_options.RequestTimeout / 8)), outbox))
+                return false;
+            _queue.ResumeAll();
+            return true;
+        }
+
         // All clients that wait have their share in flight; an update comes when that is executed.
         if (_queue.Ready == 0)
             return false;

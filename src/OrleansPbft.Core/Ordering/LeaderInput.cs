@@ -21,6 +21,9 @@ internal enum LeaderInputKind : byte
 
     /// <summary>The whole cluster is about to stop: propose up to the next checkpoint, and nothing after it.</summary>
     Close,
+
+    /// <summary>A client has used more than its share of the node's time, so its requests wait while others are served.</summary>
+    Throttle,
 }
 
 /// <summary>One input of a leader's step. It comes from the leader's own replica or host, never from a peer.</summary>
@@ -47,6 +50,12 @@ internal readonly struct LeaderInput
     public Request Request => (Request)_subject!;
 
     public LeaderUpdate Update => (LeaderUpdate)_subject!;
+
+    /// <summary>Only of kind <see cref="LeaderInputKind.Throttle"/>.</summary>
+    public (ClientId Client, Instant Until) Throttled => ((ClientId, Instant))_subject!;
+
+    public static LeaderInput Throttle(ClientId client, Instant until) =>
+        new(LeaderInputKind.Throttle, (client, until));
 
     /// <summary>The wall clock shows <paramref name="time"/> now.</summary>
     public static LeaderInput WallClock(Instant time) => new(LeaderInputKind.WallClock, null, time);

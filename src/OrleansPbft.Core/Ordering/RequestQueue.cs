@@ -55,6 +55,22 @@ internal sealed class RequestQueue
     /// </summary>
     public Instant ReadySince { get; private set; } = Instant.Never;
 
+    /// <summary>When the first <see cref="Pause"/> of a waiting client ends, as last found by <see cref="ComputeShares"/>.</summary>
+    public Instant PausedUntil { get; private set; } = Instant.Never;
+
+    /// <summary>Holds back a client's requests until a time. Then the client starts again with one request in flight.</summary>
+    public void Pause(ClientId client, Instant until)
+    {
+        if (_byClient.TryGetValue(client, out var lane))
+            (lane.PausedUntil, lane.MaxInFlight) = (until, 1);
+    }
+
+    public void ResumeAll()
+    {
+        foreach (var lane in _byClient.Values)
+            lane.PausedUntil = null;
+    }
+
     /// <summary>Adds a request behind the others of its session, or else before all others of its client.</summary>
     public void Add(Request request, Instant now, bool goesFirst = false)
     {
@@ -77,10 +93,14 @@ internal sealed class RequestQueue
         RemoveIdleLanes(now);
         Share = areShared && _byClient.Count > 1 ? FindShare() : int.MaxValue;
         (Ready, ReadyBytes, ReadySince) = (0, 0, Instant.Never);
+        PausedUntil = Instant.Never;
         foreach (var lane in _byClient.Values)
         {
+            if (lane.PausedUntil <= now)
+                lane.PausedUntil = null;
             if (lane.IsEmpty)
                 continue;
+            PausedUntil = Instant.Min(PausedUntil, lane.PausedUntil ?? Instant.Never);
             var ready = (int)Math.Clamp((long)ShareOf(lane) - lane.InFlight, 0, lane.Count);
             if (ready == 0)
             {
@@ -209,7 +229,7 @@ internal sealed class RequestQueue
         (Share, Ready, ReadyBytes, ReadySince) = (int.MaxValue, 0, 0, Instant.Never);
     }
 
-    private int ShareOf(Lane lane) => Math.Min(Share, lane.MaxInFlight);
+    private int ShareOf(Lane lane) => lane.PausedUntil is null ? Math.Min(Share, lane.MaxInFlight) : 0;
 
     private void RemoveIdleLanes(Instant now)
     {
@@ -283,6 +303,9 @@ internal sealed class RequestQueue
 
         /// <summary>See <see cref="Requeue"/>.</summary>
         public int MaxInFlight { get; set; } = int.MaxValue;
+
+        /// <summary>See <see cref="Pause"/>; null if the client is not paused.</summary>
+        public Instant? PausedUntil { get; set; }
 
         /// <summary>
         /// How many were finished since the last <see cref="Expect"/>. The client may soon ask for as many more.

@@ -14,7 +14,6 @@ internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(con
 
     private readonly PendingRequests _pending = new(context.Options);
     private readonly ForwardQueue _queue = new(repeatAfter: context.Options.RequestTimeout / 2);
-    private readonly ReadAdmission _cachedReplies = new(context.Options);
     private Instant _nextForwardAt = new(long.MinValue / 2);
 
     public int Count => _pending.Count;
@@ -48,7 +47,7 @@ internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(con
             if (forwardedBy is { } peer)
                 Ignore(IgnoreReason.Duplicate, peer);
             else
-                ResendCachedReply(reply);
+                Send(reply);
         }
         else if (_pending.Contains(request.Id))
         {
@@ -171,26 +170,6 @@ internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(con
     {
         if (_pending.Remove(id) is { } pending)
             _queue.Remove(pending);
-    }
-
-    /// <summary>
-    /// Answers from the cache. A short request can fetch a large result, so large results are limited as reads are.
-    /// </summary>
-    /// <remarks>A client's first one in a period is always sent, because it has no other way to that result.</remarks>
-    private void ResendCachedReply(Reply reply)
-    {
-        if (reply.Results.Length > ReadAdmission.OperationCost)
-        {
-            if (!_cachedReplies.HasRoom(reply.Request.Client, Now) && _cachedReplies.HasCharged(reply.Request.Client))
-            {
-                Ignore(IgnoreReason.TooSoon);
-                return;
-            }
-
-            _cachedReplies.Charge(reply.Request.Client, reply.Results.Length);
-        }
-
-        Send(reply);
     }
 
     private void Redirect(Request request)

@@ -1,101 +1,136 @@
+using System.Collections.Immutable;
+
 namespace OrleansPbft.Core;
 
-/// <summary>Remembers where scans of a table have found no row, so that the next ones skip that.</summary>
+/// <summary>Keys that have no rows, but deleted ones that a scan would have to step over.</summary>
+/// <param name="Tombstones">About how many deleted rows those are.</param>
+internal sealed record EmptyRange(KeyRange Keys, long Tombstones);
+
+/// <summary>The ranges of a table that scans jump over, because all their rows were deleted. Immutable.</summary>
 /// <remarks>
-/// A scan steps over deleted rows one by one until they are compacted, and that cannot be charged, because it differs
-/// between replicas. This is a cache: it changes no result. Not thread-safe.
+/// A deleted row stays as a tombstone: in memory until its checkpoint is stored, and then on disk until it is compacted.
+/// A client cannot be charged for stepping over tombstones, because their number differs between replicas. So each long
+/// run of them is crossed once, and then remembered here. This is a cache, and changes no result.
 /// </remarks>
 internal sealed class EmptyRanges
 {
-    /// <summary>Stepping over fewer removals is about as cheap as a search.</summary>
-    public const int MinRemovals = 32;
+    /// <summary>Stepping over fewer tombstones than this is about as cheap as a seek.</summary>
+    public const int MinTombstones = 32;
 
-    private const int MaxCount = 4096;
+    /// <summary>The memory above which <see cref="Evict"/> removes ranges: about 20,000 with short keys.</summary>
+    public const int MaxBytes = 4 << 20;
 
-    private readonly List<(KeyRange Keys, long Priority, bool IsLong)> _ranges = []; // ascending, and none touches another
-    private long _additions;
+    private const int EntryBytes = 160;
 
-    public EmptyRanges Copy()
+    private static readonly Comparer<EmptyRange> ByFirstKey = Comparer<EmptyRange>.Create(
+        static (left, right) => left.Keys.From.SequenceCompareTo(right.Keys.From)
+    );
+
+    private readonly ImmutableSortedSet<EmptyRange> _ranges; // no range touches another
+    private readonly long _bytes;
+
+    private EmptyRanges(ImmutableSortedSet<EmptyRange> ranges, long bytes) => (_ranges, _bytes) = (ranges, bytes);
+
+    public static EmptyRanges None { get; } = new(ImmutableSortedSet.Create<EmptyRange>(ByFirstKey), 0);
+
+    public bool IsFull => _bytes > MaxBytes;
+
+    /// <summary>Finds the first empty range that a scan of <paramref name="keys"/> would enter.</summary>
+    public KeyRange? FindFirst(KeyRange keys, bool isDescending)
     {
-        var copy = new EmptyRanges { _additions = _additions };
-        copy._ranges.AddRange(_ranges);
-        return copy;
-    }
-
-    /// <summary>Cuts out the range in which a scan would begin, or else the first long one that it would meet.</summary>
-    /// <returns>The keys that the scan meets before it, and those that it meets after it.</returns>
-    public (KeyRange Before, KeyRange After) Split(KeyRange keys, bool isDescending)
-    {
-        var at =
+        var index =
             !isDescending ? LastUpTo(keys.From)
             : keys.To is null ? _ranges.Count - 1
             : LastUpTo(keys.To);
-        if (!isDescending && (at < 0 || !_ranges[at].Keys.IsBelowEnd(keys.From)))
-            at++;
-        else if (isDescending && at >= 0 && !keys.IsBelowEnd(_ranges[at].Keys.From))
-            at--;
-        for (; at >= 0 && at < _ranges.Count; at += isDescending ? -1 : 1)
-        {
-            var ((from, to), _, isLong) = _ranges[at];
-            var (lower, upper) = (keys.Below(from), to is null ? KeyRange.None : keys.AtLeast(to));
-            var (before, after) = isDescending ? (upper, lower) : (lower, upper);
-            if (isLong || before.IsEmpty || after.IsEmpty)
-                return (before, after);
-        }
+        return IfOverlapping(index) ?? IfOverlapping(isDescending ? index - 1 : index + 1);
 
-        return (keys, KeyRange.None);
+        KeyRange? IfOverlapping(int at) =>
+            at >= 0
+            && at < _ranges.Count
+            && _ranges[at].Keys is var empty
+            && empty.IsBelowEnd(keys.From)
+            && keys.IsBelowEnd(empty.From)
+                ? empty
+                : null;
     }
 
-    /// <param name="removals">How many it had. It outlasts that many other additions, so evicting it costs as much.</param>
-    public void Add(KeyRange keys, int removals) => Insert(keys, ++_additions + removals, removals >= MinRemovals);
-
-    /// <summary>Notes that there is a row at a key now.</summary>
-    public void Remove(ReadOnlySpan<byte> key)
+    /// <summary>Adds a range, and joins it with the ranges that it touches.</summary>
+    public EmptyRanges Add(EmptyRange range)
     {
-        if (LastUpTo(key) is not (>= 0 and var at) || !_ranges[at].Keys.IsBelowEnd(key))
-            return;
-        var (keys, priority, isLong) = _ranges[at];
-        _ranges.RemoveAt(at);
-        Insert(keys.Below(key.ToArray()), priority, isLong);
-        Insert(keys.AtLeast(KeyRange.After(key)), priority, isLong);
+        var (keys, tombstones) = range;
+        var index = LastUpTo(keys.From);
+        if (index < 0 || !Reaches(_ranges[index].Keys, keys.From))
+            index++;
+        else if (Reaches(_ranges[index].Keys, keys.To))
+            return this;
+        else
+            keys = keys with { From = _ranges[index].Keys.From };
+
+        var result = this;
+        for (; index < _ranges.Count && _ranges[index] is var touched && Reaches(keys, touched.Keys.From); index++)
+        {
+            keys = Reaches(keys, touched.Keys.To) ? keys : keys with { To = touched.Keys.To };
+            tombstones += touched.Tombstones;
+            result = result.Without(touched);
+        }
+
+        return result.With(new(keys, tombstones));
+    }
+
+    /// <summary>Splits the range in which a row is inserted. Each part is assumed to have half of the tombstones.</summary>
+    public EmptyRanges SplitAt(ReadOnlySpan<byte> key)
+    {
+        if (LastUpTo(key) is not (>= 0 and var index) || _ranges[index] is var range && !range.Keys.IsBelowEnd(key))
+            return this;
+        return Without(range)
+            .With(new(range.Keys.Below(key.ToArray()), range.Tombstones / 2))
+            .With(new(range.Keys.AtLeast(KeyRange.After(key)), range.Tombstones / 2));
+    }
+
+    /// <summary>Removes the ranges that were split so often that jumping over them probably saves nothing.</summary>
+    public EmptyRanges RemoveShort(out EmptyRange[] removed)
+    {
+        removed = [.. _ranges.Where(static range => range.Tombstones < MinTombstones)];
+        return removed.Aggregate(this, static (rest, range) => rest.Without(range));
+    }
+
+    /// <summary>If the cache is full, frees half of it, beginning with the ranges that save the least.</summary>
+    /// <remarks>The other ranges count half from then on, so that ranges which were compacted long ago leave too.</remarks>
+    /// <param name="tombstones">How many tombstones the evicted ranges had.</param>
+    public EmptyRanges Evict(out long tombstones)
+    {
+        tombstones = 0;
+        if (!IsFull)
+            return this;
+        var kept = None;
+        foreach (var range in _ranges.OrderByDescending(static range => range.Tombstones))
+        {
+            if (kept._bytes < MaxBytes / 2)
+                kept = kept.With(range with { Tombstones = Math.Max(MinTombstones, range.Tombstones / 2) });
+            else
+                tombstones += range.Tombstones;
+        }
+
+        return kept;
     }
 
     /// <param name="key">Null for the end of all keys.</param>
     private static bool Reaches(KeyRange keys, byte[]? key) =>
         keys.To is null || (key is not null && key.SequenceCompareTo(keys.To) <= 0);
 
-    private void Insert(KeyRange keys, long priority, bool isLong)
-    {
-        if (keys.IsEmpty)
-            return;
-        var at = LastUpTo(keys.From);
-        if (at >= 0 && Reaches(_ranges[at].Keys, keys.From))
-            keys = keys with { From = _ranges[at].Keys.From };
-        else
-            at++;
-        for (; at < _ranges.Count && Reaches(keys, _ranges[at].Keys.From); _ranges.RemoveAt(at))
-        {
-            keys = Reaches(keys, _ranges[at].Keys.To) ? keys : keys with { To = _ranges[at].Keys.To };
-            (priority, isLong) = (Math.Max(priority, _ranges[at].Priority), isLong || _ranges[at].IsLong);
-        }
+    private static int BytesOf(EmptyRange range) => EntryBytes + range.Keys.From.Length + (range.Keys.To?.Length ?? 0);
 
-        _ranges.Insert(at, (keys, priority, isLong));
-        if (_ranges.Count <= MaxCount)
-            return;
-        var median = _ranges.Select(static one => one.Priority).Order().ElementAt(MaxCount / 2);
-        _ranges.RemoveAll(one => one.Priority <= median);
-    }
+    private EmptyRanges With(EmptyRange range) =>
+        range.Keys.IsEmpty ? this : new(_ranges.Add(range), _bytes + BytesOf(range));
 
-    /// <summary>Finds the last range that begins at or before a key; -1 if none does.</summary>
+    private EmptyRanges Without(EmptyRange range) => new(_ranges.Remove(range), _bytes - BytesOf(range));
+
+    /// <summary>Finds the last range that begins at or before a key; -1 if there is none.</summary>
     private int LastUpTo(ReadOnlySpan<byte> key)
     {
-        var (low, high) = (0, _ranges.Count);
-        while (low < high)
-        {
-            var middle = (low + high) / 2;
-            (low, high) = key.SequenceCompareTo(_ranges[middle].Keys.From) >= 0 ? (middle + 1, high) : (low, middle);
-        }
-
-        return low - 1;
+        if (_ranges.IsEmpty)
+            return -1;
+        var index = _ranges.IndexOf(new(new(key.ToArray(), null), 0));
+        return index >= 0 ? index : ~index - 1;
     }
 }

@@ -53,6 +53,13 @@ internal sealed class RowOverlay(IReadOnlyList<WriteBatch> batches, IRowReader b
     /// <summary>Forgets the changes, because another reader has the same rows.</summary>
     public void ReplaceBy(IRowReader same) => _layers = new([], same);
 
+    /// <summary>Returns a reader of the same rows that keeps its <see cref="BottomOf"/>, whatever is replaced later.</summary>
+    public RowOverlay Pin()
+    {
+        var (changes, rest) = _layers;
+        return new(changes, (rest as RowOverlay)?.Pin() ?? rest);
+    }
+
     public Row? Get(byte space, ReadOnlySpan<byte> key)
     {
         var (changes, rest) = _layers;

@@ -90,8 +90,14 @@ internal sealed class ReplicatedState
     /// <summary>Has the last certified checkpoint. Execution never writes there.</summary>
     public StateStore Store { get; }
 
-    /// <summary>The last checkpoint that was executed or restored. The later changes are in memory.</summary>
+    /// <summary>The last checkpoint that was computed or restored. The later changes are in memory.</summary>
     public StateSnapshot Checkpoint => _buffer.Checkpoint;
+
+    /// <summary>True from the last batch of a checkpoint interval until <see cref="SealCheckpoint"/>.</summary>
+    public bool IsCheckpointDue { get; private set; }
+
+    /// <inheritdoc cref="StateBuffer.Sealed"/>
+    public CheckpointBuilder? SealedCheckpoint => _buffer.Sealed;
 
     /// <summary>The state before the first batch of the cluster.</summary>
     public StateSnapshot Initial { get; }
@@ -200,6 +206,7 @@ internal sealed class ReplicatedState
 
         (_buffer, _sessions, _repairedDamage) = (buffer, sessions, Store.Storage.RepairedDamage);
         (LastExecuted, LastTimestamp) = (snapshot.Sequence, header.Timestamp);
+        IsCheckpointDue = false;
         return true;
     }
 
@@ -249,8 +256,44 @@ internal sealed class ReplicatedState
     /// deferred.
     /// </summary>
     /// <returns>False if the state is lost. The batch then counts as not executed, but its replies are valid.</returns>
+    /// <remarks>If the batch ends a checkpoint interval, this also computes the checkpoint.</remarks>
     internal bool Execute(SequenceNumber sequence, Batch batch, View view, ReplicaId self, Outbox outbox)
     {
+        var isExecuted = Execute(sequence, batch, view, self, outbox, InlineScheduler.Instance);
+        return isExecuted && (!IsCheckpointDue || TryCompleteCheckpoint(SealCheckpoint().TryBuild(Checkpoint.Rows)));
+    }
+
+    /// <summary>Ends the checkpoint interval, so that the next batch can be executed while a job computes the digest.</summary>
+    internal CheckpointBuilder SealCheckpoint()
+    {
+        Invariant.Require(IsCheckpointDue, "a checkpoint is sealed at the end of its interval");
+        IsCheckpointDue = false;
+        return _buffer.Seal(LastExecuted, LastTimestamp, Configuration, _options.RangeBytes);
+    }
+
+    /// <summary>Takes the result of <see cref="CheckpointBuilder.TryBuild"/>. Returns false if the state is lost.</summary>
+    internal bool TryCompleteCheckpoint(StateSnapshot? checkpoint)
+    {
+        if (checkpoint is null)
+            Store.Storage.ReportDamage();
+        if (IsLost)
+            return false;
+        _buffer.MoveTo(checkpoint!);
+        return true;
+    }
+
+    /// <inheritdoc cref="Execute(SequenceNumber, Batch, View, ReplicaId, Outbox)"/>
+    /// <remarks>The caller computes the checkpoint: see <see cref="IsCheckpointDue"/>.</remarks>
+    internal bool Execute(
+        SequenceNumber sequence,
+        Batch batch,
+        View view,
+        ReplicaId self,
+        Outbox outbox,
+        IReplicaScheduler scheduler
+    )
+    {
+        Invariant.Require(!IsCheckpointDue, "a checkpoint is sealed before the next batch");
         Invariant.Require(!HasEnded, "nothing is executed after the end of an epoch");
         Invariant.RequireEqual(sequence, LastExecuted.Next, "batches are executed in order, without gaps");
 
@@ -264,7 +307,7 @@ internal sealed class ReplicatedState
             RequireState(); // another thread may have found damage just now
             if (!batch.Requests.IsEmpty)
             {
-                ExecuteRequests(batch, view, self, outbox);
+                ExecuteRequests(batch, view, self, outbox, scheduler);
                 foreach (var service in _services)
                     service.EndBatch();
                 Commit();
@@ -273,12 +316,8 @@ internal sealed class ReplicatedState
             // The sequence numbers up to the next checkpoint are skipped, so that no batches are needed to get there.
             if (HasEnded)
                 LastExecuted = sequence.RoundUp(_options.CheckpointInterval);
-            var batchesLeft = LastExecuted.RoundUp(_options.CheckpointInterval).Value - LastExecuted.Value;
-            _buffer.PrepareCheckpoint(batchesLeft);
-            var checkpoint = batchesLeft == 0 ? ComputeSnapshot() : null;
             RequireState();
-            if (checkpoint is not null)
-                _buffer.MoveTo(checkpoint);
+            IsCheckpointDue = LastExecuted.Value % _options.CheckpointInterval == 0;
             return true;
         }
         catch (Exception) when (IsLost) // a service may have wrapped the exception, or thrown another for it
@@ -313,7 +352,7 @@ internal sealed class ReplicatedState
         return results;
     }
 
-    private void ExecuteRequests(Batch batch, View view, ReplicaId self, Outbox outbox)
+    private void ExecuteRequests(Batch batch, View view, ReplicaId self, Outbox outbox, IReplicaScheduler scheduler)
     {
         using var culture = CommonCulture.Enter();
 
@@ -328,6 +367,7 @@ internal sealed class ReplicatedState
         };
         foreach (var request in batch.Requests)
         {
+            using var measured = new WorkloadScope(scheduler, WorkloadKind.Request, request);
             if (Execute(batch, request, context with { Client = request.Id.Client }, view, self) is { } reply)
                 outbox.AddExecuted(reply);
             else
@@ -415,6 +455,7 @@ internal sealed class ReplicatedState
             || _buffer.ChangedWeight >= 2L * _options.MaxChangedWeight
         )
             return null;
+        var sessionWork = _sessions.WorkDone;
         var mayRun = _configuration?.IsProgramAgreed != false || request.Operations.All(IsForConfiguration);
         session = mayRun ? session ?? _sessions.TryOpen(request.Id, _clients) : null;
         if (session is null)
@@ -434,9 +475,10 @@ internal sealed class ReplicatedState
         if (firstIndex is { } index)
             _results.WriteLedgerIndex(index);
         var results = End(_results, out var work);
-        _workInBatch[request.Id.Client] = before + work;
         var reply = new CachedReply(request.Id.Number, context.Sequence, request.ComputeDigest(), results);
         _sessions.Record(session, reply);
+        work += _sessions.WorkDone - sessionWork;
+        _workInBatch[request.Id.Client] = before + work;
         if ((_uncommittedWork += work) > _options.MaxClientWork / 16)
         {
             Commit(); // so that its weight counts

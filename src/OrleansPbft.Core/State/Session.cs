@@ -49,6 +49,9 @@ internal sealed class Session(StateTable table, SessionId id, ClientId client, i
     /// <summary>The size of the results that it keeps.</summary>
     public int ResultBytes { get; private set; }
 
+    /// <summary>Grows by the <see cref="Work"/> of each row from which a reply or its results are removed.</summary>
+    public long WorkDone { get; private set; }
+
     public RequestState StateOf(long number)
     {
         if (number <= Highest - window)
@@ -142,6 +145,8 @@ internal sealed class Session(StateTable table, SessionId id, ClientId client, i
     {
         if (reply is null && Find(number) is null)
             return;
+        if (reply?.Results is null)
+            WorkDone += Work.OfScannedRow + ((Find(number)?.Results?.Length ?? 0) / Work.RowBytesPerUnit);
         Put(number, reply);
         var key = new byte[KeyBytes];
         BinaryPrimitives.WriteInt64BigEndian(key, id.Value);

@@ -1,5 +1,3 @@
-using System.Buffers.Binary;
-
 namespace OrleansPbft.Core;
 
 /// <summary>
@@ -16,6 +14,14 @@ internal sealed class SessionTable(ProtocolOptions options)
     /// <summary>The results of all sessions together may take as much as those of this many full ones.</summary>
     private const int FullSessions = 512;
 
+    /// <summary>How many sessions one batch releases. It is more than a batch of the default size can open.</summary>
+    private const int ReleasedPerBatch = 1024;
+
+    /// <summary>How much <see cref="Work"/> one batch spends on removing sessions: about 1,000 small rows.</summary>
+    private const int RemovalWorkPerBatch = 1024 * Work.OfScannedRow;
+
+    private const int HeaderBytes = (2 * sizeof(long)) + ClientId.Bytes;
+
     private static readonly Comparer<Session> ByExpiry = Comparer<Session>.Create(
         static (left, right) => (left.Id.Value, left.Client.Value).CompareTo((right.Id.Value, right.Client.Value))
     );
@@ -25,10 +31,16 @@ internal sealed class SessionTable(ProtocolOptions options)
     private readonly SortedSet<Session> _removable = new(ByExpiry);
     private readonly Dictionary<ClientId, int> _heldByClient = [];
     private readonly Dictionary<ClientId, int> _heldByAllowedBy = [];
+    private readonly Dictionary<ClientId, Owner> _owners = []; // those that have sessions with large results
+    private readonly SortedSet<Owner> _largestFirst = new(Owner.LargestFirst);
     private StateTable _rows = new();
+    private (long Session, UInt128 Client) _lastReleased; // the sessions up to this one are removable
     private long _resultBytes;
 
     public int Count => _sessions.Count;
+
+    /// <summary>Grows by the <see cref="Work"/> of removing replies and dropping results, equally at every replica.</summary>
+    public long WorkDone { get; private set; }
 
     /// <summary>
     /// The latest expiry of a removed session. A later session that is not in the table has never existed.
@@ -36,14 +48,17 @@ internal sealed class SessionTable(ProtocolOptions options)
     public Instant RemovedUpTo { get; private set; }
 
     /// <summary>
-    /// All sessions as rows, with <see cref="RemovedUpTo"/> as its header.
+    /// All sessions as rows, with <see cref="RemovedUpTo"/> and the last released session as its header.
     /// </summary>
     public StateTable State
     {
         get
         {
-            Span<byte> header = stackalloc byte[sizeof(long)];
-            BinaryPrimitives.WriteInt64LittleEndian(header, RemovedUpTo.Microseconds);
+            Span<byte> header = stackalloc byte[HeaderBytes];
+            var writer = new WireWriter(header);
+            writer.WriteInt64(RemovedUpTo.Microseconds);
+            writer.WriteInt64(_lastReleased.Session);
+            writer.WriteIdentifier(_lastReleased.Client);
             _rows.SetHeader(header);
             return _rows;
         }
@@ -54,19 +69,25 @@ internal sealed class SessionTable(ProtocolOptions options)
     /// </summary>
     public static SessionTable? From(StateTable rows, ProtocolOptions options)
     {
+        var header = new WireReader(rows.Header.ToArray());
         if (
-            rows.Header.Length != sizeof(long)
+            !header.TryReadInt64(out var removedUpTo)
+            || !header.TryReadInt64(out var lastSession)
+            || !header.TryReadIdentifier(out var lastClient)
+            || header.Remaining > 0
             || Session.ReadAll(rows, options.SessionWindow) is not { } sessions
             || sessions.Count > options.MaxSessions
         )
             return null;
-        var result = new SessionTable(options)
-        {
-            _rows = rows,
-            RemovedUpTo = new(BinaryPrimitives.ReadInt64LittleEndian(rows.Header)),
-        };
+        var result = new SessionTable(options) { _rows = rows, RemovedUpTo = new(removedUpTo) };
         foreach (var session in sessions)
+        {
             result.Add(session);
+            if ((session.Id.Value, session.Client.Value).CompareTo((lastSession, lastClient)) <= 0)
+                result.Release(session);
+        }
+
+        result._lastReleased = (lastSession, lastClient);
         return result;
     }
 
@@ -75,20 +96,16 @@ internal sealed class SessionTable(ProtocolOptions options)
     /// <summary>Moves on to the agreed time of the next batch. Call it before <see cref="TryOpen"/>.</summary>
     /// <remarks>
     /// A nearly empty table keeps its sessions however old they are, so that their outcomes outlast an outage.
+    /// After an outage all sessions have expired at once, so each batch does only a bounded part.
     /// </remarks>
     public void Expire(Instant time)
     {
         var retention = options.MaxSessionLifetime / 2;
-        while (_held.Min is { } session && session.Id.Expiry.Plus(retention) <= time)
-        {
-            _held.Remove(session);
-            _removable.Add(session);
-            if (--_heldByClient[session.Client] == 0)
-                _heldByClient.Remove(session.Client);
-            _heldByAllowedBy[session.AllowedBy]--;
-        }
+        for (var left = ReleasedPerBatch; left > 0 && _held.Min?.Id.Expiry.Plus(retention) <= time; left--)
+            Release(_held.Min!);
 
-        while (Count > options.MaxSessions / 32 && _removable.Min is { } oldest)
+        var limit = WorkDone + RemovalWorkPerBatch;
+        while (WorkDone < limit && Count > options.MaxSessions / 32 && _removable.Min is { } oldest)
             Remove(oldest);
     }
 
@@ -115,14 +132,26 @@ internal sealed class SessionTable(ProtocolOptions options)
     }
 
     /// <summary>Records that a request was executed, with its results.</summary>
+    /// <remarks>
+    /// If all results together take too much room, it drops as many as it must. It begins with the client that has the
+    /// most, counting the keys that this client has allowed, and there with the oldest session. Small results always stay.
+    /// </remarks>
     public void Record(Session session, CachedReply reply)
     {
-        _resultBytes -= session.ResultBytes;
+        Uncount(session);
         session.Record(reply, options.MaxSessionReplyBytes);
-        _resultBytes += session.ResultBytes;
-        if (_resultBytes > (long)FullSessions * options.MaxSessionReplyBytes)
-            DropLargeResults();
+        Recount(session);
+        while (_resultBytes > MaxResultBytes && _largestFirst.Min?.Sessions.Min is { } oldest)
+        {
+            Uncount(oldest);
+            oldest.DropResults(SmallResultBytes);
+            Recount(oldest);
+        }
     }
+
+    private long MaxResultBytes => (long)FullSessions * options.MaxSessionReplyBytes;
+
+    private int SmallResultBytes => (int)Math.Min(int.MaxValue, MaxResultBytes / 2 / options.MaxSessions);
 
     private Session Add(Session session)
     {
@@ -130,7 +159,7 @@ internal sealed class SessionTable(ProtocolOptions options)
         _held.Add(session);
         _heldByClient[session.Client] = _heldByClient.GetValueOrDefault(session.Client) + 1;
         _heldByAllowedBy[session.AllowedBy] = _heldByAllowedBy.GetValueOrDefault(session.AllowedBy) + 1;
-        _resultBytes += session.ResultBytes;
+        Recount(session);
         Invariant.RequireAtMost(Count, options.MaxSessions, "the table has at most MaxSessions");
         return session;
     }
@@ -140,32 +169,63 @@ internal sealed class SessionTable(ProtocolOptions options)
         var wasRemovable = _removable.Remove(expired);
         Invariant.Require(wasRemovable, "a session is removed only after its expiry and retention");
         _sessions.Remove((expired.Client, expired.Id));
-        _resultBytes -= expired.ResultBytes;
+        Uncount(expired);
         expired.Clear();
+        Recount(expired);
         RemovedUpTo = Instant.Max(RemovedUpTo, expired.Id.Expiry);
     }
 
-    /// <summary>
-    /// Frees a quarter of the room for results. It begins with the client that has the most, counting the keys that it
-    /// has allowed, and there with the oldest sessions. Small results always stay.
-    /// </summary>
-    private void DropLargeResults()
+    /// <summary>Ends the retention of the oldest held session, which then no longer counts against its client's share.</summary>
+    private void Release(Session session)
     {
-        var limit = (long)FullSessions * options.MaxSessionReplyBytes;
-        var small = (int)Math.Min(int.MaxValue, limit / 2 / options.MaxSessions);
-        foreach (
-            var session in _removable
-                .Concat(_held)
-                .Where(one => one.ResultBytes > small)
-                .GroupBy(static one => one.AllowedBy == default ? one.Client : one.AllowedBy)
-                .OrderByDescending(static owner => owner.Sum(static one => (long)one.ResultBytes))
-                .SelectMany(static owner => owner)
-                .TakeWhile(_ => _resultBytes > limit / 4 * 3)
-        )
-        {
-            _resultBytes -= session.ResultBytes;
-            session.DropResults(small);
-            _resultBytes += session.ResultBytes;
-        }
+        _held.Remove(session);
+        _removable.Add(session);
+        if (--_heldByClient[session.Client] == 0)
+            _heldByClient.Remove(session.Client);
+        _heldByAllowedBy[session.AllowedBy]--;
+        _lastReleased = (session.Id.Value, session.Client.Value);
+    }
+
+    /// <summary>Takes a session out of the totals, before its replies change.</summary>
+    private void Uncount(Session session) => AddToTotals(session, sign: -1);
+
+    private void Recount(Session session) => AddToTotals(session, sign: 1);
+
+    private void AddToTotals(Session session, int sign)
+    {
+        WorkDone += sign * session.WorkDone;
+        _resultBytes += sign * session.ResultBytes;
+        if (session.ResultBytes <= SmallResultBytes)
+            return;
+
+        var client = session.AllowedBy == default ? session.Client : session.AllowedBy;
+        if (_owners.Remove(client, out var owner))
+            _largestFirst.Remove(owner);
+        owner ??= new(client);
+        owner.ResultBytes += sign * session.ResultBytes;
+        if (sign > 0)
+            owner.Sessions.Add(session);
+        else
+            owner.Sessions.Remove(session);
+        if (owner.Sessions.Count == 0)
+            return;
+        _owners.Add(client, owner);
+        _largestFirst.Add(owner);
+    }
+
+    /// <summary>The sessions with large results of one client, and of the keys that it has allowed.</summary>
+    private sealed class Owner(ClientId client)
+    {
+        public static Comparer<Owner> LargestFirst { get; } =
+            Comparer<Owner>.Create(
+                static (left, right) =>
+                    (-left.ResultBytes, left.Client.Value).CompareTo((-right.ResultBytes, right.Client.Value))
+            );
+
+        public ClientId Client => client;
+
+        public long ResultBytes { get; set; }
+
+        public SortedSet<Session> Sessions { get; } = new(ByExpiry);
     }
 }

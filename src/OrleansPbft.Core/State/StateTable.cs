@@ -22,8 +22,9 @@ public sealed class StateTable
     private ImmutableSortedSet<Row>.Builder _changes = NoChanges.ToBuilder(); // only what differs from _committed
     private ImmutableArray<byte> _header = [];
     private TableBuffer? _committed;
-    private EmptyRanges? _empty;
-    private long _version; // grows with each change
+    private EmptyRanges _empty = EmptyRanges.None; // because of removals that are still in memory
+    private SequenceNumber _emptyTrimmedAt;
+    private long _insertions;
 
     /// <summary>Starts empty.</summary>
     public StateTable() { }
@@ -57,6 +58,9 @@ public sealed class StateTable
     /// replica, wherever the rows were.
     /// </summary>
     internal long BytesVisited { get; set; }
+
+    /// <summary>How many scans were begun, and how many rows they gave. It is equal at every replica.</summary>
+    internal long RowsScanned { get; set; }
 
     /// <summary>Sets the header; the bytes are copied.</summary>
     /// <exception cref="ArgumentException">It has more than <see cref="MaxHeaderBytes"/> bytes.</exception>
@@ -99,7 +103,8 @@ public sealed class StateTable
         {
             _committed = _committed,
             _changes = _changes.ToImmutable().ToBuilder(),
-            _empty = _empty?.Copy(),
+            _empty = _empty,
+            _emptyTrimmedAt = _emptyTrimmedAt,
             _header = _header,
             LongCount = LongCount,
             Size = Size,
@@ -122,8 +127,11 @@ public sealed class StateTable
         if (change.IsRemoval ? committed is not null : !change.IsSameAs(committed))
             _changes.Add(change);
         if (before is null && !change.IsRemoval)
-            _empty?.Remove(change.KeySpan);
-        _version++;
+        {
+            _empty = _empty.SplitAt(change.KeySpan);
+            _insertions++;
+        }
+
         LongCount += change.Count - (before?.Count ?? 0);
         Size += change.Size - (before?.Size ?? 0);
         return Visit(before);
@@ -133,9 +141,11 @@ public sealed class StateTable
     internal IEnumerable<Row> Scan(KeyRange keys, bool isDescending = false)
     {
         BytesVisited += Work.SeekBytes;
+        RowsScanned++;
+
         // No row has a longer key, so the bounds need no more than tells them from any row.
         keys = new(Cut(keys.From), keys.To is null ? null : Cut(keys.To));
-        return Scan(keys, isDescending, _changes.ToImmutable(), _version);
+        return Scan(keys, isDescending, _changes.ToImmutable(), _empty, _insertions);
 
         static byte[] Cut(byte[] key) =>
             key.Length > StateEntry.MaxKeyBytes ? key[..(StateEntry.MaxKeyBytes + 1)] : key;
@@ -162,45 +172,44 @@ public sealed class StateTable
 
         buffer.Header = _header;
         Become(buffer);
+        if (_empty.IsFull || _emptyTrimmedAt != buffer.LastCheckpoint)
+            _empty = _empty.RemoveShort(out _).Evict(out _);
+        _emptyTrimmedAt = buffer.LastCheckpoint;
     }
 
-    /// <summary>It uses and extends <see cref="_empty"/> only while the table is as it was when the scan began.</summary>
-    private IEnumerable<Row> Scan(KeyRange keys, bool isDescending, ImmutableSortedSet<Row> changes, long version)
+    /// <summary>Scans the table as it was when the last three arguments were taken.</summary>
+    private IEnumerable<Row> Scan(
+        KeyRange keys,
+        bool isDescending,
+        ImmutableSortedSet<Row> changes,
+        EmptyRanges empty,
+        long insertions
+    )
     {
-        var (last, removals, empty) = ((Row?)null, 0, _empty ??= new());
-        for (var rest = keys; !rest.IsEmpty; )
+        var cursor = new ScanCursor(empty, keys, isDescending, Remember);
+        foreach (var part in cursor.Parts())
         {
-            (var part, rest) = version == _version ? empty.Split(rest, isDescending) : (rest, KeyRange.None);
-            if (part.IsEmpty)
-                continue;
             var committed = _committed?.Scan(part, isDescending) ?? [];
             foreach (var row in Row.Merge(part.Select(changes, changes.IndexOf, isDescending), committed, isDescending))
             {
                 if (row.IsRemoval)
                 {
-                    removals++;
+                    cursor.OnTombstones(1);
                     continue;
                 }
 
-                NoteGapBefore(row);
-                (last, removals) = (row, 0);
+                cursor.OnRow(row);
                 BytesVisited += row.Size + StateRange.RowWeight;
+                RowsScanned++;
                 yield return row;
             }
         }
 
-        NoteGapBefore(null);
-
-        // The storage's own removals do not show. A queue has them before its first row, so that gap is always noted.
-        void NoteGapBefore(Row? next)
+        void Remember(EmptyRange range)
         {
-            if (version != _version || (last is not null && removals < EmptyRanges.MinRemovals))
-                return;
-            var (lower, upper) = isDescending ? (next, last) : (last, next);
-            empty.Add(
-                new(lower is { } below ? KeyRange.After(below.KeySpan) : keys.From, upper?.Key.ToArray() ?? keys.To),
-                removals
-            );
+            // A row that was inserted since the scan began may be in the range.
+            if (insertions == _insertions)
+                _empty = _empty.Add(range);
         }
     }
 

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using System.Diagnostics.CodeAnalysis;
 using System.Runtime.InteropServices;
 
 namespace OrleansPbft.Core;
@@ -7,7 +6,7 @@ namespace OrleansPbft.Core;
 /// <summary>
 /// One table as the last batch has left it: a checkpoint's rows, the changes since, and a cache. Not thread-safe.
 /// </summary>
-/// <remarks>No result depends on what is cached, or on when a change is hashed.</remarks>
+/// <remarks>No result depends on what is cached, or on when a sealed checkpoint is computed.</remarks>
 internal sealed class TableBuffer
 {
     /// <summary>About how much memory a cached row takes beside its bytes.</summary>
@@ -17,20 +16,20 @@ internal sealed class TableBuffer
     private readonly long _cacheBytes;
     private readonly Action? _onDamage;
     private readonly HashSet<Slot> _slots = new(SlotComparer.Instance);
-    private readonly List<Slot> _changed = [];
-    private readonly SortedSet<Slot> _sorted = new(SlotComparer.Instance); // the first of _changed; only scans need it
-    private readonly Queue<Slot> _unhashed = [];
-    private readonly Dictionary<int, Difference> _differences = []; // by the index of a range
+    private ChangedSlots _changed = new(); // in the current checkpoint interval
+    private ChangedSlots _sealed = new(); // in the previous interval, until its checkpoint is computed
     private StateSnapshot _checkpoint;
-    private StateRange[] _ranges;
     private long _cachedBytes;
 
     /// <param name="cacheBytes">About how much memory unchanged rows may take.</param>
     /// <param name="onDamage">Is told before a read throws, because whoever reads may catch that.</param>
     public TableBuffer(StateSnapshot checkpoint, int table, long cacheBytes, Action? onDamage)
     {
-        (_table, _cacheBytes, _onDamage) = ((byte)table, cacheBytes, onDamage);
-        MoveTo(checkpoint);
+        _table = (byte)table;
+        _cacheBytes = cacheBytes;
+        _onDamage = onDamage;
+        _checkpoint = checkpoint;
+        (_, Count, Size, Header) = checkpoint.Header.Tables[table];
     }
 
     public ImmutableArray<byte> Header { get; set; }
@@ -39,8 +38,13 @@ internal sealed class TableBuffer
 
     public long Size { get; private set; }
 
-    /// <summary>The weight of the changes since the checkpoint, counted as <see cref="StateRange.Weight"/> is.</summary>
+    /// <summary>
+    /// The weight of this interval's changes, counted as <see cref="StateRange.Weight"/> is. The replaced rows count too,
+    /// because they stay in memory until they are hashed.
+    /// </summary>
     public long ChangedWeight { get; private set; }
+
+    public SequenceNumber LastCheckpoint => _checkpoint.Sequence;
 
     public bool IsChanged => _changed.Count > 0 || !Header.SequenceEqual(_checkpoint.Header.Tables[_table].Header);
 
@@ -54,11 +58,9 @@ internal sealed class TableBuffer
     /// <inheritdoc cref="IRowReader.Get"/>
     public IEnumerable<Row> Scan(KeyRange keys, bool isDescending)
     {
-        using var rows = Row.Merge(
-                ChangesIn(keys, isDescending),
-                _checkpoint.Rows.ScanWithRemovals(_table, keys, isDescending),
-                isDescending
-            )
+        var stored = _checkpoint.Rows.ScanWithRemovals(_table, keys, isDescending);
+        using var rows = _changed
+            .LayOver(_sealed.LayOver(stored, keys, isDescending), keys, isDescending)
             .GetEnumerator();
         while (MoveNext(rows))
             yield return rows.Current;
@@ -73,106 +75,53 @@ internal sealed class TableBuffer
         var before = slot.Row;
         if (!isOfChangeSet && change.IsSameAs(before))
             return;
-        if (slot.Difference is { } difference)
+        if (slot.Original is not null)
         {
             ChangedWeight -= before.Encoded.Length + StateRange.RowWeight;
         }
         else
         {
-            difference = CollectionsMarshal.GetValueRefOrAddDefault(_differences, RangeOf(change.KeySpan), out _) ??=
-                new();
-            (slot.Difference, slot.WasAbsent) = (difference, before.IsRemoval);
-            difference.Slots.Add(slot);
+            slot.Original = before;
             _changed.Add(slot);
-            _cachedBytes -= MemoryOf(before);
+            ChangedWeight += before.Size;
+            _cachedBytes -= slot.IsSealed ? 0 : MemoryOf(before);
         }
 
-        if (!slot.IsUnhashed)
-        {
-            if (!before.IsRemoval)
-                difference.Hash.Remove(_table, before.Encoded);
-            slot.IsUnhashed = true;
-            _unhashed.Enqueue(slot);
-        }
-
-        difference.Count += change.Count - before.Count;
-        difference.Size += change.Size - before.Size;
         slot.Row = change;
         (Count, Size) = (Count + change.Count - before.Count, Size + change.Size - before.Size);
         ChangedWeight += change.Encoded.Length + StateRange.RowWeight;
         ChangesChecksum = (ChangesChecksum + Crc32C.Of(change.Encoded) + 1) * 0x9E3779B97F4A7C15;
     }
 
-    /// <summary>Hashes the oldest changes, until at most so many wait. A key that changes meanwhile is hashed once.</summary>
-    public void HashUntil(long unhashed)
+    /// <summary>Returns this interval's changes, without the rows that were both added and removed in it.</summary>
+    public RowChange[] CollectChanges() =>
+        [
+            .. _changed
+                .All.Select(static slot => new RowChange(slot.Original!.Value, slot.Row))
+                .Where(static change => !change.Before.IsRemoval || !change.After.IsRemoval),
+        ];
+
+    /// <summary>Begins the next checkpoint interval. The changes so far stay in memory until <see cref="MoveTo"/>.</summary>
+    public void Seal()
     {
-        while (_unhashed.Count > unhashed)
-        {
-            var slot = _unhashed.Dequeue();
-            slot.IsUnhashed = false;
-            if (!slot.Row.IsRemoval)
-                slot.Difference!.Hash.Add(_table, slot.Row.Encoded);
-        }
+        Invariant.RequireEqual(_sealed.Count, 0, "one interval is sealed at a time");
+        (_sealed, _changed) = (_changed, _sealed);
+        foreach (var slot in _sealed.All)
+            (slot.Original, slot.IsSealed) = (null, true);
+        (ChangedWeight, ChangesChecksum) = (0, 0);
     }
 
-    /// <summary>The changes since the checkpoint, in ascending order.</summary>
-    public Row[] CollectChanges()
-    {
-        List<Row> rows = new(_changed.Count);
-        foreach (var (_, difference) in _differences.OrderBy(static one => one.Key))
-        {
-            // One range at a time, because that fits into the processor's cache.
-            var first = rows.Count;
-            foreach (var slot in difference.Slots)
-            {
-                if (!(slot.WasAbsent && slot.Row.IsRemoval))
-                    rows.Add(slot.Row);
-            }
-
-            CollectionsMarshal
-                .AsSpan(rows)[first..]
-                .Sort(static (left, right) => left.KeySpan.SequenceCompareTo(right.KeySpan));
-        }
-
-        return [.. rows];
-    }
-
-    /// <summary>The ranges that a checkpoint would have now.</summary>
-    /// <inheritdoc cref="RangeBalancer.Balance"/>
-    public IReadOnlyList<StateRange> ComputeRanges(RangeBalancer balancer)
-    {
-        HashUntil(0);
-        if (_differences.Count == 0)
-            return _ranges;
-        var (ranges, growth) = (_ranges.ToArray(), 0L);
-        foreach (var (i, difference) in _differences)
-        {
-            var (old, hash) = (_ranges[i], new LtHash(difference.Hash.Encoded));
-            hash.Add(old.Hash!);
-            ranges[i] = StateRange.Of(_table, old.Keys, old.Count + difference.Count, old.Size + difference.Size, hash);
-            growth += Math.Max(0, ranges[i].Weight - old.Weight);
-        }
-
-        return balancer.Balance(ranges, growth);
-    }
-
-    /// <summary>Goes on from a checkpoint that has all its changes.</summary>
-    [MemberNotNull(nameof(_checkpoint), nameof(_ranges))]
+    /// <summary>Goes on from the checkpoint that has the sealed changes.</summary>
     public void MoveTo(StateSnapshot checkpoint)
     {
-        Invariant.RequireEqual(_unhashed.Count, 0, "a checkpoint has hashed all changes");
-        (_checkpoint, _ranges) = (checkpoint, [.. checkpoint.Ranges.Where(range => range.Table == _table)]);
-        (_, Count, Size, Header) = checkpoint.Header.Tables[_table];
-        foreach (var slot in _changed)
+        _checkpoint = checkpoint;
+        foreach (var slot in _sealed.All)
         {
-            slot.Difference = null;
-            _cachedBytes += MemoryOf(slot.Row);
+            slot.IsSealed = false;
+            _cachedBytes += slot.Original is null ? MemoryOf(slot.Row) : 0;
         }
 
-        _changed.Clear();
-        _sorted.Clear();
-        _differences.Clear();
-        (ChangedWeight, ChangesChecksum) = (0, 0);
+        _sealed.Clear();
         LimitCache();
     }
 
@@ -214,52 +163,61 @@ internal sealed class TableBuffer
     /// <summary>Empties a full cache. The storage has a better one: this only saves calls to it.</summary>
     private void LimitCache()
     {
-        if (_cachedBytes <= _cacheBytes + (_changed.Count * (long)SlotBytes)) // so that the time for it is earned
+        // Clearing re-adds every changed row. The limit grows with their number, to amortize that cost.
+        if (_cachedBytes <= _cacheBytes + ((_changed.Count + _sealed.Count) * (long)SlotBytes))
             return;
         _slots.Clear();
-        _slots.UnionWith(_changed);
+        _slots.UnionWith(_changed.All);
+        _slots.UnionWith(_sealed.All);
         _cachedBytes = 0;
     }
 
-    private IEnumerable<Row> ChangesIn(KeyRange keys, bool isDescending)
+    /// <summary>The slots that one checkpoint interval has changed. Only scans need them sorted, so that is put off.</summary>
+    private sealed class ChangedSlots
     {
-        while (_sorted.Count < _changed.Count)
-            _sorted.Add(_changed[_sorted.Count]);
-        var (first, last) = (
-            new Slot(Row.Removal(keys.From)),
-            keys.To is null ? _sorted.Max : new(Row.Removal(keys.To))
-        );
-        if (last is null || SlotComparer.Instance.Compare(first, last) > 0)
-            return [];
-        var view = _sorted.GetViewBetween(first, last);
-        return (isDescending ? view.Reverse() : view)
-            .Select(static slot => slot.Row)
-            .Where(row => keys.IsBelowEnd(row.KeySpan));
-    }
+        /// <summary>The most slots that one scan may have to sort.</summary>
+        private const int MaxUnsorted = 65_536;
 
-    private int RangeOf(ReadOnlySpan<byte> key)
-    {
-        var (low, high) = (0, _ranges.Length - 1);
-        while (low < high)
+        private readonly SortedSet<Slot> _sorted = new(SlotComparer.Instance); // the oldest of All
+
+        public List<Slot> All { get; } = [];
+
+        public int Count => All.Count;
+
+        public void Add(Slot slot)
         {
-            var middle = (low + high) / 2;
-            (low, high) = _ranges[middle].Keys.IsBelowEnd(key) ? (low, middle) : (middle + 1, high);
+            All.Add(slot);
+            SortAllBut(MaxUnsorted);
         }
 
-        return low;
-    }
+        public void Clear()
+        {
+            All.Clear();
+            _sorted.Clear();
+        }
 
-    /// <summary>What the changes add to a range.</summary>
-    private sealed class Difference
-    {
-        public List<Slot> Slots { get; } = [];
+        /// <summary>Merges these changes into a scan of older rows.</summary>
+        public IEnumerable<Row> LayOver(IEnumerable<Row> older, KeyRange keys, bool isDescending)
+        {
+            if (Count == 0)
+                return older;
+            SortAllBut(0);
+            var first = new Slot(Row.Removal(keys.From));
+            var last = keys.To is null ? _sorted.Max! : new(Row.Removal(keys.To));
+            if (SlotComparer.Instance.Compare(first, last) > 0)
+                return older;
+            var view = _sorted.GetViewBetween(first, last);
+            var changes = (isDescending ? view.Reverse() : view)
+                .Select(static slot => slot.Row)
+                .Where(row => keys.IsBelowEnd(row.KeySpan));
+            return Row.Merge(changes, older, isDescending);
+        }
 
-        public long Count { get; set; }
-
-        public long Size { get; set; }
-
-        /// <summary>It has all removals, but not yet the rows that are <see cref="Slot.IsUnhashed"/>.</summary>
-        public LtHash Hash { get; } = new();
+        private void SortAllBut(int unsorted)
+        {
+            while (_sorted.Count + unsorted < All.Count)
+                _sorted.Add(All[_sorted.Count]);
+        }
     }
 
     /// <summary>What is at one key: a row, or a removal if there is none.</summary>
@@ -267,13 +225,11 @@ internal sealed class TableBuffer
     {
         public Row Row { get; set; } = row;
 
-        /// <summary>That of its range if it has changed since the checkpoint, and else null.</summary>
-        public Difference? Difference { get; set; }
+        /// <summary>What was here when the current interval began; null if the interval has not changed this key.</summary>
+        public Row? Original { get; set; }
 
-        public bool IsUnhashed { get; set; }
-
-        /// <summary>True if the checkpoint has no row here. Only for a changed one.</summary>
-        public bool WasAbsent { get; set; }
+        /// <summary>True if the sealed interval has changed this key.</summary>
+        public bool IsSealed { get; set; }
     }
 
     private sealed class SlotComparer

@@ -15,6 +15,9 @@ internal static class Work
     /// <summary>As how many bytes a search for a key counts, because it may read a block of the disk.</summary>
     public const int SeekBytes = 1024;
 
+    /// <summary>What a scan costs for its start and for each row, because it may have to seek past tombstones each time.</summary>
+    public const int OfScannedRow = 256;
+
     /// <summary>
     /// Once a client's requests in a batch have cost this much, its other requests in that batch are deferred to a
     /// later one.

@@ -4,10 +4,6 @@ namespace OrleansPbft.Core;
 /// <remarks>Each peer has at most one request outstanding, so copies never pile up on a narrow link.</remarks>
 internal sealed class BatchFetcher(ReplicaContext context) : ReplicaComponent(context)
 {
-    /// <summary>How many batches one peer is sent in a status interval, at most.</summary>
-    private const int MaxServed = 32;
-
-    private readonly Quota<ReplicaId> _served = new(context.Options, MaxServed);
     private readonly Fetch?[] _outstanding = new Fetch?[context.Options.Cluster.Replicas];
     private readonly TimeSpan[] _timeouts =
     [
@@ -58,10 +54,6 @@ internal sealed class BatchFetcher(ReplicaContext context) : ReplicaComponent(co
         if (Replica.IsDiverged || batch is null)
         {
             Ignore(IgnoreReason.NotWanted, fetch.Sender);
-        }
-        else if (!_served.TryUse(fetch.Sender, Now))
-        {
-            Ignore(IgnoreReason.TooSoon, fetch.Sender);
         }
         else
         {

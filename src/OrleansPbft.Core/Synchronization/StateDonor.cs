@@ -9,11 +9,12 @@ internal sealed class StateDonor(ReplicaContext context, ReplicatedState state) 
     /// <summary>How long a lease outlasts the last request.</summary>
     public static readonly TimeSpan LeaseTime = TimeSpan.FromMinutes(5);
 
-    private readonly Quota<ReplicaId> _served = new(context.Options, 2 * StateTransfer.MaxRequests);
-
-    // In answers. A range is read whole for its first piece.
-    private readonly Quota<ReplicaId> _read = new(context.Options, 4 * StateTransfer.MaxRequests);
     private readonly Lease?[] _leases = new Lease?[context.Options.Cluster.Replicas];
+
+    // A peer has one job at a time. Its newest request waits for that job.
+    private readonly (Job<Chunks>? Job, FetchChunks? Next)[] _reading = new (Job<Chunks>?, FetchChunks?)[
+        context.Options.Cluster.Replicas
+    ];
     private (CheckpointId? Stored, Instant Until) _retained;
 
     /// <summary>The states that the host is reading, each as often as it has leased it.</summary>
@@ -23,9 +24,9 @@ internal sealed class StateDonor(ReplicaContext context, ReplicatedState state) 
 
     public void OnFetchChunks(FetchChunks fetch)
     {
-        if (!_served.TryUse(fetch.Sender, Now))
+        if (_reading[fetch.Sender.Index].Job is not null && !fetch.Ids.IsEmpty)
         {
-            Ignore(IgnoreReason.TooSoon, fetch.Sender);
+            _reading[fetch.Sender.Index].Next = fetch;
             return;
         }
 
@@ -33,13 +34,31 @@ internal sealed class StateDonor(ReplicaContext context, ReplicatedState state) 
         UpdateHistory();
         if (lease.State is null && !Replica.IsDiverged && LowWatermark > fetch.Sequence)
             Emit(Effect.Send(fetch.Sender, new StableCheckpoint(Replica.Stable, Self)));
-        if (!fetch.Ids.IsEmpty)
-            Emit(
-                Effect.Send(
-                    fetch.Sender,
-                    new Chunks(fetch.Sequence, Replica.IsDiverged ? [] : Collect(fetch, lease), Self)
-                )
+        if (fetch.Ids.IsEmpty)
+            return;
+        if (fetch.Ids[0].Kind is ChunkKind.Index or ChunkKind.Range && lease.State is { } leased)
+        {
+            // Nothing bounds this read: in an old snapshot, the storage steps over every row that was written since.
+            var isVerified = lease.IsVerified && !state.IsLost;
+            _reading[fetch.Sender.Index].Job = Context.StartJob(
+                leased,
+                rows =>
+                    Answer(
+                        fetch,
+                        Collect(fetch, (id, offset, _) =>
+                            lease.Read(id, offset, () => Load(id, leased, rows, isVerified))
+                        )
+                    ),
+                fetch.Sender
             );
+            return;
+        }
+
+        var chunks =
+            Replica.IsDiverged ? []
+            : fetch.Ids[0].Kind == ChunkKind.Header ? ReadHeaders(fetch, lease)
+            : Collect(fetch, ReadChanges);
+        Emit(Effect.Send(fetch.Sender, Answer(fetch, chunks)));
     }
 
     /// <summary>Ends the peers' leases, because they may be on the state that was just replaced, and frees that.</summary>
@@ -56,11 +75,27 @@ internal sealed class StateDonor(ReplicaContext context, ReplicatedState state) 
             _leases[checkpoint.Sender.Index] = null;
     }
 
-    /// <summary>Frees old states, after each checkpoint and once a second. It has no timer.</summary>
+    /// <summary>Sends what the jobs have read, and frees old states after each checkpoint and once a second.</summary>
     public override void Poll()
     {
-        if (Now < _retained.Until && Store.Id == _retained.Stored)
-            return;
+        for (var peer = 0; peer < _reading.Length; peer++)
+        {
+            if (_reading[peer] is not ({ IsDone: true } job, var next))
+                continue;
+            _reading[peer] = default;
+            if (!Replica.IsDiverged)
+                Emit(Effect.Send(new(peer), job.Result));
+            if (next is not null)
+                OnFetchChunks(next);
+        }
+
+        Context.Jobs.RemoveAll(static job => job.IsDone);
+        if (Now >= _retained.Until || Store.Id != _retained.Stored)
+            FreeOldStates();
+    }
+
+    private void FreeOldStates()
+    {
         _retained = (Store.Id, Now.Plus(TimeSpan.FromSeconds(1)));
         for (var i = 0; i < _leases.Length; i++)
             _leases[i] = _leases[i]?.Until > Now ? _leases[i] : null;
@@ -71,9 +106,12 @@ internal sealed class StateDonor(ReplicaContext context, ReplicatedState state) 
             Store.State,
             .. Replica.KeptStates,
             .. LeasedByHost,
-            .. _leases.Select(static one => one?.State),
+            .. _leases.Select(static lease => lease?.State),
         ];
-        Store.Storage.Retain(needed.OfType<StateSnapshot>().Select(static one => one.Rows));
+        Store.Storage.Retain([
+            .. needed.OfType<StateSnapshot>().Select(static snapshot => snapshot.Rows),
+            .. Context.Jobs.Select(static job => job.Rows),
+        ]);
     }
 
     private void UpdateHistory() => Store.History.NeededAfter = _leases.Min(static one => one?.Since);
@@ -90,29 +128,34 @@ internal sealed class StateDonor(ReplicaContext context, ReplicatedState state) 
         return lease;
     }
 
-    private ImmutableArray<Chunk> Collect(FetchChunks fetch, Lease lease)
+    private Chunks Answer(FetchChunks fetch, IEnumerable<Chunk> chunks)
     {
         var items = ImmutableArray.CreateBuilder<Chunk>();
-        var room = Options.ChunkBytes;
         try
         {
-            if (fetch.Ids[0].Kind == ChunkKind.Header)
-                return [.. ReadHeaders(fetch, lease)];
-            for (var i = 0; i < fetch.Ids.Length && room > 0; i++)
-            {
-                var offset = i == 0 ? fetch.Offset : 0;
-                var bytes = Read(fetch.Ids[i], offset, room, fetch.Sender, lease);
-                if (!bytes.IsEmpty)
-                    items.Add(new(fetch.Ids[i], bytes[..Math.Min(room, bytes.Length)], offset));
-                room -= bytes.Length;
-            }
+            foreach (var chunk in chunks)
+                items.Add(chunk);
         }
         catch (DamagedStateException)
         {
             // The storage has counted it. The peer asks the others for the rest.
         }
 
-        return items.ToImmutable();
+        return new(fetch.Sequence, items.ToImmutable(), Self);
+    }
+
+    /// <summary>Reads as many of the requested chunks as one answer holds.</summary>
+    private IEnumerable<Chunk> Collect(FetchChunks fetch, ChunkReader read)
+    {
+        var room = Options.ChunkBytes;
+        for (var i = 0; i < fetch.Ids.Length && room > 0; i++)
+        {
+            var offset = i == 0 ? fetch.Offset : 0;
+            var bytes = read(fetch.Ids[i], offset, room);
+            if (!bytes.IsEmpty)
+                yield return new(fetch.Ids[i], bytes[..Math.Min(room, bytes.Length)], offset);
+            room -= bytes.Length;
+        }
     }
 
     /// <summary>Reads a header, and as many of those before it as the peer needs and one answer holds.</summary>
@@ -134,36 +177,33 @@ internal sealed class StateDonor(ReplicaContext context, ReplicatedState state) 
         }
     }
 
-    /// <returns>The bytes from the offset on, or at least so many of them. Empty if it does not have them.</returns>
-    private ReadOnlyMemory<byte> Read(ChunkId id, int offset, int minBytes, ReplicaId peer, Lease lease)
-    {
-        if (id.Kind == ChunkKind.Changes)
-            return Store.History.ReadChanges(id.Number, offset, minBytes);
-        if (lease.LastRead.Id != id || lease.LastRead.Bytes is null)
-            lease.LastRead = (
-                id,
-                lease.State is { } leased ? Load(id, leased, peer, lease.IsVerified && !state.IsLost) : null
-            );
-        return lease.LastRead.Bytes?.Length > offset ? lease.LastRead.Bytes.AsMemory(offset) : default;
-    }
+    /// <inheritdoc cref="ChunkReader"/>
+    private ReadOnlyMemory<byte> ReadChanges(ChunkId id, int offset, int minBytes) =>
+        id.Kind == ChunkKind.Changes ? Store.History.ReadChanges(id.Number, offset, minBytes) : default;
 
-    private byte[]? Load(ChunkId id, StateSnapshot leased, ReplicaId peer, bool isVerified)
+    private static byte[]? Load(ChunkId id, StateSnapshot leased, IRowReader reader, bool isVerified)
     {
-        var range =
-            id.Kind == ChunkKind.Range && id.Number < leased.Ranges.Length ? leased.Ranges[(int)id.Number] : null;
-        var answers = (int)
-            Math.Min((range?.Size ?? leased.Header.Index.Bytes) / Chunks.MaxBytes, StateTransfer.MaxRequests);
-        if ((range is null && id != ChunkId.Index) || !_read.TryUse(peer, Now, answers))
-            return null;
-        if (range is null)
+        if (id == ChunkId.Index)
             return StateRange.EncodeIndex(leased.Ranges);
-        // A wrong range gets its sender accused, so it hashes what it has reason to doubt.
-        var rows = range.TryRead(leased.Rows);
+        if (
+            id.Kind != ChunkKind.Range
+            || id.Number >= leased.Ranges.Length
+            || leased.Ranges[(int)id.Number] is not { Count: > 0 } range
+        )
+            return null;
+
+        // A wrong range gets its sender accused, so the donor hashes the rows that it has reason to doubt.
+        var rows = range.TryRead(reader);
         return rows is not null && (isVerified || range.Verify(rows) is not null) ? Row.EncodeAll(rows) : null;
     }
 
+    /// <returns>A chunk's bytes from the offset on, or at least so many of them. Empty if this replica lacks them.</returns>
+    private delegate ReadOnlyMemory<byte> ChunkReader(ChunkId id, int offset, int minBytes);
+
     private sealed class Lease(SequenceNumber sequence)
     {
+        private (ChunkId Id, byte[]? Bytes) _lastRead;
+
         public SequenceNumber Sequence => sequence;
 
         /// <inheritdoc cref="FetchChunks.Since"/>
@@ -176,7 +216,12 @@ internal sealed class StateDonor(ReplicaContext context, ReplicatedState state) 
 
         public bool IsVerified { get; set; }
 
-        /// <summary>The chunk of which the peer probably wants more.</summary>
-        public (ChunkId Id, byte[]? Bytes) LastRead { get; set; }
+        /// <summary>Returns a chunk from an offset on, and keeps it for the peer's next request. Only for the peer's job.</summary>
+        public ReadOnlyMemory<byte> Read(ChunkId id, int offset, Func<byte[]?> load)
+        {
+            if (_lastRead.Id != id || _lastRead.Bytes is null)
+                _lastRead = (id, load());
+            return _lastRead.Bytes?.Length > offset ? _lastRead.Bytes.AsMemory(offset) : default;
+        }
     }
 }

@@ -17,6 +17,7 @@ internal sealed class StateDownload
 
     private readonly ReplicatedState _local;
     private readonly StateStore _store;
+    private readonly ReplicaContext? _context;
     private readonly Dictionary<ChunkId, ContentDescriptor> _wants = []; // all of one kind
     private readonly SortedSet<long> _ready = []; // the numbers of those that are not outstanding
     private readonly List<Link> _links = []; // those that are not applied yet, the oldest last
@@ -27,12 +28,15 @@ internal sealed class StateDownload
     private int _linksWanted; // at the end of _links
     private long _bytesAhead;
     private IEnumerator<int>? _applying;
+    private Job<StateSnapshot?>? _hashing; // the change set that is being applied
     private StateRange[] _ranges = [];
     private int _visited;
 
     /// <param name="local">The replica's own state. It is not changed, but its store is.</param>
-    public StateDownload(CheckpointId target, ReplicatedState local)
+    /// <param name="context">Starts the jobs that hash change sets; null to hash within <see cref="Walk"/>.</param>
+    public StateDownload(CheckpointId target, ReplicatedState local, ReplicaContext? context = null)
     {
+        _context = context;
         (Id, _local, _store, _stored) = (target, local, local.Store, local.Store.Id);
         if (_stored != target)
         {
@@ -66,7 +70,7 @@ internal sealed class StateDownload
     /// <summary>True if <see cref="Walk"/> has something to do.</summary>
     public bool CanWalk =>
         _phase == ChunkKind.Changes
-            ? _links is [.., var next] && _arrived.ContainsKey(next.Id.Sequence.Value)
+            ? _links is [.., var next] && _arrived.ContainsKey(next.Id.Sequence.Value) && _hashing?.IsDone != false
             : _visited < _ranges.Length;
 
     public long ChunksTaken { get; private set; }
@@ -236,15 +240,18 @@ internal sealed class StateDownload
             foreach (var row in rows)
             {
                 buffer.Tables[table].Apply(row, isOfChangeSet: true);
-                buffer.Tables[table].HashUntil(0);
                 yield return 1;
             }
         }
 
         foreach (var (table, named) in buffer.Tables.Zip(header.Tables))
             table.Header = named.Header;
-        var next = buffer.TakeSnapshot(id.Sequence, header.Timestamp, _local.Configuration, _local.Options.RangeBytes);
-        if (next.Id == id)
+        var builder = buffer.Seal(id.Sequence, header.Timestamp, _local.Configuration, _local.Options.RangeBytes);
+        _hashing = _context?.StartJob(verified, builder.TryBuild);
+        yield return 1;
+        var next = _hashing is null ? builder.TryBuild(verified.Rows) : _hashing.Result;
+        _hashing = null;
+        if (next?.Id == id)
             _store.Save(next);
     }
 

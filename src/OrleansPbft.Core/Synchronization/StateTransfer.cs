@@ -22,9 +22,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
 
     private const int MaxTimeoutDoublings = 4;
 
-    /// <summary>
-    /// How often one donor is asked in a status interval. It serves twice as many, however the intervals overlap.
-    /// </summary>
+    /// <summary>How often one donor is asked in a status interval, so that empty answers cause no busy loop.</summary>
     public const int MaxRequests = 32;
 
     /// <summary>How many local rows are handled in one step. The walk then pauses for a quarter of that time.</summary>
@@ -85,6 +83,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     {
         if (!Replica.NeedsState || _hasFailed)
             return;
+        using var measured = Measure(WorkloadKind.StateTransfer);
         if (_download is null || Storage.Damage != _damage)
             Start();
         else if (
@@ -160,6 +159,9 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
             break;
         }
 
+        if (!wasUseful && !chunks.Items.IsEmpty)
+            Ignore(IgnoreReason.NotWanted, chunks.Sender);
+
         // A donor that sends only chunks that were not requested counts as one that lacks the state.
         donor.LacksState = !wasUseful && (chunks.Items.IsEmpty || requested.Any(download.Wants));
         if (
@@ -223,7 +225,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     {
         ResetDonors();
         (_taken, _isUnavailable, _renewAt) = (Taken, false, Now.Plus(Options.StatusInterval));
-        _download = new(Replica.Stable.Id, state);
+        _download = new(Replica.Stable.Id, state, Context);
     }
 
     private void ResetDonors()

@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
@@ -13,8 +12,25 @@ namespace OrleansPbft.Node;
 /// </remarks>
 internal sealed class ClientLane(LaneBounds bounds, WireLimits limits) : Lane(bounds)
 {
-    private readonly Dictionary<UInt128, Share> _shares = [];
-    private readonly Queue<UInt128> _turns = [];
+    private readonly Dictionary<ClientId, Share> _shares = [];
+    private readonly Queue<ClientId> _turns = [];
+
+    /// <summary>Gives the turn to the first client that is within its share of the node's time.</summary>
+    public override Instant Peek(TimeShares shares, Instant now, out Account payer)
+    {
+        payer = default;
+        var earliest = Instant.Never;
+        for (var left = _turns.Count; left > 0; left--)
+        {
+            payer = Account.Of(_turns.Peek());
+            earliest = Instant.Min(earliest, shares.ThrottledUntil(payer));
+            if (earliest <= now)
+                break;
+            _turns.Enqueue(_turns.Dequeue());
+        }
+
+        return earliest;
+    }
 
     protected override bool TryEnqueue(in IncomingEnvelope envelope)
     {
@@ -52,11 +68,11 @@ internal sealed class ClientLane(LaneBounds bounds, WireLimits limits) : Lane(bo
         return true;
     }
 
-    // Half of the key is enough, because nobody can make a key whose first half is another's.
-    private UInt128 ClientOf(in IncomingEnvelope envelope) =>
-        EnvelopeFrame.TryRead(envelope.Bytes, limits, out var frame) == RejectReason.None && frame.IsFromClient
-            ? BinaryPrimitives.ReadUInt128LittleEndian(frame.ClientKey.Span)
-            : default;
+    private ClientId ClientOf(in IncomingEnvelope envelope) =>
+        envelope.Verified is IClientMessage message ? message.Client
+        : EnvelopeFrame.TryRead(envelope.Bytes, limits, out var frame) == RejectReason.None && frame.IsFromClient
+            ? ClientId.Of(frame.ClientKey.Span)
+        : default;
 
     private sealed class Share
     {

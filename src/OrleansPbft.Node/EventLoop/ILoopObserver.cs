@@ -55,6 +55,9 @@ internal interface ILoopObserver
     /// <summary>All effects of an iteration are performed. Its messages leave next.</summary>
     void OnPerformed() { }
 
+    /// <summary>An iteration is over, and its messages have left.</summary>
+    void OnIterated(in IterationCost cost) { }
+
     /// <summary>A fault was injected, or has ended if <paramref name="fault"/> is null. Called by any thread.</summary>
     void OnFaultSet(string? fault) { }
 

@@ -2,33 +2,37 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 
-/// <summary>The envelopes that wait for a replica's loop. What one origin sent stays in order.</summary>
+/// <summary>The envelopes that wait for a replica's loop. Each lane keeps its order.</summary>
 /// <remarks>
 /// Every origin has its own lane, bounded in messages and bytes, and the lanes take turns. So a sender that floods
-/// pushes out nobody but itself. A peer's lane is served no faster than a correct peer can have something to say, and
-/// clients share theirs evenly. The primary is the exception: its proposals are signed, and cost more to verify than
-/// everything that the others say of them. Any thread may add, and only the loop takes.
+/// pushes out nobody but itself. A lane whose sender has exceeded its share of the node's time is skipped until that
+/// debt is paid. Any thread may add, and only the loop takes.
 /// </remarks>
 internal sealed class Inbox
 {
-    /// <summary>How long to wait if everything that waits is from peers that have had their share.</summary>
-    private static readonly TimeSpan ThrottleDelay = TimeSpan.FromMilliseconds(5);
+    private const int LanesPerPeer = 3;
 
+    /// <summary>A correct peer has one FETCH-BATCH and one FETCH-CHUNKS outstanding, and a few that have timed out.</summary>
+    private const int MaxFetches = 16;
+
+    /// <summary>A throttled sender wakes the loop no more often than this, because an iteration has a cost of its own.</summary>
+    private static readonly TimeSpan MinThrottleDelay = TimeSpan.FromMilliseconds(5);
+
+    private readonly TimeShares _shares;
     private readonly int _replicas;
-    private readonly Lock _gate = new(); // guards the lanes and the next three fields
+    private readonly Lock _gate = new(); // guards the lanes and the next two fields
 
-    // What a peer says has the lane with the number of its id. As many lanes follow for the requests that peers pass
-    // on, and then one for all clients.
+    // First come the lanes of the peers' messages, by replica id. Then those of the requests that peers forward, and those
+    // of their fetches, so that neither holds up a vote. The last lane is for all clients.
     private readonly Lane[] _lanes;
-    private long _totalCost; // of all that was taken, in the units of PeerLane
     private int _count;
     private int _turn;
-    private int _lastTaken;
 
-    public Inbox(ReplicaId self, ProtocolOptions options, WireLimits limits)
+    public Inbox(ReplicaId self, ProtocolOptions options, WireLimits limits, TimeShares shares)
     {
+        _shares = shares;
         _replicas = options.Cluster.Replicas;
-        _lanes = new Lane[(2 * _replicas) + 1];
+        _lanes = new Lane[(LanesPerPeer * _replicas) + 1];
 
         // A peer's votes and proposals of two windows, and several of the largest envelopes. Then some bursts of
         // forwarded requests, which a delay may bring together.
@@ -38,23 +42,22 @@ internal sealed class Inbox
             envelopeBytes + options.MaxPendingBytes
         );
         var forwarded = new LaneBounds(8 * RequestPool.ForwardBurst, envelopeBytes);
+        Array.Fill(_lanes, new(default)); // a replica neither forwards to itself nor fetches from itself
         foreach (var peer in options.Cluster.All.Without(self))
         {
-            var main = new PeerLane(messages, options.Cluster);
-            (_lanes[peer.Index], _lanes[_replicas + peer.Index]) = (
-                main,
-                new PeerLane(forwarded, options.Cluster, main)
-            );
+            _lanes[peer.Index] = new(messages, new(AccountKind.PeerMessages, peer));
+            _lanes[_replicas + peer.Index] = new(forwarded, new(AccountKind.PeerRequests, peer));
+            _lanes[(2 * _replicas) + peer.Index] = new(new(MaxFetches, Bytes: 0), new(AccountKind.PeerRequests, peer));
         }
 
-        (_lanes[self.Index], _lanes[_replicas + self.Index]) = (new(messages), new(default));
+        _lanes[self.Index] = new(messages);
         _lanes[^1] = new ClientLane(new(2 * options.MaxPendingRequests, options.MaxPendingBytes), limits);
     }
 
     /// <summary>How many envelopes wait.</summary>
     public int Count => Volatile.Read(ref _count);
 
-    /// <summary>When a throttled peer may have its turn again; never if the last take found none waiting.</summary>
+    /// <summary>When a throttled sender may have its turn again; never if the last take found none waiting.</summary>
     public Instant ThrottledUntil { get; private set; } = Instant.Never;
 
     /// <summary>Puts an envelope into the lane of its origin.</summary>
@@ -70,7 +73,7 @@ internal sealed class Inbox
             if (!lane.TryAdd(envelope))
                 return DropReason.NoRoom;
             _count++;
-            isThrottled = lane is PeerLane { IsHeld: true, Count: > 1 };
+            isThrottled = lane is { IsThrottled: true, Count: > 1 };
             return null;
         }
     }
@@ -88,47 +91,40 @@ internal sealed class Inbox
         lock (_gate)
         {
             var before = _count;
-            while (_lanes[peer.Index].TryTake(out _) || _lanes[_replicas + peer.Index].TryTake(out _))
-                _count--;
+            for (var kind = 0; kind < LanesPerPeer; kind++)
+            {
+                while (_lanes[(kind * _replicas) + peer.Index].TryTake(out _))
+                    _count--;
+            }
+
             return before - _count;
         }
     }
 
     /// <summary>Takes the next envelope of the next lane that has one and is not throttled.</summary>
-    public bool TryTake(Instant now, out IncomingEnvelope envelope)
+    public bool TryTake(Instant now, out IncomingEnvelope envelope, out Account payer)
     {
         lock (_gate)
         {
             ThrottledUntil = Instant.Never;
             for (var i = 0; _count > 0 && i < _lanes.Length; i++)
             {
-                var lane = _lanes[_lastTaken = _turn];
+                var lane = _lanes[_turn];
                 _turn = _turn + 1 == _lanes.Length ? 0 : _turn + 1;
-                if (lane.Count == 0 || (lane is PeerLane peer && !peer.MayVerify(now, _totalCost)))
+                if (lane.Count == 0)
                     continue;
-                (lane as PeerLane)?.OnVerified(1);
-                (_count, _totalCost) = (_count - 1, _totalCost + 1);
-                return lane.TryTake(out envelope);
+                var due = lane.Peek(_shares, now, out payer);
+                if (due <= now)
+                {
+                    _count--;
+                    return lane.TryTake(out envelope);
+                }
+
+                ThrottledUntil = Instant.Min(ThrottledUntil, Instant.Max(due, now.Plus(MinThrottleDelay)));
             }
 
-            if (_count > 0)
-                ThrottledUntil = now.Plus(ThrottleDelay);
-            envelope = default;
+            (envelope, payer) = (default, default);
             return false;
-        }
-    }
-
-    /// <summary>Charges a peer for what the envelope that was taken last has cost to verify.</summary>
-    public void Charge(int bytes, int verifications, List<Input> messages, ReplicaId primary)
-    {
-        if (_lanes[_lastTaken] is not PeerLane lane)
-            return;
-        var isOfPrimary = _lastTaken == primary.Index;
-        var surcharge = PeerLane.SurchargeOf(bytes, verifications, messages, isOfPrimary);
-        lock (_gate)
-        {
-            lane.OnVerified(surcharge, isFree: isOfPrimary);
-            _totalCost += surcharge; // the primary's too: it may be the only other peer that speaks
         }
     }
 
@@ -138,6 +134,10 @@ internal sealed class Inbox
             return _lanes[^1];
         if ((uint)envelope.Origin >= _replicas)
             return null;
-        return _lanes[envelope.Origin + (EnvelopeEncoding.IsRequest(envelope.Bytes.Span) ? _replicas : 0)];
+        var kind =
+            envelope.IsRequeued ? 2
+            : EnvelopeEncoding.IsRequest(envelope.Bytes.Span) ? 1
+            : 0;
+        return _lanes[(kind * _replicas) + envelope.Origin];
     }
 }

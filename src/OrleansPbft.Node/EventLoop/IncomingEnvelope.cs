@@ -18,6 +18,9 @@ internal readonly record struct IncomingEnvelope(
 {
     /// <summary>The <see cref="Origin"/> of envelopes that come from clients.</summary>
     public const int FromClients = -1;
+
+    /// <summary>True for a <see cref="Verified"/> message that the loop has put back, to wait for its sender's turn.</summary>
+    public bool IsRequeued { get; init; }
 }
 
 /// <summary>What a replica is stepped with: an authenticated message, or something that its own host says.</summary>

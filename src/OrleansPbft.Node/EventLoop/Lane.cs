@@ -1,12 +1,15 @@
 namespace OrleansPbft.Node;
 
 /// <summary>The waiting envelopes of one origin, in order. Not thread-safe.</summary>
-internal class Lane(LaneBounds bounds)
+internal class Lane(LaneBounds bounds, Account account = default)
 {
     private readonly Queue<IncomingEnvelope> _envelopes = [];
 
     /// <summary>How many wait.</summary>
     public int Count { get; private set; }
+
+    /// <summary>True if the lane had to wait when it last had its turn.</summary>
+    public bool IsThrottled { get; private set; }
 
     public bool IsBelowHalf => 2 * Count < bounds.Count && 2 * Bytes < bounds.Bytes;
 
@@ -22,6 +25,15 @@ internal class Lane(LaneBounds bounds)
         Count++;
         Bytes += envelope.Bytes.Length;
         return true;
+    }
+
+    /// <summary>Finds out who pays for the next envelope, and from when on that account may be served.</summary>
+    public virtual Instant Peek(TimeShares shares, Instant now, out Account payer)
+    {
+        payer = account;
+        var due = shares.ThrottledUntil(account);
+        IsThrottled = due > now;
+        return due;
     }
 
     /// <summary>Takes the next envelope. Returns false if none waits.</summary>

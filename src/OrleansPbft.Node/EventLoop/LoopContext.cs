@@ -26,13 +26,16 @@ internal sealed record LoopContext
     /// <summary>Called by any thread when the loop has new work. It must not wait.</summary>
     public required Action Wake { get; init; }
 
+    /// <summary>Runs a <see cref="Core.Job"/>: on another thread in a silo, and later in a simulation. By default, at once.</summary>
+    public Action<Action> RunInBackground { get; init; } = static job => job();
+
     /// <summary>The session keys, which are announced to peers at the start; null to sign everything.</summary>
     public SessionKeys? Sessions { get; init; }
 
     /// <summary>Can make the replica faulty; null if fault injection is disabled.</summary>
     public FaultSwitch? Faults { get; init; }
 
-    /// <summary>The most envelopes of one iteration. One flush serves them all.</summary>
+    /// <summary>The most envelopes of one iteration, and the most batches. One flush serves them all.</summary>
     public int EnvelopesPerIteration { get; init; } = 256;
 
     /// <summary>True if <see cref="Verifier"/> may be called on several threads at once.</summary>

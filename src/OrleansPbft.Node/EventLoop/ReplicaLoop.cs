@@ -19,9 +19,6 @@ internal sealed class ReplicaLoop
     /// <summary>How far the wall clock may drift from the steady clock before the machines are told again.</summary>
     private const long WallClockSlackMicroseconds = 10_000;
 
-    /// <summary>Nothing leaves during an iteration, not even a heartbeat. So it takes no more inputs after this time.</summary>
-    private static readonly TimeSpan MaxIteration = TimeSpan.FromMilliseconds(20);
-
     private readonly Replica _replica;
     private readonly LoopContext _context;
     private readonly HostClock _clock;
@@ -29,9 +26,10 @@ internal sealed class ReplicaLoop
     private readonly JournaledOutbox _outbox;
     private readonly JournaledOutbox.Performer _perform;
     private readonly EffectSender _sender;
+    private readonly LoopScheduler _scheduler;
     private readonly ConcurrentQueue<Input> _ofHost = new();
     private readonly List<Input> _inputs = []; // of one envelope
-    private readonly List<IncomingEnvelope> _signedRequests = []; // of this iteration, to be verified together
+    private readonly List<(IncomingEnvelope Envelope, Account Payer)> _signedRequests = []; // of this iteration, to be verified together
     private volatile string? _halted;
     private volatile string? _diskFullReason;
     private volatile bool _needsFlush;
@@ -49,7 +47,9 @@ internal sealed class ReplicaLoop
         (_replica, _context, _clock, _observer) = (replica, context, context.Clock, context.Observer);
         (_outbox, _perform, _sender) = (new(context.Journal), Perform, new(context));
         Leader = new(context.Replica, context.Options);
-        Inbox = new(context.Replica, context.Options, context.Verifier.Limits);
+        Shares = new(context.Options.Cluster, context.Clock);
+        Inbox = new(context.Replica, context.Options, context.Verifier.Limits, Shares);
+        _scheduler = new(context, Inbox, Shares);
         context.Journal.OnStateSaved = saved => Post(Input.StateSaved(saved));
     }
 
@@ -59,6 +59,8 @@ internal sealed class ReplicaLoop
     public Leader Leader { get; }
 
     public Inbox Inbox { get; }
+
+    public TimeShares Shares { get; }
 
     /// <summary>Held while the machines are stepped. Whoever else reads one must hold it too.</summary>
     public Lock Stepping { get; } = new();
@@ -149,7 +151,10 @@ internal sealed class ReplicaLoop
             var hasStepped = _sender.HasRoom && StepMachines();
             if (_halted is not null || (!hasStepped && _sender.Waiting == 0))
                 return false;
-            if (_outbox.Append())
+            var needsFlush = _outbox.Append();
+            if (hasStepped)
+                _scheduler.SwitchTo(default);
+            if (needsFlush)
             {
                 _retryFlushAt = _flushBegan = _clock.Now;
                 return _needsFlush = true;
@@ -213,7 +218,7 @@ internal sealed class ReplicaLoop
     private bool StepMachines()
     {
         var began = _clock.Now;
-        var isDue = _hasMore || began >= NextTimer;
+        var isDue = _hasMore || _scheduler.HasEndedJobs || began >= NextTimer;
         if (!isDue && _ofHost.IsEmpty && Inbox.Count == 0)
             return false;
 
@@ -222,14 +227,17 @@ internal sealed class ReplicaLoop
             if (_wallAhead is null)
             {
                 _context.Sessions?.Announce();
-                _replica.Start(began, _outbox.Outbox);
+                _replica.Start(began, _outbox.Outbox, _scheduler);
                 _observer.OnStepped(began, default, _outbox.Outbox.Effects);
             }
 
+            _scheduler.BeginIteration();
             TellWallClock();
+            if (_scheduler.CollectJobs())
+                StepReplica(new(Input.Tick, null, _clock.Now));
             for (var left = _ofHost.Count; left > 0 && _ofHost.TryDequeue(out var input); left--)
                 StepReplica(new(input, null, _clock.Now));
-            _hasMore = !TryStepAllEnvelopes(until: began.Plus(MaxIteration));
+            _hasMore = !TryStepAllEnvelopes();
             StepSignedRequests();
 
             // After the messages, which may be what a time-out waits for.
@@ -239,38 +247,31 @@ internal sealed class ReplicaLoop
                 StepReplica(new(Input.Tick, null, _clock.Now));
             }
 
+            _hasMore |= _scheduler.HasRequeued;
             StepLeader();
             return true;
         }
     }
 
     /// <summary>Returns false if the iteration has reached a limit first.</summary>
-    private bool TryStepAllEnvelopes(Instant until)
+    private bool TryStepAllEnvelopes()
     {
         for (var left = _context.EnvelopesPerIteration; left > 0; left--)
         {
-            var now = _clock.Now;
-            if (now >= until && left < _context.EnvelopesPerIteration)
+            if (left < _context.EnvelopesPerIteration && _scheduler.IsIterationOver)
                 break;
-            if (!Inbox.TryTake(now, out var envelope))
+            _scheduler.HasRequeued = false;
+            if (!Inbox.TryTake(_clock.Now, out var envelope, out var payer))
                 return true;
             if (_context.VerifiesInParallel && IsSignedRequest(envelope))
             {
-                _signedRequests.Add(envelope);
+                _signedRequests.Add((envelope, payer));
                 continue;
             }
 
-            var verifications = SignatureVerifier.DoneByThisThread;
+            _scheduler.SwitchTo(new(WorkloadKind.Message));
             _inputs.Clear();
-            var reason = Verify(envelope, _inputs);
-            verifications = SignatureVerifier.DoneByThisThread - verifications;
-            Inbox.Charge(
-                envelope.Bytes.Length,
-                (int)verifications,
-                _inputs,
-                _context.Options.Cluster.PrimaryOf(_replica.View)
-            );
-            StepEnvelope(envelope, reason, _inputs);
+            StepEnvelope(envelope, payer, Verify(envelope, _inputs), _inputs);
         }
 
         return false;
@@ -288,14 +289,20 @@ internal sealed class ReplicaLoop
         _signedRequests.Clear();
     }
 
-    private void StepSignedRequests(IncomingEnvelope[] requests)
+    private void StepSignedRequests((IncomingEnvelope Envelope, Account Payer)[] requests)
     {
+        var began = _clock.Now;
         var verified = new (RejectReason Reason, List<Input> Inputs)[requests.Length];
         SignatureVerifier.ForEach(requests.Length, i =>
-            verified[i].Reason = Verify(requests[i], verified[i].Inputs = [])
+            verified[i].Reason = Verify(requests[i].Envelope, verified[i].Inputs = [])
         );
-        for (var i = 0; i < requests.Length; i++)
-            StepEnvelope(requests[i], verified[i].Reason, verified[i].Inputs);
+        var costOfEach = _clock.Now.Since(began) / requests.Length;
+        foreach (var ((envelope, payer), (reason, inputs)) in requests.Zip(verified))
+        {
+            Shares.Charge(payer, costOfEach);
+            _scheduler.SwitchTo(new(WorkloadKind.Message));
+            StepEnvelope(envelope, payer, reason, inputs);
+        }
     }
 
     private RejectReason Verify(in IncomingEnvelope envelope, List<Input> inputs)
@@ -311,21 +318,27 @@ internal sealed class ReplicaLoop
             : _context.Verifier.TryVerify(envelope.Bytes, inputs);
     }
 
-    private void StepEnvelope(in IncomingEnvelope envelope, RejectReason reason, List<Input> inputs)
+    /// <summary>Steps the replica with the messages of an envelope, and charges for all that it has cost.</summary>
+    private void StepEnvelope(in IncomingEnvelope envelope, in Account payer, RejectReason reason, List<Input> inputs)
     {
         if (reason != RejectReason.None)
-        {
             _observer.OnRejected(envelope.Origin, reason);
-            return;
-        }
+        else if (!envelope.IsRequeued)
+            _observer.OnVerified(envelope.Origin, inputs);
 
-        _observer.OnVerified(envelope.Origin, inputs);
         var fault = _context.Faults?.Current;
+        var bill = new EnvelopeBill(envelope.Bytes.Length);
         foreach (var input in inputs)
         {
-            if (fault?.Accepts(input) != false)
+            var before = _outbox.Outbox.Count;
+            if (payer.Kind == AccountKind.PeerMessages && input.Kind is InputKind.FetchBatch or InputKind.FetchChunks)
+                _scheduler.Requeue(new(default, envelope.Origin, envelope.TraceParent, input.PeerMessage));
+            else if (fault?.Accepts(input) != false)
                 StepReplica(new(input, envelope.TraceParent, _clock.Now, envelope.Origin));
+            bill.Add(input, payer, _outbox.Outbox.Effects[before..]);
         }
+
+        _scheduler.Charge(payer, bill);
     }
 
     private void StepReplica(in Arrival arrival)
@@ -361,17 +374,26 @@ internal sealed class ReplicaLoop
             if (effect.Kind == EffectKind.WakeAt)
                 WakeBy(effect.At);
             else if (effect.Kind == EffectKind.Order)
-                Leader.Take(now, LeaderInput.Of(effect.Request!)); // every Order has a request
+                Order(now, effect.Request!); // every Order has a request
             else if (effect.Kind == EffectKind.InformLeader)
                 Leader.Take(now, LeaderInput.Of(effect.LeaderUpdate));
         }
 
+        foreach (var client in _scheduler.Overdrawn)
+            Leader.Take(now, LeaderInput.Throttle(client, Shares.Clients.ThrottledUntil(client)));
         Leader.Poll(now, outbox);
         if (outbox.Count == before)
             return;
         foreach (ref readonly var effect in outbox.Effects[before..])
             _leaderWakeAt = effect.Kind == EffectKind.WakeAt ? effect.At : _leaderWakeAt;
         _observer.OnStepped(now, default, outbox.Effects[before..]);
+    }
+
+    private void Order(Instant now, Request request)
+    {
+        Leader.Take(now, LeaderInput.Of(request));
+        if (Shares.Clients.ThrottledUntil(request.Id.Client) > now)
+            _scheduler.Overdrawn.Add(request.Id.Client); // perhaps under the previous primary
     }
 
     /// <summary>Tells the machines what the wall clock shows: at the start, and when it has drifted.</summary>
@@ -398,6 +420,8 @@ internal sealed class ReplicaLoop
     private void Send()
     {
         var now = _clock.Now;
+        var effects = _outbox.Outbox.Count;
+        _scheduler.BeginSending();
         _outbox.Perform(now, _perform);
         _end =
             _replica.FinalState is { } state && _replica.Stable.Sequence == state.Sequence
@@ -405,6 +429,7 @@ internal sealed class ReplicaLoop
                 : null;
         _observer.OnPerformed();
         _sender.Flush(now);
+        _observer.OnIterated(_scheduler.EndIteration(effects));
     }
 
     private void Perform(Instant now, in Effect effect)

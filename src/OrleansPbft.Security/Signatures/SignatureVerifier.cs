@@ -34,7 +34,7 @@ internal sealed class SignatureVerifier(SignatureCache signatures, int maxKeys =
     public int KeyCount => _keys.Count;
 
     /// <summary>
-    /// Runs verifications on all cores if they are many, and waits for them. They count for <see cref="DoneByThisThread"/>.
+    /// Runs verifications on all cores if they are many, and waits for them.
     /// </summary>
     public static void ForEach(int count, Action<int> verify)
     {
@@ -48,9 +48,8 @@ internal sealed class SignatureVerifier(SignatureCache signatures, int maxKeys =
         var work = new SharedWork(count, verify);
         for (var helpers = Math.Min(count, Environment.ProcessorCount) - 1; helpers > 0; helpers--)
             ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal: false);
-        var before = _doneByThisThread;
         work.Execute();
-        _doneByThisThread = before + work.WaitForClaimed();
+        work.WaitForClaimed();
     }
 
     /// <summary>
@@ -99,13 +98,11 @@ internal sealed class SignatureVerifier(SignatureCache signatures, int maxKeys =
         private readonly TaskCompletionSource _finished = new();
         private int _claimed;
         private int _ended;
-        private long _verifications;
 
         public void Execute()
         {
             for (int next; (next = Interlocked.Increment(ref _claimed)) <= count; )
             {
-                var before = _doneByThisThread;
                 try
                 {
                     verify(next - 1);
@@ -115,17 +112,12 @@ internal sealed class SignatureVerifier(SignatureCache signatures, int maxKeys =
                     _finished.TrySetException(failure);
                 }
 
-                Interlocked.Add(ref _verifications, _doneByThisThread - before);
                 if (Interlocked.Increment(ref _ended) == count)
                     _finished.TrySetResult();
             }
         }
 
-        /// <summary>Returns how many signatures all threads have verified, or throws what one of them has.</summary>
-        public long WaitForClaimed()
-        {
-            _finished.Task.GetAwaiter().GetResult();
-            return Volatile.Read(ref _verifications);
-        }
+        /// <summary>Waits for the verifications of other threads, and throws what one of them has thrown.</summary>
+        public void WaitForClaimed() => _finished.Task.GetAwaiter().GetResult();
     }
 }

@@ -87,6 +87,10 @@ internal sealed class SiloNodes : IDisposable
             Clock = _clock,
             Network = new PeerSink(id, _peers),
             Wake = _threads[cluster.IsLocal ? id.Index : 0].Wake,
+
+            // A job can take a second. On the thread pool, it would hold up sockets and timers.
+            RunInBackground = static job =>
+                new Thread(job.Invoke) { IsBackground = true, Name = "pbft job" }.UnsafeStart(),
             Observe = Observe,
             Log = _log,
             SessionKeys = new() { Lifetime = _options.SessionKeyLifetime },

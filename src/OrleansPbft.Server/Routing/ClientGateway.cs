@@ -28,6 +28,10 @@ internal sealed class ClientGateway(CurrentEpoch epochs, SiloNodes nodes, ReplyR
 
     public bool Serves(ReplicaId replica) => _epoch.Cluster.Callable.Contains(replica);
 
+    public TimeSpan Charge(ReplicaId replica, ClientId client, TimeSpan cost) =>
+        (nodes.Own ?? nodes.Find(replica.Index)?.Node?.Replica)?.Loop.Shares.Clients.Charge(client, cost)
+        ?? TimeSpan.Zero;
+
     public IClientLink Attach(IReplyReceiver receiver) => new Link(_epoch, nodes, replies, receiver);
 
     /// <summary>

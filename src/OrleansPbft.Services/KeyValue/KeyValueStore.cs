@@ -44,7 +44,12 @@ public sealed class KeyValueStore : IStateMachine, ICountedService, IHistorySour
 
     internal long Count => _store.Count;
 
-    int ICountedService.Steps => (int)Math.Min(int.MaxValue, _store.BytesVisited / Work.RowBytesPerUnit);
+    int ICountedService.Steps =>
+        (int)
+            Math.Min(
+                int.MaxValue,
+                (_store.BytesVisited / Work.RowBytesPerUnit) + (_store.RowsScanned * Work.OfScannedRow)
+            );
 
     IEnumerable<ReadOnlyMemory<byte>> IHistorySource.LastChanged => _store.ChangedKeys;
 
@@ -76,7 +81,7 @@ public sealed class KeyValueStore : IStateMachine, ICountedService, IHistorySour
     /// <inheritdoc/>
     public bool Restore(StateTable state) => _store.Restore(state);
 
-    void ICountedService.BeginRequest() => _store.BytesVisited = 0;
+    void ICountedService.BeginRequest() => _store.BytesVisited = _store.RowsScanned = 0;
 
     // Every client that the cluster serves may read every key.
     string IHistorySource.ResolveForHistory(string name, ClientId? reader) => name;

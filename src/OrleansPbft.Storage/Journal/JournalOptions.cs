@@ -23,8 +23,8 @@ internal sealed record JournalOptions
     public long MinSnapshotLogBytes { get; init; } = 4 << 20;
 
     /// <summary>
-    /// For simulations. If true, snapshots are saved right after a flush, on its thread. Otherwise they are saved
-    /// on the thread pool.
+    /// For simulations. If true, rows are written and snapshots are saved on the thread that flushes. Otherwise that is
+    /// done on the thread pool.
     /// </summary>
     /// <value>False by default.</value>
     public bool Inline { get; init; }

@@ -237,7 +237,10 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
 
     private void WriteRows()
     {
-        _rows.WriteOut();
+        if (_options.Inline)
+            _rows.WriteOut();
+        else
+            _rows.BeginWriteOut();
         lock (_gate)
         {
             if (!_hasFetchedState)
@@ -301,7 +304,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
     private void End(JournalState state, Exception? cause)
     {
         // The next opening must not begin before the last write of this one.
-        _snapshots.StopAsync().GetAwaiter().GetResult();
+        Task.WhenAll(_snapshots.StopAsync(), _rows.Writing).GetAwaiter().GetResult();
         lock (_writing) // waits for a flush under way
         {
             if (State is JournalState.Fenced or JournalState.Closed)

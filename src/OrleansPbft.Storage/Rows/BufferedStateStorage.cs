@@ -16,7 +16,9 @@ internal sealed class BufferedStateStorage(IStorageEngine engine) : IStateStorag
     private IRowReader? _current; // null if the engine has everything, and must be asked
     private long _reportedDamage;
     private long _queued;
-    private long _written;
+    private long _released;
+    private long _written; // guarded by _writing
+    private volatile bool _hasFailed; // a write in the background has, and was not repeated yet
 
     /// <inheritdoc/>
     /// <exception cref="IOException">The engine cannot be opened.</exception>
@@ -41,10 +43,14 @@ internal sealed class BufferedStateStorage(IStorageEngine engine) : IStateStorag
     /// <summary>How many writes were ever queued.</summary>
     public long Queued => Volatile.Read(ref _queued);
 
-    /// <summary>How many of those have left the queue.</summary>
-    public long Written => Volatile.Read(ref _written);
+    /// <summary>How many of those the engine may have. It has them all after the next <see cref="Flush"/>.</summary>
+    public long Released => Volatile.Read(ref _released);
 
-    public bool IsEmpty => Written == Queued;
+    /// <summary>The last write that <see cref="BeginWriteOut"/> has started. It never fails with an I/O error.</summary>
+    public Task Writing { get; private set; } = Task.CompletedTask;
+
+    /// <summary>True unless writes wait for <see cref="WriteOut"/>.</summary>
+    public bool IsEmpty => Released == Queued && !_hasFailed;
 
     public void ReportDamage() => Interlocked.Increment(ref _reportedDamage);
 
@@ -63,21 +69,39 @@ internal sealed class BufferedStateStorage(IStorageEngine engine) : IStateStorag
     /// <inheritdoc cref="IStorageEngine.Write"/>
     public void WriteOut()
     {
-        lock (_writing)
+        Volatile.Write(ref _released, Queued);
+        WriteReleased();
+    }
+
+    /// <summary>Hands the queue to the engine on another thread, because a large checkpoint takes up to a second.</summary>
+    /// <remarks>It first completes the previous write. That bounds the queue, and brings a failure to the caller.</remarks>
+    /// <inheritdoc cref="IStorageEngine.Write"/>
+    public void BeginWriteOut()
+    {
+        if (IsEmpty)
+            return;
+        bool mustFlush;
+        lock (_gate)
+            mustFlush = _queue.Any(static write => write.Batches.Any(static batch => batch.Flushes));
+        if (mustFlush || _hasFailed)
         {
-            while (Peek() is var (batches, rows))
-            {
-                engine.Write(batches);
-                if (batches.Any(static batch => batch.Flushes))
-                    engine.Flush();
-                lock (_gate)
-                {
-                    rows.ReplaceBy(TakeSnapshot());
-                    _queue.Dequeue();
-                    _written++;
-                }
-            }
+            WriteOut();
+            return;
         }
+
+        WriteReleased();
+        Volatile.Write(ref _released, Queued);
+        Writing = Task.Run(() =>
+        {
+            try
+            {
+                WriteReleased();
+            }
+            catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
+            {
+                _hasFailed = true; // the journal's next flush repeats the write, and reports the error
+            }
+        });
     }
 
     /// <summary>Drops the queue, because the journal that was to have its certificates is closed.</summary>
@@ -87,7 +111,8 @@ internal sealed class BufferedStateStorage(IStorageEngine engine) : IStateStorag
             lock (_gate)
             {
                 _queue.Clear();
-                (_current, _written) = (null, _queued);
+                _current = null;
+                _released = _written = _queued;
             }
     }
 
@@ -102,16 +127,17 @@ internal sealed class BufferedStateStorage(IStorageEngine engine) : IStateStorag
         }
     }
 
-    /// <summary>Makes durable what has left the queue.</summary>
+    /// <summary>Makes durable what was released.</summary>
     /// <inheritdoc cref="IStorageEngine.Write"/>
     public void Flush()
     {
+        WriteReleased();
         engine.Flush();
         lock (_gate)
             _current = _queue.Count == 0 ? null : _current; // a salvage may have ended its snapshot
     }
 
-    /// <summary>Gives another directory a durable copy of what has left the queue.</summary>
+    /// <summary>Gives another directory a durable copy of what was released.</summary>
     /// <inheritdoc cref="IStorageEngine.Write"/>
     public void CopyTo(IJournalStorage other)
     {
@@ -120,6 +146,27 @@ internal sealed class BufferedStateStorage(IStorageEngine engine) : IStateStorag
     }
 
     public void Dispose() => engine.Dispose();
+
+    private void WriteReleased()
+    {
+        lock (_writing)
+        {
+            while (_written < Released && Peek() is var (batches, rows))
+            {
+                engine.Write(batches);
+                if (batches.Any(static batch => batch.Flushes))
+                    engine.Flush();
+                lock (_gate)
+                {
+                    rows.ReplaceBy(TakeSnapshot());
+                    _queue.Dequeue();
+                    _written++;
+                }
+            }
+
+            _hasFailed = false;
+        }
+    }
 
     private (IReadOnlyList<WriteBatch> Batches, RowOverlay Rows)? Peek()
     {

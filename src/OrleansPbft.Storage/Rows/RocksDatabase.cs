@@ -21,18 +21,23 @@ internal sealed class RocksDatabase : IDisposable
         max_bytes_for_level_base=268435456; level0_file_num_compaction_trigger=8;
         level0_slowdown_writes_trigger=40; level0_stop_writes_trigger=60;
         memtable_whole_key_filtering=true; memtable_prefix_bloom_size_ratio=0.02;
-        memtable_max_range_deletions=256; min_tombstones_for_range_conversion=256;
+        memtable_max_range_deletions=256;
         block_based_table_factory={filter_policy=bloomfilter:10:false; block_cache={capacity=8388608; num_shard_bits=0}}
         """;
 
     /// <summary>The space of one row without a key. It is there while a compaction is due, so that a restart knows.</summary>
     private const byte DueSpace = byte.MaxValue;
 
+    /// <summary>All files are compacted if the index of tombstones loses track of so many at once.</summary>
+    private const int MaxEvictedTombstones = 2_000_000;
+
     private static readonly nint Flushing = rocksdb_flushoptions_create();
     private static readonly nint Writing = WithoutLog();
     private static readonly nint Compacting = WithLastLevel();
 
     private readonly nint _db;
+    private readonly Lock _writing = new(); // keeps the next field in step with the rows; taken before the gate
+    private TombstoneIndex _tombstones = new();
     private readonly Lock _gate = new(); // guards the next five fields
     private readonly List<RocksSnapshot> _snapshots = [];
     private RocksSnapshot[]? _compactsAfter; // those that still have the deleted rows; null if nothing is due
@@ -98,19 +103,52 @@ internal sealed class RocksDatabase : IDisposable
             : new IOException(message);
     }
 
-    /// <inheritdoc cref="RocksSnapshot(nint, Action{Exception}, Action)"/>
+    /// <inheritdoc cref="RocksSnapshot(nint, TombstoneIndex, Action{Exception}, Action)"/>
     public RocksSnapshot TakeSnapshot(Action<Exception> onFailed)
     {
-        lock (_gate)
-        {
-            _snapshots.RemoveAll(static snapshot => snapshot.IsDisposed);
-            _snapshots.Add(new(_db, onFailed, CompactIfDue));
-            return _snapshots[^1];
-        }
+        lock (_writing)
+            lock (_gate)
+            {
+                _snapshots.RemoveAll(static snapshot => snapshot.IsDisposed);
+                _snapshots.Add(new(_db, _tombstones, onFailed, CompactIfDue));
+                return _snapshots[^1];
+            }
     }
 
     /// <inheritdoc cref="IStorageEngine.Write"/>
     public void Write(IReadOnlyList<WriteBatch> batches)
+    {
+        lock (_writing)
+        {
+            List<(byte Space, byte[] Key)> toProbe = [];
+            var tombstones = _tombstones.After(batches, toProbe);
+            Write(batches, _tombstones.Evicted > MaxEvictedTombstones || batches.Any(static batch => batch.Compacts));
+            _tombstones = tombstones;
+            Probe(toProbe);
+        }
+    }
+
+    /// <summary>Looks for the rows on both sides of some keys, so that no client's scan is the first to cross there.</summary>
+    private void Probe(List<(byte Space, byte[] Key)> keys)
+    {
+        using var rows = new RocksSnapshot(_db, _tombstones, static _ => { }, static () => { });
+        try
+        {
+            foreach (var (space, key) in keys)
+            {
+                if (_tombstones[space].FindFirst(new(key, KeyRange.After(key)), isDescending: false) is not null)
+                    continue;
+                _ = rows.Scan(space, KeyRange.All.AtLeast(key)).Any();
+                _ = rows.Scan(space, KeyRange.All.Below(KeyRange.After(key)), isDescending: true).Any();
+            }
+        }
+        catch (DamagedStateException)
+        {
+            // The write has succeeded. The damage is reported when the replica or its scrubber reads those rows.
+        }
+    }
+
+    private void Write(IReadOnlyList<WriteBatch> batches, bool compacts)
     {
         var (native, buffer) = (rocksdb_writebatch_create(), new ArrayBufferWriter<byte>());
         foreach (var (space, rows, cleared) in batches)
@@ -121,7 +159,6 @@ internal sealed class RocksDatabase : IDisposable
                 Add(native, space, row, buffer.GetSpan(row.Encoded.Length));
         }
 
-        var compacts = batches.Any(static batch => batch.Compacts);
         if (compacts)
             rocksdb_writebatch_put(native, [DueSpace], 1, [0], 1);
         nint error = 0;
@@ -211,7 +248,7 @@ internal sealed class RocksDatabase : IDisposable
 
     private bool IsCompactionDue()
     {
-        using var rows = new RocksSnapshot(_db, static _ => { }, static () => { });
+        using var rows = new RocksSnapshot(_db, _tombstones, static _ => { }, static () => { });
         try
         {
             return rows.Get(DueSpace, []) is not null;

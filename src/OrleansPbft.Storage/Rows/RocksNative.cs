@@ -175,6 +175,18 @@ internal static unsafe partial class RocksNative
     public static partial void rocksdb_iter_destroy(nint iterator);
 
     [LibraryImport(Library)]
+    public static partial void rocksdb_set_perf_level(int level);
+
+    [LibraryImport(Library)]
+    public static partial nint rocksdb_perfcontext_create();
+
+    [LibraryImport(Library)]
+    public static partial ulong rocksdb_perfcontext_metric(nint context, int metric);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_perfcontext_destroy(nint context);
+
+    [LibraryImport(Library)]
     public static partial nint rocksdb_checkpoint_object_create(nint db, ref nint error);
 
     [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]

@@ -15,7 +15,8 @@ internal sealed unsafe class RocksSnapshot : IEngineSnapshot
     /// <summary>A scan of more rows at a time would push out of the cache what is used often.</summary>
     private const int MaxCachedRows = 128;
 
-    private readonly Lock _gate = new(); // held during each call of RocksDB
+    private readonly ReaderWriterLockSlim _gate = new(); // held for reading during each call of RocksDB
+    private readonly TombstoneIndex _tombstones;
     private readonly nint _db;
     private readonly nint _snapshot;
     private readonly nint _getting;
@@ -24,9 +25,13 @@ internal sealed unsafe class RocksSnapshot : IEngineSnapshot
     private bool _isDisposed;
 
     /// <param name="onFailed">Gets the <see cref="RocksDatabase.ExceptionOf"/> a read that has failed.</param>
-    public RocksSnapshot(nint db, Action<Exception> onFailed, Action onDisposed)
+    public RocksSnapshot(nint db, TombstoneIndex tombstones, Action<Exception> onFailed, Action onDisposed)
     {
-        (_db, _onFailed, _onDisposed, _snapshot) = (db, onFailed, onDisposed, rocksdb_create_snapshot(db));
+        _db = db;
+        _tombstones = tombstones;
+        _onFailed = onFailed;
+        _onDisposed = onDisposed;
+        _snapshot = rocksdb_create_snapshot(db);
         _getting = CreateOptions();
         // Rows have their own cache, and the system has the files. Keeping a block costs more than reading it again.
         rocksdb_readoptions_set_fill_cache(_getting, 0);
@@ -40,9 +45,8 @@ internal sealed unsafe class RocksSnapshot : IEngineSnapshot
         whole[0] = space;
         key.CopyTo(whole[1..]);
         nint error = 0;
-        lock (_gate)
+        using (KeepOpen())
         {
-            RequireOpen();
             var slice = rocksdb_get_pinned(_db, _getting, whole, (nuint)whole.Length, ref error);
             Require(error);
             if (slice == 0)
@@ -55,34 +59,44 @@ internal sealed unsafe class RocksSnapshot : IEngineSnapshot
 
     public IEnumerable<Row> Scan(byte space, KeyRange keys, bool isDescending = false)
     {
+        var cursor = new ScanCursor(_tombstones[space], keys, isDescending, range => _tombstones.Add(space, range));
         List<Row> rows = [];
-        for (var (limit, hasMore) = (FirstRows, true); hasMore && !keys.IsEmpty; limit = Math.Min(8 * limit, MaxRows))
+        var limit = FirstRows;
+        foreach (var part in cursor.Parts())
         {
-            rows.Clear();
-            var (isCut, failure) = Read(space, keys, isDescending, limit, rows);
-            foreach (var row in rows)
-                yield return row;
-            if (failure is not null)
-                throw failure;
-            if (hasMore = isCut)
-                keys = isDescending
-                    ? keys.Below(rows[^1].Key.ToArray())
-                    : keys.AtLeast(KeyRange.After(rows[^1].KeySpan));
+            for (var rest = part; !rest.IsEmpty; limit = Math.Min(8 * limit, MaxRows))
+            {
+                rows.Clear();
+                var (isCut, failure) = Read(space, rest, isDescending, limit, rows, cursor);
+                if (!isCut && failure is null)
+                    cursor.OnEndOf(part);
+                foreach (var row in rows)
+                    yield return row;
+                if (failure is not null)
+                    throw failure;
+                if (!isCut)
+                    break;
+                rest = isDescending
+                    ? rest.Below(rows[^1].Key.ToArray())
+                    : rest.AtLeast(KeyRange.After(rows[^1].KeySpan));
+            }
         }
     }
 
     public void Dispose()
     {
-        lock (_gate)
+        _gate.EnterWriteLock(); // waits for the reads under way
+        var wasDisposed = _isDisposed;
+        _isDisposed = true;
+        if (!wasDisposed)
         {
-            if (_isDisposed)
-                return;
-            _isDisposed = true;
             rocksdb_readoptions_destroy(_getting);
             rocksdb_release_snapshot(_db, _snapshot);
         }
 
-        _onDisposed();
+        _gate.ExitWriteLock();
+        if (!wasDisposed)
+            _onDisposed();
     }
 
     private static Row RowOf(ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored) =>
@@ -96,13 +110,13 @@ internal sealed unsafe class RocksSnapshot : IEngineSnapshot
         KeyRange keys,
         bool isDescending,
         int limit,
-        List<Row> rows
+        List<Row> rows,
+        ScanCursor cursor
     )
     {
         var (from, to) = RocksDatabase.BoundsOf(space, keys);
-        lock (_gate)
+        using (KeepOpen())
         {
-            RequireOpen();
             var (options, bytes) = (CreateOptions(), 0);
             nint error = 0;
             fixed (
@@ -113,6 +127,7 @@ internal sealed unsafe class RocksSnapshot : IEngineSnapshot
                 rocksdb_readoptions_set_fill_cache(options, limit <= MaxCachedRows ? (byte)1 : (byte)0);
                 rocksdb_readoptions_set_iterate_lower_bound(options, lower, (nuint)from.Length);
                 rocksdb_readoptions_set_iterate_upper_bound(options, upper, (nuint)to.Length);
+                using var skipped = new SkippedKeyCounter();
                 var iterator = rocksdb_create_iterator(_db, options);
                 if (isDescending)
                     rocksdb_iter_seek_to_last(iterator);
@@ -122,6 +137,8 @@ internal sealed unsafe class RocksSnapshot : IEngineSnapshot
                 {
                     var key = new ReadOnlySpan<byte>(rocksdb_iter_key(iterator, out var length), (int)length);
                     rows.Add(RowOf(key[1..], new(rocksdb_iter_value(iterator, out length), (int)length)));
+                    cursor.OnTombstones(skipped.Take());
+                    cursor.OnRow(rows[^1]);
                     if ((bytes += rows[^1].Size) >= MaxBytes || rows.Count == limit)
                         break;
                     if (isDescending)
@@ -130,6 +147,7 @@ internal sealed unsafe class RocksSnapshot : IEngineSnapshot
                         rocksdb_iter_next(iterator);
                 }
 
+                cursor.OnTombstones(skipped.Take());
                 rocksdb_iter_get_error(iterator, ref error); // a damaged block looks like the end otherwise
                 rocksdb_iter_destroy(iterator);
                 rocksdb_readoptions_destroy(options);
@@ -146,10 +164,13 @@ internal sealed unsafe class RocksSnapshot : IEngineSnapshot
         return options;
     }
 
-    private void RequireOpen()
+    private ReadScope KeepOpen()
     {
-        if (_isDisposed)
-            throw new DamagedStateException("The replica no longer keeps that checkpoint.");
+        _gate.EnterReadLock();
+        if (!_isDisposed)
+            return new(_gate);
+        _gate.ExitReadLock();
+        throw new DamagedStateException("The replica no longer keeps that checkpoint.");
     }
 
     private void Require(nint error)
@@ -163,5 +184,10 @@ internal sealed unsafe class RocksSnapshot : IEngineSnapshot
         var cause = RocksDatabase.ExceptionOf(error);
         _onFailed(cause);
         return new(cause.Message, cause);
+    }
+
+    private readonly ref struct ReadScope(ReaderWriterLockSlim gate) : IDisposable
+    {
+        public void Dispose() => gate.ExitReadLock();
     }
 }

@@ -18,7 +18,7 @@ public sealed class RocksEngineTests : IDisposable
 
     public void Dispose() => _directory.Delete(recursive: true);
 
-    /// <summary>Long runs of deletions make RocksDB turn them into ranges, which is a recent feature.</summary>
+    /// <summary>Long runs of deletions become empty ranges, into which later writes put rows again.</summary>
     [Fact]
     public void Snapshots_show_what_the_model_had_through_writes_flushes_and_compactions()
     {
@@ -85,6 +85,37 @@ public sealed class RocksEngineTests : IDisposable
 
         using var again = new RocksEngine(Path.Combine(_directory.FullName, "killed"), isReadOnly: false);
         Assert.Equal([1], Missing(again));
+    }
+
+    /// <summary>No scan is the first to cross the tombstones, except after a restart.</summary>
+    [Theory]
+    [InlineData(40_000, false, false)]
+    [InlineData(40_000, true, false)]
+    [InlineData(2000, false, false)]
+    [InlineData(40_000, true, true)]
+    [InlineData(100, false, true)]
+    public void Scans_do_not_step_over_long_runs_of_deleted_rows(int period, bool isDescending, bool restarts)
+    {
+        var numbers = Enumerable.Range(0, 40_001).ToLookup(number => number % period == 0);
+        using var first = Open();
+        using var second = Open();
+        first.Write([new(0, [.. Enumerable.Range(0, 40_001).Select(static number => new Row(KeyOf(number), 1, []))])]);
+        first.Flush();
+        first.Write([new(0, [.. numbers[false].Select(static number => Row.Removal(KeyOf(number)))])]);
+        if (restarts)
+            first.Dispose();
+        using var snapshot = (restarts ? second : first).TakeSnapshot();
+        if (restarts)
+            Assert.InRange(CountSkipped(), 39_000, 3 * 40_000);
+
+        Assert.InRange(CountSkipped(), 0, numbers[true].Count() * 2 * EmptyRanges.MinTombstones);
+
+        long CountSkipped()
+        {
+            using var skipped = new SkippedKeyCounter();
+            Assert.Equal(numbers[true].Count(), snapshot.Scan(0, KeyRange.All, isDescending).Count());
+            return skipped.Take();
+        }
     }
 
     [Fact]

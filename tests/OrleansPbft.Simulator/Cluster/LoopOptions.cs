@@ -12,6 +12,9 @@ internal sealed record LoopOptions
     /// <summary>How long it takes to make the records of an iteration durable.</summary>
     public TimeSpan FlushTime { get; init; } = TimeSpan.Zero;
 
+    /// <summary>How long a job takes beside the node, such as the hashing of a checkpoint.</summary>
+    public TimeSpan JobTime { get; init; } = TimeSpan.Zero;
+
     /// <summary>How far the node's clock is ahead; negative if it is behind.</summary>
     public TimeSpan ClockOffset { get; init; } = TimeSpan.Zero;
 

@@ -25,6 +25,13 @@ internal sealed class NodeDriver(VirtualTime time, LoopOptions options, HostCloc
     /// <summary>Ends the process. Whatever was not done by now will never be.</summary>
     public void Stop() => _isStopped = true;
 
+    /// <inheritdoc cref="LoopContext.RunInBackground"/>
+    public void RunInBackground(Action job) => After(options.JobTime, () =>
+        {
+            if (!_isStopped)
+                job();
+        });
+
     /// <summary>Tells the node that there may be something to do.</summary>
     public void Wake()
     {

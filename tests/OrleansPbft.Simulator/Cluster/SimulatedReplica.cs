@@ -308,6 +308,7 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILoopObserver
             Outgoing = end.Outgoing,
             Observer = this,
             Wake = _driver.Wake,
+            RunInBackground = _driver.RunInBackground,
             Sessions = end.Sessions,
             Faults = _faults,
             EnvelopesPerIteration = _options.EnvelopesPerIteration,

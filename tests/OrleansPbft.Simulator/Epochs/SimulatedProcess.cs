@@ -31,7 +31,7 @@ internal sealed class SimulatedProcess : IMemberHost, ILogger
             WakeTime = TimeSpan.FromMicroseconds(run.Random.Between(1, 100)),
             FlushTime = TimeSpan.FromMicroseconds(run.Random.Between(50, 1500)),
         };
-        _driver = new(run.Time, speed, _clock) { StepNode = silo.Step };
+        _driver = new(run.Time, speed with { JobTime = 10 * speed.FlushTime }, _clock) { StepNode = silo.Step };
         Network = new SimulatedMemberNetwork(run, silo);
         Node = new(this, _clock, OnWoken);
     }
@@ -98,6 +98,7 @@ internal sealed class SimulatedProcess : IMemberHost, ILogger
             Clock = _clock,
             Network = probe,
             Wake = _driver.Wake,
+            RunInBackground = _driver.RunInBackground,
             Observe = machine => probe.Observe(machine, journal),
             AllowsFaults = true,
         };

@@ -6,38 +6,6 @@ namespace OrleansPbft.Client.Tests;
 /// <summary>What is read from replies before any part of them is verified.</summary>
 public sealed class ReplyHeaderTests
 {
-    /// <summary>A client port sees which replies are refusals, and to which request or read.</summary>
-    [Fact]
-    public void A_refusal_is_known_by_its_status()
-    {
-        using var replicas = new SignedReplicas();
-        var limits = new WireLimits(replicas.Options);
-        ClientId client = new(77);
-        byte[][] refusals =
-        [
-            replicas.Sign(0, new(client, new(1), 1), ReplyStatus.Busy, []),
-            replicas.Sign(0, new(client, new(1), 1), ReplyStatus.AboveWindow, []),
-            replicas.Sign(0, new(client, new(1), 1), ReplyStatus.BelowWindow, []),
-            replicas.SignRead(0, client, 5, [], status: ReadStatus.Busy),
-        ];
-        byte[][] others =
-        [
-            replicas.Sign(0, new(client, new(1), 1), ReplyStatus.Executed, SignedReplicas.Results("r")),
-            replicas.Sign(0, new(client, new(1), 1), ReplyStatus.NotPrimary),
-            replicas.SignRead(0, client, 5, SignedReplicas.Results("r")),
-            refusals[0][..^1],
-            [],
-        ];
-
-        Assert.All(refusals, refusal =>
-        {
-            Assert.True(ReplyHeader.IsRefusal(refusal, limits, out var refused));
-            Assert.Equal(client, refused.Client);
-            Assert.Equal(refusal == refusals[3] ? (SessionId.None, 5) : (new(1), 1), (refused.Session, refused.Number));
-        });
-        Assert.All(others, other => Assert.False(ReplyHeader.IsRefusal(other, limits, out _)));
-    }
-
     /// <summary>The client opens a PACK of replies only if somebody waits for one of them.</summary>
     [Fact]
     public void A_pack_is_needed_if_a_client_waits_for_any_reply_in_it()

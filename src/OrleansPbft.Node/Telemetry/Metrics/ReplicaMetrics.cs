@@ -26,7 +26,8 @@ internal sealed record ReplicaGauges(
     long Received,
     long Queued,
     long Outgoing,
-    PeerProgress Peers
+    PeerProgress Peers,
+    TimeSpan LongestStep = default
 );
 
 /// <summary>
@@ -130,6 +131,17 @@ internal sealed class ReplicaMetrics : IDisposable
             static replica => replica.InFlight
         );
         Gauge("pbft.sessions", "{session}", "Open sessions of clients.", static replica => replica.Sessions);
+        Meter.CreateObservableGauge(
+            "pbft.step.longest",
+            () =>
+                replicas()
+                    .Select(static replica => new Measurement<double>(
+                        replica.LongestStep.TotalSeconds,
+                        ReplicaTags[replica.Replica]
+                    )),
+            "s",
+            "The longest time that a replica's thread computed without sending, in the last one to two minutes."
+        );
         Meter.CreateObservableGauge(
             "pbft.replica.state",
             () =>

@@ -22,15 +22,11 @@ internal sealed class ClientPort : IHostedLifecycleService
     private readonly IClientGateway _gateway;
     private readonly ClientPortOptions _options;
 
-    // How many clients' limits are remembered.
-    private const int MaxClients = 16_384;
     private const int MaxOffenders = 4096;
 
     private readonly ClientPortMetrics _metrics;
     private readonly TokenBucket _rejects;
     private readonly TokenBuckets<object> _offenders; // by the owner of the connection
-    private readonly TokenBuckets<ClientId> _refusals;
-    private readonly RecentSignatures _signatures = new();
 
     // What all clients together may take of the replica's thread. Beyond that, the thread pool verifies their requests.
     private readonly TokenBucket _threadShare = PolledStream.CreateShare(0.25);
@@ -57,7 +53,6 @@ internal sealed class ClientPort : IHostedLifecycleService
         _log = log;
         _rejects = new(_options.MaxRejectsPerSecond, _options.MaxRejectsPerSecond, time.TimestampFrequency);
         _offenders = new(_options.MaxOffencesPerSecond, MaxOffenders, time);
-        _refusals = new(_options.MaxRefusalsPerSecond, MaxClients, time);
     }
 
     /// <summary>How many connections are open.</summary>
@@ -136,8 +131,6 @@ internal sealed class ClientPort : IHostedLifecycleService
             gateway,
             _options,
             _rejects,
-            _refusals,
-            _signatures,
             Turns,
             _metrics,
             _time

@@ -18,8 +18,6 @@ internal sealed class ClientPortConnection(
     IClientGateway gateway,
     ClientPortOptions options,
     TokenBucket budget,
-    TokenBuckets<ClientId> refusals,
-    RecentSignatures signatures,
     SemaphoreSlim turns,
     ClientPortMetrics metrics,
     TimeProvider time
@@ -31,19 +29,14 @@ internal sealed class ClientPortConnection(
     // After this many frames, other connections get the thread.
     private const int FramesPerTurn = 32;
 
-    // After this many held-back frames, nothing is read for a while: even reading them only to drop them takes time
-    // from the other clients. Each frame that is looked at makes up for several. A client that is held back now and
-    // then, in an overload that others share in, would only lose time by pausing.
-    private const int MaxHeldBack = 32;
-    private const int HeldBackMadeUp = 8;
-    private static readonly TimeSpan HeldBackPause = TimeSpan.FromMilliseconds(50);
+    // A shorter wait is not worth a timer. The client's debt stays, and makes a later pause longer.
+    private static readonly TimeSpan MinPause = TimeSpan.FromMilliseconds(10);
 
     // Held memory is reported only after it changed by this much, because each report takes a lock that all connections
     // share.
     private const int HeldStep = 64 << 10;
 
     private readonly WireLimits _limits = gateway.Verifier.Limits;
-    private readonly AskedRequests _asked = new(new(gateway.Verifier.Limits.Replicas));
     private readonly FramePump _pump = new(
         Math.Max(options.MaxReplyBytes, LinkFrame.BytesOf(gateway.Verifier.Limits.MaxReplyBytes)),
         options.PackedBytes
@@ -55,13 +48,12 @@ internal sealed class ClientPortConnection(
     private readonly HashSet<ClientId> _isClient = [];
     private IClientLink _link = null!; // set before anything is read
     private ReadOnlyMemory<byte> _lastEnvelope;
-    private RequestId _lastRequest; // the request in _lastEnvelope
+    private ClientId _lastClient; // who has authenticated _lastEnvelope
     private ReplicaSet _lastTo; // the replicas that got _lastEnvelope
     private MessageKind _lastKind;
     private TimeSpan _pause; // to wait before the next frame is read
     private int _frames; // since others last got the thread
     private int _rejects;
-    private int _heldBack; // since the last pause, less what other frames made up for
 
     private readonly Lock _gate = new();
     private CloseCause? _cause; // gate
@@ -85,8 +77,6 @@ internal sealed class ClientPortConnection(
             caller.Connection.Place?.Use(isProven: false); // a use, but no new proof
         }
 
-        if (ReplyHeader.IsRefusal(envelope, _limits, out var refused) && _asked.Refuse(refused, from))
-            refusals.Take(refused.Client);
         var dropped = _pump.AddDroppingOldest(from, envelope);
         if (dropped > 0)
             metrics.OnDropped(dropped);
@@ -307,6 +297,7 @@ internal sealed class ClientPortConnection(
     {
         if (!gateway.Serves(to))
             return RejectReason.SenderNotInCluster;
+        var began = time.GetTimestamp();
         IClientMessage? opened = null;
 
         // A request or read for all replicas comes once for each of them. It is verified and copied only once. The
@@ -327,47 +318,33 @@ internal sealed class ClientPortConnection(
             var claimed = ClientId.Of(frame.ClientKey.Span);
             if (!caller.MaySpeakFor(claimed))
                 return RejectReason.WrongSender;
-            if (refusals.WaitOf(claimed) > TimeSpan.Zero)
-            {
-                metrics.OnHeldBack();
-                HoldBack();
-                return RejectReason.None;
-            }
-
-            _heldBack = Math.Max(0, _heldBack - HeldBackMadeUp);
             ReadOnlyMemory<byte> copy = envelope.ToArray(); // replicas keep it, but the buffer is reused
             reason = gateway.VerifierOf(to).TryVerifyOfClient(copy, out var client, out opened);
             if (reason == RejectReason.ClientNotAllowed)
                 SayNotListed(claimed);
             if (reason != RejectReason.None)
                 return reason;
-            // Not before the signature is proven: anybody can name this client.
-            if (signatures.IsRepeated(frame.Signature.Span))
-                refusals.Take(client);
             _lastEnvelope = copy;
             _lastKind = frame.Kind;
             _lastTo = ReplicaSet.Empty;
-            _lastRequest = ReplyHeader.AnswerTo(frame, client);
+            _lastClient = client;
             Register(client);
         }
 
         _lastTo = _lastTo.With(to);
-        _asked.Add(_lastRequest, to); // before Deliver, as the answer may come at once
         Volatile.Write(ref _lastRequestAt, time.GetTimestamp());
         _hasRequested = true;
         caller.Connection.Place?.Use(isProven: true);
         if (_lastKind != MessageKind.SessionKey)
-            metrics.OnRequest(); // also before Deliver
+            metrics.OnRequest(); // before Deliver, as the answer may come at once
         _link.Deliver(to, _lastEnvelope, traceParent, opened);
-        return RejectReason.None;
-    }
+        if (gateway.Charge(to, _lastClient, time.GetElapsedTime(began)) is var wait && wait >= MinPause)
+        {
+            metrics.OnThrottled();
+            _pause = wait;
+        }
 
-    private void HoldBack()
-    {
-        if (++_heldBack < MaxHeldBack)
-            return;
-        _heldBack = 0;
-        _pause = HeldBackPause;
+        return RejectReason.None;
     }
 
     private void SayNotListed(ClientId client)

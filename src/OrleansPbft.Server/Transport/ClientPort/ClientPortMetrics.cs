@@ -16,7 +16,7 @@ internal sealed class ClientPortMetrics
     private readonly Counter<long> _requests;
     private readonly Counter<long> _rejected;
     private readonly Counter<long> _dropped;
-    private readonly Counter<long> _heldBack;
+    private readonly Counter<long> _throttled;
 
     public ClientPortMetrics(IMeterFactory meters)
     {
@@ -51,10 +51,10 @@ internal sealed class ClientPortMetrics
             "{envelope}",
             "Invalid envelopes, dropped before a replica saw them."
         );
-        _heldBack = meter.CreateCounter<long>(
-            "pbft.client_port.requests.held_back",
-            "{request}",
-            "Requests ignored because their client had too many refused or repeated."
+        _throttled = meter.CreateCounter<long>(
+            "pbft.client_port.throttled",
+            "{pause}",
+            "Times that a connection was not read for a while, because its client had exceeded its share of the time."
         );
         _dropped = meter.CreateCounter<long>(
             "pbft.client_port.replies.dropped",
@@ -75,7 +75,7 @@ internal sealed class ClientPortMetrics
         _closed.Add(1, new KeyValuePair<string, object?>("pbft.reason", CauseNames[(int)cause]));
     }
 
-    public void OnHeldBack() => _heldBack.Add(1);
+    public void OnThrottled() => _throttled.Add(1);
 
     public void OnRequest() => _requests.Add(1);
 

@@ -45,12 +45,6 @@ internal sealed class ClientPortOptions
     public int MaxRejectsPerSecond { get; set; } = 200;
 
     /// <summary>
-    /// How many requests per second one client may repeat, or have refused as busy or outside its session's window,
-    /// over all its connections. Further ones are ignored. A client that backs off as it is told stays far below.
-    /// </summary>
-    public int MaxRefusalsPerSecond { get; set; } = 200;
-
-    /// <summary>
     /// How many connections of one address may be closed per second for misconduct. Beyond that, its next connection
     /// waits for up to 10 s, because a handshake costs more than the garbage that got the last one closed.
     /// </summary>

@@ -37,6 +37,10 @@ internal interface IClientGateway
     /// </summary>
     bool Serves(ReplicaId replica);
 
+    /// <summary>Charges a client for the port's work on an envelope for a replica.</summary>
+    /// <returns>How long the client's connection should not be read; zero or less if the client is within its share.</returns>
+    TimeSpan Charge(ReplicaId replica, ClientId client, TimeSpan cost) => TimeSpan.Zero;
+
     /// <summary>Adds a connection of clients.</summary>
     /// <param name="replies">Gets the replies to the clients of this connection.</param>
     IClientLink Attach(IReplyReceiver replies);

@@ -189,7 +189,7 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
         if (
             _current is not null
             || _next is null
-            || _next.Writes > storage.Written
+            || _next.Writes > storage.Released
             || _stopping.IsCancellationRequested
         )
             return;
@@ -256,7 +256,7 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
         {
             if (_current!.IsFetched)
             {
-                if (_next?.Writes <= storage.Written)
+                if (_next?.Writes <= storage.Released)
                     (_current, _next) = (_next with { IsFetched = true }, null);
                 return true;
             }

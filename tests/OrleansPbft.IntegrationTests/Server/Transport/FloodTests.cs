@@ -33,68 +33,6 @@ public sealed class FloodTests
     }
 
     /// <summary>
-    /// After too many refusals, the requests of a client are ignored until it has waited. Other clients are not
-    /// affected.
-    /// </summary>
-    [Fact]
-    public void A_client_that_is_refused_too_often_is_held_back()
-    {
-        var time = new ManualTime();
-        var pace = new TokenBuckets<ClientId>(perSecond: 10, maxKeys: 4, time);
-        ClientId greedy = new(1);
-
-        for (var i = 0; i < 10; i++)
-        {
-            pace.Take(greedy);
-            Assert.Equal(TimeSpan.Zero, pace.WaitOf(greedy));
-        }
-
-        pace.Take(greedy);
-        Assert.NotEqual(TimeSpan.Zero, pace.WaitOf(greedy));
-        Assert.Equal(TimeSpan.Zero, pace.WaitOf(new(2)));
-        time.Advance(Second / 10);
-        Assert.Equal(TimeSpan.Zero, pace.WaitOf(greedy));
-    }
-
-    /// <summary>The memory for clients is bounded. Clients that no longer have to wait are forgotten first.</summary>
-    [Fact]
-    public void The_memory_for_clients_is_bounded()
-    {
-        var time = new ManualTime();
-        var pace = new TokenBuckets<ClientId>(perSecond: 1, maxKeys: 4, time);
-        for (var i = 0; i < 3; i++)
-            pace.Take(new(1));
-        for (var client = 2; client <= 4; client++)
-            pace.Take(new((UInt128)client));
-
-        pace.Take(new(5));
-        Assert.NotEqual(TimeSpan.Zero, pace.WaitOf(new(1)));
-
-        for (var client = 100; client < 1000; client++)
-        {
-            for (var i = 0; i < 3; i++)
-                pace.Take(new((UInt128)client));
-        }
-
-        Assert.Equal(TimeSpan.Zero, pace.WaitOf(new(1))); // forgotten too: there is no room for a thousand that must wait
-    }
-
-    /// <summary>A repeated signature is recognised. One that was seen long ago may be forgotten.</summary>
-    [Fact]
-    public void A_repeated_signature_is_recognised()
-    {
-        var pace = new RecentSignatures();
-        byte[] one = [.. Enumerable.Range(1, 64).Select(static i => (byte)i)],
-            other = [.. Enumerable.Range(9, 64).Select(static i => (byte)i)];
-
-        Assert.False(pace.IsRepeated(one));
-        Assert.False(pace.IsRepeated(other));
-        Assert.True(pace.IsRepeated(one));
-        Assert.False(pace.IsRepeated([]));
-        Assert.False(pace.IsRepeated([]));
-    }
-
-    /// <summary>
     /// If too many connections from an address had to be ended, its next one waits. Others do not. The memory for
     /// addresses is bounded.
     /// </summary>
@@ -228,129 +166,13 @@ public sealed class FloodTests
         await port.Counted.Reach("connections.closed/BadFrame", 1); // although the test's clock stands still
     }
 
-    /// <summary>
-    /// A client that keeps sending requests that are refused is ignored for a while. After it has waited, it is served
-    /// again.
-    /// </summary>
-    [Fact]
-    public async Task A_client_whose_requests_are_refused_too_often_is_ignored_for_a_while()
-    {
-        await using var port = await PortUnderTest.StartAsync(static options => options.MaxRefusalsPerSecond = 5);
-        port.Node.IsBusy = true;
-        using var socket = await port.ConnectAsync();
-        for (var i = 1; i <= 6; i++)
-        {
-            await PortUnderTest.SendAsync(socket, port.RequestFrame(i));
-            await port.Counted.Reach("requests", i);
-            await socket.ReceiveAsync(new byte[4096], TestContext.Current.CancellationToken).InTime();
-        }
-
-        await PortUnderTest.SendAsync(socket, port.RequestFrame(7));
-        await port.Counted.Reach("requests.held_back", 1);
-
-        port.Time.Advance(Second);
-        await PortUnderTest.SendAsync(socket, port.RequestFrame(8));
-        await port.Counted.Reach("requests", 7);
-    }
-
-    /// <summary>
-    /// Refusals reach all connections of a client, and a faulty replica can send any number. A connection pays only for
-    /// those of its own requests.
-    /// </summary>
-    [Fact]
-    public async Task Refusals_of_requests_that_a_connection_did_not_send_do_not_hold_it_back()
-    {
-        await using var port = await PortUnderTest.StartAsync(static options => options.MaxRefusalsPerSecond = 5);
-        using var socket = await port.ConnectAsync();
-        await PortUnderTest.SendAsync(socket, port.RequestFrame(1));
-        await port.Counted.Reach("requests", 1);
-
-        for (var i = 2; i < 50; i++)
-            port.Node.Send(
-                port.Signer.Client,
-                from: 3,
-                port.Replicas.Sign(3, new(port.Signer.Client, SmallRequests.Session, i), ReplyStatus.Busy)
-            );
-
-        await PortUnderTest.SendAsync(socket, port.RequestFrame(50));
-        await port.Counted.Reach("requests", 2);
-    }
-
-    /// <summary>A read goes to all replicas. One that refuses every read may lie, but f + 1 do not.</summary>
-    [Fact]
-    public void A_read_counts_as_refused_once_f_plus_1_replicas_refuse_it()
-    {
-        var asked = new AskedRequests(new(4));
-        RequestId read = new(new(1), SessionId.None, 5),
-            request = new(new(1), new(1), 1);
-        for (var replica = 0; replica < 4; replica++)
-            asked.Add(read, new(replica));
-        asked.Add(request, new(0));
-
-        Assert.False(asked.Refuse(read, new(3)));
-        Assert.False(asked.Refuse(read, new(3))); // the same replica counts only once
-        Assert.True(asked.Refuse(read, new(2)));
-        Assert.False(asked.Refuse(request, new(3))); // replica 3 was not asked
-        Assert.True(asked.Refuse(request, new(0)));
-        Assert.False(asked.Refuse(request, new(0)));
-        asked.Add(request, new(0));
-        Assert.True(asked.Refuse(request, new(0)));
-    }
-
-    /// <summary>The memory for requests is bounded.</summary>
-    [Fact]
-    public void Only_the_latest_requests_are_remembered()
-    {
-        var asked = new AskedRequests(new(4));
-        for (var number = 0; number <= AskedRequests.MaxRequests; number++)
-            asked.Add(new(new(1), new(1), number), new(0));
-
-        Assert.False(asked.Refuse(new(new(1), new(1), 0), new(0)));
-        Assert.True(asked.Refuse(new(new(1), new(1), 1), new(0)));
-    }
-
-    /// <summary>The same holds for a client that repeats one request.</summary>
-    [Fact]
-    public async Task A_request_that_is_repeated_too_often_is_ignored()
-    {
-        await using var port = await PortUnderTest.StartAsync(static options => options.MaxRefusalsPerSecond = 5);
-        using var socket = await port.ConnectAsync();
-        var frame = port.RequestFrame(1);
-        for (var i = 1; i <= 20; i++)
-            await PortUnderTest.SendAsync(socket, frame);
-
-        // The first is no repetition, and six repetitions are handled.
-        await port.Counted.Reach("requests.held_back", 13);
-        Assert.Equal(7, port.Counted["requests"]);
-        await port.AssertServesAsync();
-    }
-
-    /// <summary>
-    /// It makes no difference whether the repetitions come in one message or over many connections. Each replica may
-    /// have a request once.
-    /// </summary>
-    [Theory]
-    [InlineData(1, 20)]
-    [InlineData(20, 1)]
-    public async Task A_request_that_is_repeated_too_often_in_other_ways_is_ignored_too(int connections, int copies)
-    {
-        await using var port = await PortUnderTest.StartAsync(static options => options.MaxRefusalsPerSecond = 5);
-        var message = Enumerable.Repeat(port.RequestFrame(1), copies).SelectMany(static one => one).ToArray();
-        for (var i = 0; i < connections; i++)
-        {
-            var socket = await port.ConnectAsync();
-            await PortUnderTest.SendAsync(socket, message);
-        }
-
-        await port.Counted.Reach("requests.held_back", 13);
-        Assert.Equal(7, port.Counted["requests"]);
-    }
-
     /// <summary>Whoever only knows a client's public key cannot use up what that client may ask.</summary>
     [Fact]
     public async Task Forged_requests_do_not_hold_back_the_client_that_they_name()
     {
-        await using var port = await PortUnderTest.StartAsync(static options => options.MaxRefusalsPerSecond = 5);
+        await using var port = await PortUnderTest.StartAsync();
+        var charges = 0;
+        port.Node.OnCharged = _ => Second * Interlocked.Increment(ref charges);
         using var key = KeyPair.Create();
         var forged = new ClientSigner(port.Node.Membership.Id, key, new WireLimits(port.Replicas.Options))
             .SignSmall(7)
@@ -363,56 +185,28 @@ public sealed class FloodTests
             Enumerable.Repeat(PortUnderTest.Frame(forged), 20).SelectMany(static one => one).ToArray()
         );
         await port.Counted.Reach("envelopes.rejected/BadSignature", 20);
+        Assert.Equal(0, charges);
 
         using var client = await port.ConnectAsync();
         await PortUnderTest.SendAsync(client, port.RequestFrame(1));
         await port.Counted.Reach("requests", 1);
     }
 
-    /// <summary>
-    /// If such a client does not stop, its connection is not read for a while, because reading costs time too.
-    /// </summary>
+    /// <summary>Reading and verifying cost time too, so the requests stay in the client's TCP window.</summary>
     [Fact]
-    public async Task A_client_that_ignores_pauses_is_not_read_for_a_while()
+    public async Task A_client_beyond_its_share_is_not_read_until_it_has_waited()
     {
-        await using var port = await PortUnderTest.StartAsync(static options => options.MaxRefusalsPerSecond = 5);
+        await using var port = await PortUnderTest.StartAsync();
+        port.Node.OnCharged = client => client == port.Signer.Client ? Second : TimeSpan.Zero;
         using var socket = await port.ConnectAsync();
-        var frame = port.RequestFrame(1);
-        for (var i = 1; i <= 7 + 32 + 8; i++)
-            await PortUnderTest.SendAsync(socket, frame);
 
-        await port.Counted.Reach("requests.held_back", 32);
+        await PortUnderTest.SendAsync(socket, (byte[])[.. port.RequestFrame(1), .. port.RequestFrame(2)]);
+        await port.Counted.Reach("throttled", 1);
         await port.AssertServesAsync();
-        Assert.Equal(32, port.Counted["requests.held_back"]);
+        Assert.Equal(1, port.Counted["throttled"]);
 
-        port.Time.Advance(TimeSpan.FromMilliseconds(50));
-        await port.Counted.Reach("requests.held_back", 40);
-    }
-
-    /// <summary>
-    /// A connection is still read if other requests on it are handled. When everything is overloaded, a wait would only
-    /// make those clients ask again.
-    /// </summary>
-    [Fact]
-    public async Task A_connection_is_still_read_if_other_requests_on_it_are_handled()
-    {
-        await using var port = await PortUnderTest.StartAsync(static options => options.MaxRefusalsPerSecond = 5);
-        using var socket = await port.ConnectAsync();
-        using var key = SignedReplicas.KeyOf(102);
-        var other = new ClientSigner(port.Replicas.Cluster.Id, key, new WireLimits(port.Replicas.Options));
-        var frame = port.RequestFrame(1);
-        for (var i = 1; i <= 7; i++)
-            await PortUnderTest.SendAsync(socket, frame);
-
-        for (var i = 1; i <= 80; i++)
-        {
-            await PortUnderTest.SendAsync(socket, frame);
-            if (i % 8 == 0)
-                await PortUnderTest.SendAsync(socket, PortUnderTest.Frame(other.SignSmall(i).Envelope));
-        }
-
-        await port.Counted.Reach("requests.held_back", 80);
-        await port.Counted.Reach("requests", 17);
+        port.Time.Advance(Second);
+        await port.Counted.Reach("throttled", 2);
     }
 
     private static byte[] Forged(PortUnderTest port, int count) =>

@@ -64,27 +64,28 @@ public sealed class ReplicaReadsTests
     }
 
     [Fact]
-    public void A_read_is_answered_at_once_from_an_older_state_if_there_is_no_room_to_wait()
+    public void One_client_gets_half_of_the_room_for_waiting_reads_and_then_a_hint()
     {
         var replica = new ReplicaUnderTest(configure: static options =>
             options with
             {
-                MaxPendingRequests = 4,
+                MaxPendingRequests = 8,
             }
         ).WithFirstBatch();
         Prepare(replica, Make.PrePrepare(2, Make.Request(1)));
         for (var i = 1; i <= 4; i++)
         {
-            replica.Now = replica.Now.Plus(TimeSpan.FromSeconds(1));
             replica.Step(Make.Read(i));
             Assert.Empty(replica.ReadReplies);
         }
 
-        replica.Now = replica.Now.Plus(TimeSpan.FromSeconds(1));
         replica.Step(Make.Read(5));
+        var refusal = Assert.Single(replica.ReadReplies);
+        Assert.Equal(ReadStatus.Busy, refusal.Status);
+        Assert.Equal(replica.Options.BusyRetryAfter, RetryHint.Decode(refusal.Results.Span, TimeSpan.Zero));
 
-        var reply = Assert.Single(replica.ReadReplies);
-        Assert.Equal((5, 1, 2), (reply.Number, reply.Executed.Value, reply.Prepared.Value));
+        replica.Step(Make.Read(1, client: 2));
+        Assert.Empty(replica.ReadReplies);
     }
 
     [Fact]
@@ -154,70 +155,6 @@ public sealed class ReplicaReadsTests
         Assert.Empty(replica.ReadReplies);
     }
 
-    [Fact]
-    public void Too_many_reads_of_one_client_are_refused_with_a_hint()
-    {
-        var replica = new ReplicaUnderTest(configure: static options => options with { MaxPendingRequests = 8 });
-        var statuses = new List<ReadStatus>();
-        for (var i = 1; i <= 20; i++)
-        {
-            replica.Step(Make.Read(i, client: 1));
-            statuses.Add(Assert.Single(replica.ReadReplies).Status);
-        }
-
-        // Half the room; its share of the rest is already used.
-        Assert.Equal(4, statuses.Count(static status => status == ReadStatus.Answered));
-        var refusal = Assert.Single(replica.ReadReplies);
-        Assert.Equal(replica.Options.BusyRetryAfter, RetryHint.Decode(refusal.Results.Span, TimeSpan.Zero));
-        Assert.Contains(replica.Effects, static effect =>
-            effect is { Kind: EffectKind.Report, Event.Kind: ProtocolEventKind.RefusedBusy }
-        );
-
-        replica.Step(Make.Read(1, client: 2));
-        Assert.Equal(ReadStatus.Answered, Assert.Single(replica.ReadReplies).Status);
-        replica.Now = replica.Now.Plus(replica.Options.BusyRetryAfter);
-        replica.Step(Make.Read(21, client: 1));
-        Assert.Equal(ReadStatus.Answered, Assert.Single(replica.ReadReplies).Status);
-    }
-
-    [Fact]
-    public void Large_answers_use_up_the_room_of_their_client()
-    {
-        var replica = new ReplicaUnderTest(configure: static options =>
-            options with
-            {
-                MaxPendingRequests = 100,
-            }
-        ).WithFirstBatch();
-        replica.Execute(Make.PrePrepare(2, Make.Request(1, operations: ["say 60000"])));
-
-        for (var i = 1; i <= 2; i++)
-            replica.Step(Make.Read(i, 1, "say 60000"));
-
-        Assert.Equal(ReadStatus.Busy, Assert.Single(replica.ReadReplies).Status);
-        replica.Step(Make.Read(1, client: 2));
-        Assert.Equal(ReadStatus.Answered, Assert.Single(replica.ReadReplies).Status);
-    }
-
-    /// <summary>
-    /// A read may contain a thousand expensive operations. When it was counted as one, a few such reads kept a replica
-    /// from all other work.
-    /// </summary>
-    [Fact]
-    public void Reads_are_charged_for_their_operations()
-    {
-        var replica = new ReplicaUnderTest().WithFirstBatch();
-        var operations = Enumerable.Repeat("last", replica.Options.MaxOperationsPerRequest).ToArray();
-        var done = 0;
-        for (var i = 1; i <= 100; i++)
-        {
-            replica.Step(Make.Read(i, 9, operations));
-            done += replica.ReadReplies.Count(static reply => reply.Status == ReadStatus.Answered) * operations.Length;
-        }
-
-        Assert.InRange(done, operations.Length, replica.Options.MaxPendingRequests / 2);
-    }
-
     /// <summary>
     /// The service creates each result before its size is checked, so a read with many too large results is stopped
     /// early.
@@ -233,23 +170,6 @@ public sealed class ReplicaReadsTests
         Assert.All(Results(Assert.Single(replica.ReadReplies)), static result =>
             Assert.Equal("ResultTooLarge ", result)
         );
-    }
-
-    /// <summary>Many reads may wait for one batch, and are then answered in one step.</summary>
-    [Fact]
-    public void Reads_that_waited_are_answered_as_far_as_there_is_room()
-    {
-        var replica = new ReplicaUnderTest().WithFirstBatch();
-        var second = Make.PrePrepare(2, Make.Request(1));
-        Prepare(replica, second);
-        for (var i = 1; i <= 100; i++)
-            replica.Step(Make.Read(i, 9, "say 100000"));
-
-        Commit(replica, second);
-
-        var answers = replica.ReadReplies.ToArray();
-        Assert.Equal(100, answers.Length);
-        Assert.InRange(answers.Count(static answer => answer.Status == ReadStatus.Answered), 1, 30);
     }
 
     /// <summary>

@@ -12,7 +12,7 @@ public sealed class WorkTests
     [Theory]
     [InlineData("steps", 5)]
     [InlineData("failures", 4)]
-    [InlineData("results", 42)]
+    [InlineData("results", 41)]
     [InlineData("misfits", 32)]
     public void Once_a_client_has_caused_enough_work_in_a_batch_its_other_requests_are_deferred(
         string kind,

@@ -203,33 +203,6 @@ public sealed class OneClientTests
     }
 
     /// <summary>
-    /// Each of these short requests made the primary authenticate the whole result, and its votes waited behind
-    /// thousands of them.
-    /// </summary>
-    [Fact]
-    public void A_client_gets_large_results_from_the_cache_only_at_a_limited_rate()
-    {
-        // One result takes all the room.
-        var primary = new ReplicaUnderTest(self: 0, configure: static o =>
-            o with
-            {
-                MaxPendingRequests = 64,
-            }
-        ).WithFirstBatch();
-        var (request, ofAnother) = (
-            Make.Request(1, operations: new string('x', 100_000)),
-            Make.Request(1, session: 2, client: 2, new string('y', 100_000))
-        );
-        primary.Execute(Make.PrePrepare(2, request, Make.Ping(client: 2), ofAnother));
-
-        Assert.Equal((1, 1), (Enumerable.Range(0, 100).Sum(_ => Answers(request)), Answers(ofAnother)));
-        primary.Tick(primary.Options.BusyRetryAfter);
-        Assert.Equal(1, Answers(request));
-
-        int Answers(Request again) => primary.Step(again).Count(static effect => effect.Kind == EffectKind.Reply);
-    }
-
-    /// <summary>
     /// Each batch takes 200 ms to execute. The primary took that for its own idleness, and suspected itself because the
     /// client's last request waited.
     /// </summary>

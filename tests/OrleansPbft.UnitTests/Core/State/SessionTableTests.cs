@@ -154,7 +154,7 @@ public sealed class SessionTableTests
         Run(1, large[1000..]);
 
         var dropped = large.TakeWhile(request => Answer(request) == ResultDropped).Count();
-        Assert.InRange(dropped, 250, 300);
+        Assert.Equal(63, dropped); // no more than necessary
         Assert.All([small, .. large[dropped..]], request => Assert.Equal(Executed, Answer(request)));
         Assert.Equal(copy.ComputeDigest(), _state.ComputeDigest());
         Assert.Equal([ResultDropped], Run(2, large[0]));

@@ -146,7 +146,7 @@ public sealed class StateChunkTests
             .. U32(index.Length),
             .. Blake(index),
             2,
-            .. Table(""u8, 1, session.Length, I64(0)),
+            .. Table(""u8, 1, session.Length, new byte[32]),
             .. Table("KeyValueStore/1"u8, 2, a.Length + b.Length, I64(2)),
         ];
         var configuration = Convert.FromHexString(donor.State.Configuration.ToHex());
@@ -162,7 +162,7 @@ public sealed class StateChunkTests
             [.. I64(key.Length)[..2], .. U32(value.Length), .. I64(version), .. key, .. value];
 
         static byte[] Table(ReadOnlySpan<byte> name, long count, long size, byte[] own) =>
-            [(byte)name.Length, .. name, .. I64(count), .. I64(size), 8, 0, .. own];
+            [(byte)name.Length, .. name, .. I64(count), .. I64(size), (byte)own.Length, 0, .. own];
 
         static byte[] Range(byte table, params byte[][] rows)
         {

@@ -150,20 +150,28 @@ public sealed class StateTableTests
         Assert.Single(_storage.Written.Where(static batch => batch.Space == 0).SelectMany(static batch => batch.Rows));
     }
 
-    /// <summary>Otherwise a checkpoint would hash them all at once, and its replica would seem to hang.</summary>
     [Fact]
-    public void Changes_beyond_a_limit_are_hashed_before_the_checkpoint()
+    public void Changes_go_on_while_a_sealed_checkpoint_is_computed_and_only_its_builder_hashes()
     {
-        var keys = Enumerable.Range(0, 40).Select(static i => $"{i:d2}").ToArray();
-        Array.ForEach(keys, key => Set(key, new('v', 250_000)));
+        var keys = Fill(300);
         Checkpoint();
-        var before = LtHash.HashedByThisThread.Elements;
-
-        Array.ForEach(keys, key => Set(key, "small"));
+        var hashed = LtHash.HashedByThisThread;
+        Array.ForEach(keys[..100], Remove);
+        Array.ForEach(keys[100..200], key => Set(key, "sealed"));
         Commit();
+        var atSeal = _model.ToArray();
+        var builder = _buffer.Seal(new(2), Make.Noon, default, RangeBytes);
 
-        Assert.InRange(LtHash.HashedByThisThread.Elements - before, 20, 40);
-        Set(keys[0], "again");
+        Array.ForEach(keys[50..150], key => Set(key, "later"));
+        Commit();
+        for (var i = 0; i < 2000; i++)
+            Assert.Null(_table.Get(Make.Bytes($"empties the cache {i}")));
+        Assert.Equal(_model, Content(_table));
+        Assert.All(keys, key => Assert.Equal(_model.ContainsKey(key), _table.Get(Make.Bytes(key)) is not null));
+        Assert.Equal(hashed, LtHash.HashedByThisThread);
+
+        _buffer.MoveTo(builder.Build(builder.Previous.Rows));
+        Assert.Equal(atSeal, Content(_buffer.Checkpoint.OpenTables()[0]));
         Checkpoint();
     }
 

@@ -15,7 +15,8 @@ internal sealed class ReplicaUnderTest
         Func<ProtocolOptions, ProtocolOptions>? configure = null,
         IEnumerable<JournalRecord>? journal = null,
         IStateMachine? secondService = null,
-        (IStateStorage Storage, long CacheBytes)? storage = null
+        (IStateStorage Storage, long CacheBytes)? storage = null,
+        IReplicaScheduler? scheduler = null
     )
     {
         Options = new()
@@ -39,7 +40,7 @@ internal sealed class ReplicaUnderTest
             Replica.Recover(Journal);
         }
 
-        Replica.Start(Now, _outbox);
+        Replica.Start(Now, _outbox, scheduler);
         Take();
     }
 

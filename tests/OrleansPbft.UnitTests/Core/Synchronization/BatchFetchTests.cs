@@ -74,7 +74,7 @@ public sealed class BatchFetchTests
     /// A replica serves the batches that its Q names, a limited number of times to each peer. It does not serve others.
     /// </summary>
     [Fact]
-    public void A_replica_serves_its_batches_a_limited_number_of_times_to_each_peer()
+    public void A_replica_serves_only_the_batches_that_it_has()
     {
         var backup = new ReplicaUnderTest(self: 3);
         backup.Step(Known);
@@ -86,18 +86,6 @@ public sealed class BatchFetchTests
         Assert.Equal([IgnoreReason.NotWanted], backup.Ignored);
         backup.Step(new FetchBatch(new(1000), Known.Digest, new(1)));
         Assert.Equal([IgnoreReason.NotWanted], backup.Ignored);
-
-        var served = 1;
-        var fetch = new FetchBatch(new(1), Known.Digest, new(1));
-        while (served < 100 && backup.Step(fetch).Any(static e => e.Kind == EffectKind.Send))
-            served++;
-        Assert.Equal([IgnoreReason.TooSoon], backup.Ignored);
-        Assert.InRange(served, 8, 64);
-        backup.Step(new FetchBatch(new(1), Known.Digest, new(2)));
-        Assert.Single(backup.Sent<FetchedBatch>(2));
-        backup.Now = backup.Now.Plus(backup.Options.StatusInterval);
-        backup.Step(new FetchBatch(new(1), Known.Digest, new(1)));
-        Assert.Single(backup.Sent<FetchedBatch>(1));
     }
 
     /// <summary>

@@ -5,27 +5,7 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>How fast a state is fetched and served.</summary>
 public sealed class TransferPaceTests
 {
-    /// <summary>A donor gives one peer a limited number of answers in an interval, each of a limited size.</summary>
-    [Fact]
-    public void A_donor_serves_each_peer_a_limited_number_of_times()
-    {
-        var donor = Donors()[0];
-        var fetch = new FetchChunks(new(Far), [ChunkId.Header(new(Far))], new(3));
-        var served = 0;
-        while (donor.Step(fetch).Any(static e => e.Kind == EffectKind.Send))
-            served++;
-        Assert.Equal([IgnoreReason.TooSoon], donor.Ignored);
-        Assert.InRange(served, 8, 64);
-        donor.Step(fetch with { Sender = new(1) });
-        Assert.Single(donor.Sent<Chunks>(1));
-        donor.Step(fetch with { Sender = new(0) });
-        Assert.Equal([IgnoreReason.UnknownReplica], donor.Ignored);
-    }
-
-    /// <summary>
-    /// On a fast network, a replica asks no donor more often than the donor answers. Otherwise it would take the
-    /// silence for a stall, and start again with the next checkpoint.
-    /// </summary>
+    /// <summary>On a fast network, a replica pauses between its requests, and does not take that pause for a stall.</summary>
     [Fact]
     public void No_donor_is_asked_too_often()
     {

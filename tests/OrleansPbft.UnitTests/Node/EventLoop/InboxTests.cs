@@ -1,7 +1,6 @@
 using OrleansPbft.Core;
 using OrleansPbft.Core.Tests;
 using OrleansPbft.Node.Tests.EventLoop.Support;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.Node.Tests.EventLoop;
 
@@ -80,92 +79,14 @@ public sealed class InboxTests
     [Fact]
     public void A_peer_is_heard_again_after_its_waiting_messages_were_dropped()
     {
-        _backup.Flood(LoopUnderTest.HealthOf(1));
+        _backup.Flood(LoopUnderTest.HealthOf(1) with { Bytes = new byte[1 << 20] });
         _backup.Loop.Forget(new(1));
-        _backup.Time.Advance(_backup.Loop.WakeAt.Since(Make.Noon));
+        _backup.Time.Advance(Inbox.ThrottledUntil.Since(Make.Noon));
         Assert.True(_backup.Run().Loop.WakeAt > _backup.Context.Clock.Now);
 
         _backup.Loop.Deliver(LoopUnderTest.HealthOf(1));
 
         Assert.Equal(0, _backup.Run().Loop.Inbox.Count);
-    }
-
-    /// <summary>
-    /// Verifying a signature costs more than a MAC. If a peer signs without need, fewer of its messages are verified.
-    /// The primary has to sign.
-    /// </summary>
-    [Theory]
-    [Trait("Category", "Long")]
-    // Its key is imported once.
-    [InlineData(1, 1 + ((PeerLane.Burst - PeerLane.Verification) / (1 + PeerLane.Verification)))]
-    [InlineData(0, PeerLane.Burst)]
-    public void A_peer_that_signs_without_need_has_fewer_messages_verified(int peer, int expected)
-    {
-        var bytes = VoteOf(peer, sequence: 1).Bytes.ToArray();
-        bytes[^1] ^= 1;
-
-        Assert.Equal(expected, _backup.Flood(new(bytes, peer)));
-        Assert.Equal(expected, _backup.Watch.Rejected[RejectReason.BadSignature]);
-    }
-
-    /// <summary>
-    /// A faulty peer repeats a batch of many short requests. Their signatures are known, but to read them kept a backup
-    /// behind the others.
-    /// </summary>
-    [Fact]
-    public void A_peer_pays_for_each_request_in_a_batch()
-    {
-        var batch = BatchEncoding.Encode(default, [.. Enumerable.Repeat(new Request(default, [], new byte[1]), 511)]);
-
-        var verified = _backup.Flood(new(new byte[1], 1, Verified: new FetchedBatch(new(1), batch, new(1))));
-
-        Assert.Equal(PeerLane.Burst / 512, verified);
-    }
-
-    /// <summary>
-    /// A faulty backup tells this replica nothing. The other backup's votes were held up, because the primary's counted
-    /// for little.
-    /// </summary>
-    [Fact]
-    [Trait("Category", "Long")]
-    public void A_peer_may_sign_as_much_as_the_primary()
-    {
-        for (var i = 1; i <= 1500; i++) // more than a peer may sign at once
-        {
-            _backup.Loop.Deliver(VoteOf(replica: 0, sequence: i));
-            _backup.Loop.Deliver(VoteOf(replica: 1, sequence: i));
-            Assert.Equal(0, _backup.Run().Loop.Inbox.Count);
-        }
-    }
-
-    /// <summary>A thousand useless votes under one MAC cost as little as seven.</summary>
-    [Fact]
-    public void A_peer_pays_for_each_message_in_a_pack()
-    {
-        var primary = new LoopUnderTest(static context =>
-            context with
-            {
-                Verifier = new PackVerifier(context.Verifier.Limits),
-            }
-        );
-
-        Assert.Equal(PeerLane.Burst / 1024, primary.Flood(VoteOf(replica: 1, sequence: 1)));
-    }
-
-    /// <summary>The primary must never fall behind with verifying what a correct backup forwards.</summary>
-    [Fact]
-    public void The_requests_that_a_correct_backup_forwards_are_verified_as_fast_as_they_come()
-    {
-        var units = RequestPool.ForwardBurst * (1 + PeerLane.Verification); // small requests cost most
-
-        Assert.InRange(units / RequestPool.ForwardPeriod.TotalSeconds, 0, PeerLane.PerSecond);
-        Assert.InRange(4 * units, 0, PeerLane.Burst - PeerLane.Reserve);
-    }
-
-    private static IncomingEnvelope VoteOf(int replica, long sequence)
-    {
-        var vote = new Vote(VotePhase.Commit, View.Initial, new(sequence), Digest.Zero, new(replica));
-        return new(LoopUnderTest.SignerOf(replica).Sign(vote), replica);
     }
 
     /// <summary>Delivers an envelope until there is no room, and returns how often there was.</summary>
@@ -179,19 +100,7 @@ public sealed class InboxTests
 
     private IncomingEnvelope Take()
     {
-        Assert.True(Inbox.TryTake(Make.Noon, out var envelope));
+        Assert.True(Inbox.TryTake(Make.Noon, out var envelope, out _));
         return envelope;
-    }
-
-    private sealed class PackVerifier(WireLimits limits) : IEnvelopeVerifier
-    {
-        public WireLimits Limits => limits;
-
-        public RejectReason TryVerify(ReadOnlyMemory<byte> envelope, ICollection<Input> inputs)
-        {
-            for (var i = 0; i < 1024; i++)
-                inputs.Add(Input.Of(new Vote(VotePhase.Prepare, View.Initial, new(1), Digest.Zero, new(1))));
-            return RejectReason.None;
-        }
     }
 }

@@ -44,7 +44,7 @@ public sealed class ParallelVerificationTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_proposal_without_macs_has_the_same_result_and_its_peer_pays_for_each_signature(bool isSpoiled)
+    public void A_proposal_without_macs_has_the_same_result(bool isSpoiled)
     {
         if (isSpoiled)
             Spoil(20);
@@ -64,11 +64,6 @@ public sealed class ParallelVerificationTests
                 _requests.Select(static one => one.Id),
                 proposal.Input.PrePrepare.Batch.Requests.Select(static one => one.Id)
             );
-
-            // The proposal's own signature, two imported keys, and a bad signature once more, because none is cached.
-            var verifications = Count + 3 + (isSpoiled && isParallel ? 1 : 0);
-            var paid = PeerLane.Burst - backup.Flood(LoopUnderTest.HealthOf(1));
-            Assert.Equal(1 + Count + (verifications * PeerLane.Verification), paid);
         }
     }
 

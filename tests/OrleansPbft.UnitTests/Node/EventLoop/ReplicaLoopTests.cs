@@ -234,6 +234,7 @@ public sealed class ReplicaLoopTests
         var (loop, machine) = (alone.Run().Loop, alone.Machine);
         loop.Deliver(new(default, 0, Verified: Make.PrePrepare(1, Make.Request(1))));
 
+        alone.Run(); // executes the batch, and starts the job for the checkpoint
         Assert.True(loop.Step());
         Assert.Equal(machine.FinalState!.Sequence, machine.StableCheckpoint);
         Assert.Null(loop.End);

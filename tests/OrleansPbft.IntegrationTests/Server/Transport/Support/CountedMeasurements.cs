@@ -21,7 +21,7 @@ internal sealed class CountedMeasurements(IMeterFactory scope) : IDisposable
         ClientPort + "envelopes.rejected",
         ClientPort + "replies.dropped",
         ClientPort + "requests",
-        ClientPort + "requests.held_back",
+        ClientPort + "throttled",
         "pbft.link.connections.closed",
         "pbft.link.connections.refused",
         "pbft.link.envelopes.dropped",

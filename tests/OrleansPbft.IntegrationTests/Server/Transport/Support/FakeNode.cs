@@ -31,8 +31,10 @@ internal sealed class FakeNode(SignedReplicas replicas, ClientAccess? access = n
     /// <summary>Whether the replicas answer.</summary>
     public bool Answers { get; set; } = true;
 
-    /// <summary>Whether the replicas refuse every request.</summary>
-    public bool IsBusy { get; set; }
+    /// <summary>Says how long a client must wait after the port has worked for it.</summary>
+    public Func<ClientId, TimeSpan> OnCharged { get; set; } = static _ => TimeSpan.Zero;
+
+    public TimeSpan Charge(ReplicaId replica, ClientId client, TimeSpan cost) => OnCharged(client);
 
     /// <summary>The trace context of each request and read; null if there was none.</summary>
     public ConcurrentQueue<string?> Traces { get; } = new();
@@ -77,11 +79,6 @@ internal sealed class FakeNode(SignedReplicas replicas, ClientAccess? access = n
         if (!Answers)
             return;
         var request = input.Request.Id;
-        if (IsBusy)
-        {
-            link.Replies.Send(to, replicas.Sign(to.Index, request, ReplyStatus.Busy));
-            return;
-        }
 
         var place = _executed.GetOrAdd(request, _ => Interlocked.Increment(ref _sequence));
         for (var i = 0; i < replicas.Cluster.Cluster.Replicas; i++)

@@ -49,7 +49,7 @@ internal sealed class LoopUnderTest : IEnvelopeSink
 
     public static ReplicaSigner SignerOf(int replica) => new(Membership.Id, new(replica), Keys[replica]);
 
-    /// <summary>Makes a message that costs a peer one unit, and changes nothing.</summary>
+    /// <summary>Makes a message that changes nothing.</summary>
     public static IncomingEnvelope HealthOf(int peer) =>
         new(new byte[1], peer, Verified: new HealthMessage(default, default, new(peer)));
 
@@ -64,7 +64,7 @@ internal sealed class LoopUnderTest : IEnvelopeSink
     /// <summary>Delivers an envelope again and again, until it has to wait. Returns how often it was verified.</summary>
     public int Flood(IncomingEnvelope envelope)
     {
-        for (var verified = 0; verified <= 2 * PeerLane.Burst; verified++)
+        for (var verified = 0; verified <= 10_000; verified++)
         {
             Loop.Deliver(envelope);
             if (Run().Loop.Inbox.Count > 0)

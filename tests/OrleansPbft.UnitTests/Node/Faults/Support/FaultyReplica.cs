@@ -42,7 +42,7 @@ internal sealed class FaultyReplica : IDisposable
             new(seed)
         );
         Behaviour = behaviour(context with { Timeout = Options.RequestTimeout, OnActed = () => ActsSeen++ });
-        Do(_machine.Start);
+        Do((now, outbox) => _machine.Start(now, outbox));
     }
 
     public static ProtocolOptions Options { get; } =

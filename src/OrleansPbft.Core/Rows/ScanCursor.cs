@@ -1,0 +1,60 @@
+namespace OrleansPbft.Core;
+
+/// <summary>Leads one scan around the known <see cref="EmptyRanges"/>, and finds further ones on the way.</summary>
+/// <param name="onFound">Gets each empty range that is worth remembering.</param>
+internal sealed class ScanCursor(EmptyRanges known, KeyRange keys, bool isDescending, Action<EmptyRange> onFound)
+{
+    private Row? _lastRow;
+    private long _tombstones; // since the last row
+    private bool _hasJumped; // since the last row
+
+    /// <summary>Enumerates the parts that may have rows. The caller reads each to its end before it takes the next.</summary>
+    public IEnumerable<KeyRange> Parts()
+    {
+        var rest = keys;
+        while (!rest.IsEmpty && known.FindFirst(rest, isDescending) is var (from, to))
+        {
+            var lower = rest.Below(from);
+            var upper = to is null ? KeyRange.None : rest.AtLeast(to);
+            (var part, rest) = isDescending ? (upper, lower) : (lower, upper);
+            if (!part.IsEmpty)
+                yield return part;
+            _hasJumped = true;
+        }
+
+        if (!rest.IsEmpty)
+            yield return rest;
+        ReportRangeBefore(null);
+    }
+
+    public void OnTombstones(long count) => _tombstones += count;
+
+    public void OnRow(Row row)
+    {
+        ReportRangeBefore(row);
+        _lastRow = row;
+        _tombstones = 0;
+        _hasJumped = false;
+    }
+
+    /// <summary>Reports the tombstones at the end of a part at once. A scan that has read ahead may never go on.</summary>
+    public void OnEndOf(KeyRange part)
+    {
+        ReportRange(part, null);
+        if (_hasJumped || _tombstones >= EmptyRanges.MinTombstones)
+            (_tombstones, _hasJumped) = (0, true);
+    }
+
+    private void ReportRangeBefore(Row? next) => ReportRange(keys, next);
+
+    /// <summary>Reports the keys from the last row up to the next, or else up to the end of <paramref name="part"/>.</summary>
+    private void ReportRange(KeyRange part, Row? next)
+    {
+        if (!_hasJumped && _tombstones < EmptyRanges.MinTombstones)
+            return;
+        var scanned = isDescending ? keys with { From = part.From } : keys with { To = part.To };
+        var (lower, upper) = isDescending ? (next, _lastRow) : (_lastRow, next);
+        var from = lower is { } below ? KeyRange.After(below.KeySpan) : scanned.From;
+        onFound(new(new(from, upper?.Key.ToArray() ?? scanned.To), _tombstones));
+    }
+}

@@ -1,0 +1,37 @@
+namespace OrleansPbft.Core;
+
+/// <summary>Lets the host decide when a replica's costly work is done, and measure whom it is done for (ADR 0019).</summary>
+/// <remarks>A scheduler can delay work, as a slow network can. It cannot change a vote, a result or a digest.</remarks>
+internal interface IReplicaScheduler
+{
+    /// <summary>Runs a job on any thread. Then sets <see cref="Job.IsDone"/> between two steps, and steps the replica.</summary>
+    void Start(Job job);
+
+    /// <summary>Returns false if the next batch must wait for a later step, because messages need to leave first.</summary>
+    bool TryBeginBatch();
+
+    /// <summary>Has a read that has waited arrive again, in its client's turn.</summary>
+    /// <returns>False if the read is to be answered at once.</returns>
+    bool TryRequeue(Read read);
+
+    /// <summary>Says what the replica works on from now on, and returns what it worked on before.</summary>
+    Workload SwitchTo(Workload workload);
+}
+
+/// <summary>Does all work at once, and measures nothing. It serves recovery and tools, which have nobody to keep waiting.</summary>
+internal sealed class InlineScheduler : IReplicaScheduler
+{
+    public static InlineScheduler Instance { get; } = new();
+
+    public void Start(Job job)
+    {
+        job.Run();
+        job.IsDone = true;
+    }
+
+    public bool TryBeginBatch() => true;
+
+    public bool TryRequeue(Read read) => false;
+
+    public Workload SwitchTo(Workload workload) => default;
+}

@@ -1,0 +1,129 @@
+using System.Collections.Immutable;
+
+namespace OrleansPbft.Core;
+
+/// <summary>What was at a key at the last checkpoint, and what is there now. Either may be a removal.</summary>
+internal readonly record struct RowChange(Row Before, Row After);
+
+/// <summary>Computes a checkpoint from the previous one and the changes since: its ranges, hashes and digest.</summary>
+/// <remarks>That takes microseconds for each changed row. The builder is immutable, so a <see cref="Job"/> can do it.</remarks>
+/// <param name="header">The agreed time and the tables of the new checkpoint.</param>
+/// <param name="tables">The changes of each table, in any order, each key once.</param>
+/// <param name="rangeBytes">The <see cref="ProtocolOptions.RangeBytes"/>.</param>
+internal sealed class CheckpointBuilder(
+    StateSnapshot previous,
+    SequenceNumber sequence,
+    StateHeader header,
+    ImmutableArray<RowChange[]> tables,
+    Digest configuration,
+    int rangeBytes
+)
+{
+    public StateSnapshot Previous => previous;
+
+    public SequenceNumber Sequence => sequence;
+
+    /// <summary>Returns the checkpoint; null if a range that must be split cannot be read.</summary>
+    /// <inheritdoc cref="Build" path="/param"/>
+    public StateSnapshot? TryBuild(IRowReader previousRows)
+    {
+        try
+        {
+            return Build(previousRows);
+        }
+        catch (DamagedStateException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Returns the checkpoint. It stays in memory until it is saved.</summary>
+    /// <param name="previousRows">Reads the rows of <see cref="Previous"/>.</param>
+    /// <exception cref="DamagedStateException">A range that must be split cannot be read.</exception>
+    public StateSnapshot Build(IRowReader previousRows)
+    {
+        List<WriteBatch> batches = [];
+        var ranges = ImmutableArray.CreateBuilder<StateRange>();
+        foreach (var table in previous.Ranges.GroupBy(static range => range.Table))
+        {
+            StateRange[] own = [.. table];
+            if (tables[table.Key] is [])
+            {
+                ranges.AddRange(own);
+                continue;
+            }
+
+            batches.Add(new(table.Key, Apply(tables[table.Key], own)));
+            var growth = own.Zip(table, static (after, before) => Math.Max(0, after.Weight - before.Weight)).Sum();
+            ranges.AddRange(
+                new RangeBalancer(rangeBytes, new RowOverlay([batches[^1]], previousRows)).Balance(own, growth)
+            );
+        }
+
+        var changes = new ChangeSet([.. batches]);
+        var complete = header with
+        {
+            Previous = previous.Id,
+            Changes = changes.Describe(),
+            Index = ContentDescriptor.Of(StateRange.EncodeIndex(ranges)),
+        };
+        var id = new CheckpointId(sequence, complete.ComputeDigest(configuration, sequence));
+        return new(id, complete, ranges.DrainToImmutable(), new(changes.Tables, previous.Rows), previous.Storage)
+        {
+            Unsaved = (previous, changes),
+        };
+    }
+
+    /// <summary>Updates the ranges of a table in place, and returns its changed rows in ascending order.</summary>
+    private static Row[] Apply(RowChange[] changes, StateRange[] ranges)
+    {
+        var byRange = new List<RowChange>?[ranges.Length];
+        foreach (var change in changes)
+            (byRange[IndexOf(change.After.KeySpan, ranges)] ??= []).Add(change);
+
+        // One range at a time, because that fits into the processor's cache.
+        var rows = new Row[changes.Length];
+        var filled = 0;
+        for (var i = 0; i < ranges.Length; i++)
+        {
+            if (byRange[i] is not { } own)
+                continue;
+            ranges[i] = Apply(own, ranges[i]);
+            foreach (var change in own)
+                rows[filled++] = change.After;
+            rows.AsSpan(filled - own.Count, own.Count)
+                .Sort(static (left, right) => left.KeySpan.SequenceCompareTo(right.KeySpan));
+        }
+
+        return rows;
+    }
+
+    private static StateRange Apply(List<RowChange> changes, StateRange range)
+    {
+        var hash = new LtHash(range.Hash!.Encoded);
+        var (count, size) = (range.Count, range.Size);
+        foreach (var (before, after) in changes)
+        {
+            if (!before.IsRemoval)
+                hash.Remove(range.Table, before.Encoded);
+            if (!after.IsRemoval)
+                hash.Add(range.Table, after.Encoded);
+            count += after.Count - before.Count;
+            size += after.Size - before.Size;
+        }
+
+        return StateRange.Of(range.Table, range.Keys, count, size, hash);
+    }
+
+    private static int IndexOf(ReadOnlySpan<byte> key, StateRange[] ranges)
+    {
+        var (low, high) = (0, ranges.Length - 1);
+        while (low < high)
+        {
+            var middle = (low + high) / 2;
+            (low, high) = ranges[middle].Keys.IsBelowEnd(key) ? (low, middle) : (middle + 1, high);
+        }
+
+        return low;
+    }
+}

@@ -1,0 +1,55 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Node;
+
+/// <summary>Adds up what one envelope has caused beside the time of its steps, and whether its sender must pay.</summary>
+/// <param name="envelopeBytes">The size of the envelope.</param>
+internal struct EnvelopeBill(int envelopeBytes)
+{
+    private int _messages;
+    private int _needed;
+
+    /// <summary>The size of the envelope, and of the answers to its sender.</summary>
+    public long Bytes { get; private set; } = envelopeBytes;
+
+    /// <summary>How many answers and reports the envelope has caused.</summary>
+    public int Effects { get; private set; }
+
+    /// <summary>True if the envelope had only proposals and votes that were new, or chunks that were asked for.</summary>
+    /// <remarks>The log window limits those, so they are free. However busy the cluster is, no correct vote waits.</remarks>
+    public readonly bool IsFree => _messages > 0 && _needed == _messages;
+
+    /// <param name="effects">Those of the message's step. They may include the execution of others' requests.</param>
+    public void Add(in Input message, in Account payer, ReadOnlySpan<Effect> effects)
+    {
+        var isNeeded = message.Kind is InputKind.PrePrepare or InputKind.Vote or InputKind.Chunks;
+        var isOfClient = payer.Kind == AccountKind.Client;
+        foreach (ref readonly var effect in effects)
+        {
+            switch (effect.Kind)
+            {
+                case EffectKind.Report when effect.Event.Kind == ProtocolEventKind.Ignored:
+                    isNeeded = false;
+                    Count(0);
+                    break;
+                case EffectKind.Send when !isOfClient && effect.To == payer.Peer && !effect.IsVote:
+                    Count(effect.Message.BodyBytes + effect.Message.Payload.Length);
+                    break;
+                case EffectKind.Relay when !isOfClient && effect.To == payer.Peer && effect.Request is null:
+                    Count(effect.Envelope.Length);
+                    break;
+                case EffectKind.Reply when isOfClient && effect.ReplyMessage.Request.Client == payer.Client:
+                    Count(effect.ReplyMessage.BodyBytes);
+                    break;
+                case EffectKind.AnswerRead when isOfClient && effect.ReadReplyMessage.Client == payer.Client:
+                    Count(effect.ReadReplyMessage.BodyBytes);
+                    break;
+            }
+        }
+
+        _messages++;
+        _needed += isNeeded ? 1 : 0;
+    }
+
+    private void Count(int bytes) => (Effects, Bytes) = (Effects + 1, Bytes + bytes);
+}

@@ -1,0 +1,195 @@
+using System.Collections.Concurrent;
+using System.Runtime.ExceptionServices;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Node;
+
+/// <summary>How long an iteration of a loop took without its flush, and what took most of that time.</summary>
+/// <param name="Costliest">The account of the longest single message or request.</param>
+internal readonly record struct IterationCost(TimeSpan Duration, WorkloadKind Cause, Account Costliest)
+{
+    public string DescribeCause() =>
+        Cause switch
+        {
+            WorkloadKind.Message => $"handling messages, the costliest from {Costliest}",
+            WorkloadKind.Request => $"executing requests, the costliest from {Costliest}",
+            WorkloadKind.Batch => "expiring sessions, purging rows and committing changes",
+            WorkloadKind.Checkpoint => "sealing or storing a checkpoint",
+            WorkloadKind.StateTransfer => "verifying or restoring the fetched state",
+            WorkloadKind.Sending => "authenticating and sending messages",
+            _ => "handling time-outs, proposing and appending to the journal",
+        };
+}
+
+/// <summary>Keeps the iterations of a <see cref="ReplicaLoop"/> short, and charges their time to those who cause it.</summary>
+/// <remarks>Only for the loop's thread. Jobs run on other threads, and the loop collects them when they have ended.</remarks>
+internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares shares) : IReplicaScheduler
+{
+    /// <summary>The overhead of ordering is averaged over about this much of it, which spans several checkpoints.</summary>
+    private static readonly TimeSpan OverheadWindow = TimeSpan.FromSeconds(2);
+
+    /// <summary>Nothing leaves during an iteration, not even a heartbeat. So it begins no more work after this time.</summary>
+    private static readonly TimeSpan MaxIteration = TimeSpan.FromMilliseconds(20);
+
+    private readonly TimeProvider _time = context.Clock.Time;
+    private readonly ConcurrentQueue<(Job Job, TimeSpan Took, ExceptionDispatchInfo? Failure)> _ended = new();
+
+    // Of the current iteration.
+    private readonly TimeSpan[] _spent = new TimeSpan[Enum.GetValues<WorkloadKind>().Length];
+    private readonly List<(Account Account, int Effects)> _causes = [];
+    private (Account Account, TimeSpan Cost) _costliest;
+    private long _began;
+    private int _batches;
+
+    private Workload _current;
+    private long _switchedAt;
+    private TimeSpan _uncharged; // spent on the current envelope
+
+    // What ordered requests have cost lately outside of their own execution, and how large they were.
+    private TimeSpan _overhead;
+    private double _orderedBytes = context.Options.MaxBatchBytes;
+
+    /// <summary>The clients that this iteration has found beyond their shares. The leader is told of them.</summary>
+    public HashSet<ClientId> Overdrawn { get; } = [];
+
+    public bool HasEndedJobs => !_ended.IsEmpty;
+
+    /// <summary>Is set by <see cref="Requeue"/>, which does not wake the loop.</summary>
+    public bool HasRequeued { get; set; }
+
+    public bool IsIterationOver => _time.GetElapsedTime(_began) >= MaxIteration;
+
+    public void BeginIteration()
+    {
+        _began = _switchedAt = _time.GetTimestamp();
+        _current = default;
+        _batches = 0;
+        Overdrawn.Clear();
+    }
+
+    /// <summary>Lets the replica see the results of the jobs that have ended. Returns false if there are none.</summary>
+    /// <remarks>If a job has thrown, this throws the same exception, which halts the replica.</remarks>
+    public bool CollectJobs()
+    {
+        var hasAny = false;
+        for (; _ended.TryDequeue(out var ended); hasAny = true)
+        {
+            ended.Failure?.Throw();
+            ended.Job.IsDone = true;
+            if (ended.Job is Job<Chunks> { Requester: { } peer, Result: var answer })
+                shares.Charge(
+                    new(AccountKind.PeerRequests, peer),
+                    ended.Took + TimeShares.CostOfBytes(answer.BodyBytes)
+                );
+            else if (ended.Job is Job<StateSnapshot?>)
+                _overhead += ended.Took;
+        }
+
+        return hasAny;
+    }
+
+    /// <summary>Ends the <see cref="WorkloadKind.Message"/> of an envelope, and charges for it.</summary>
+    public void Charge(in Account payer, in EnvelopeBill bill)
+    {
+        SwitchTo(default);
+        NoteCost(payer, _uncharged);
+        if (bill.IsFree)
+        {
+            _overhead += TimeShares.CostOfBytes(bill.Bytes);
+        }
+        else
+        {
+            shares.Charge(payer, _uncharged + TimeShares.CostOfBytes(bill.Bytes));
+            if (bill.Effects > 0)
+                _causes.Add((payer, bill.Effects)); // their sending is charged at the end of the iteration
+        }
+
+        _uncharged = TimeSpan.Zero;
+    }
+
+    /// <summary>Puts a verified message back into the inbox, where it waits until its sender is within its share.</summary>
+    public void Requeue(in IncomingEnvelope message)
+    {
+        HasRequeued = true;
+        if (inbox.TryAdd(message with { IsRequeued = true }, out _) is { } dropped)
+            context.Observer.OnDropped(dropped);
+    }
+
+    /// <summary>Goes on measuring after the flush, which is nobody's work.</summary>
+    public void BeginSending() => (_current, _switchedAt) = (new(WorkloadKind.Sending), _time.GetTimestamp());
+
+    /// <param name="effects">How many effects the iteration had in all.</param>
+    public IterationCost EndIteration(int effects)
+    {
+        SwitchTo(default);
+        foreach (var (account, caused) in _causes)
+            shares.Charge(account, _spent[(int)WorkloadKind.Sending] * caused / effects);
+        _overhead += _spent[(int)WorkloadKind.Batch] + _spent[(int)WorkloadKind.Checkpoint];
+        if (_overhead > OverheadWindow)
+            (_overhead, _orderedBytes) = (_overhead / 2, Math.Max(context.Options.MaxBatchBytes, _orderedBytes / 2));
+
+        var (total, longest) = (TimeSpan.Zero, 0);
+        for (var kind = 0; kind < _spent.Length; kind++)
+            (total, longest) = (total + _spent[kind], _spent[kind] > _spent[longest] ? kind : longest);
+        var cost = new IterationCost(total, (WorkloadKind)longest, _costliest.Account);
+        Array.Clear(_spent);
+        _causes.Clear();
+        _costliest = default;
+        return cost;
+    }
+
+    public Workload SwitchTo(Workload workload)
+    {
+        var (previous, now) = (_current, _time.GetTimestamp());
+        var elapsed = _time.GetElapsedTime(_switchedAt, now);
+        (_current, _switchedAt) = (workload, now);
+        _spent[(int)previous.Kind] += elapsed;
+        if (previous.Kind == WorkloadKind.Message)
+            _uncharged += elapsed;
+        else if (previous.Request is { } request)
+            ChargeRequest(request, elapsed);
+        return previous;
+    }
+
+    public bool TryBeginBatch() => _batches++ == 0 || (_batches <= context.EnvelopesPerIteration && !IsIterationOver);
+
+    public bool TryRequeue(Read read)
+    {
+        Requeue(new(read.Envelope, IncomingEnvelope.FromClients, Verified: read));
+        return true;
+    }
+
+    public void Start(Job job) =>
+        context.RunInBackground(() =>
+        {
+            var began = _time.GetTimestamp();
+            ExceptionDispatchInfo? failure = null;
+            try
+            {
+                job.Run();
+            }
+            catch (Exception thrown)
+            {
+                failure = ExceptionDispatchInfo.Capture(thrown);
+            }
+
+            _ended.Enqueue((job, _time.GetElapsedTime(began), failure));
+            context.Wake();
+        });
+
+    /// <summary>Charges for a request's execution, and by its size for a part of the batches' and checkpoints' cost.</summary>
+    private void ChargeRequest(Request request, TimeSpan execution)
+    {
+        var bytes = RequestQueue.BytesOf(request);
+        _orderedBytes += bytes;
+        NoteCost(Account.Of(request.Id.Client), execution);
+        if (shares.Clients.Charge(request.Id.Client, execution + (_overhead * (bytes / _orderedBytes))) > TimeSpan.Zero)
+            Overdrawn.Add(request.Id.Client);
+    }
+
+    private void NoteCost(in Account account, TimeSpan cost)
+    {
+        if (cost > _costliest.Cost)
+            _costliest = (account, cost);
+    }
+}

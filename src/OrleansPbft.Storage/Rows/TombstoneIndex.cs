@@ -1,0 +1,54 @@
+using System.Collections.Immutable;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Storage;
+
+/// <summary>The <see cref="EmptyRanges"/> of each space of a database, between two of its writes. Thread-safe.</summary>
+internal sealed class TombstoneIndex
+{
+    private ImmutableDictionary<byte, EmptyRanges> _spaces = [];
+    private long _evicted;
+
+    /// <summary>How many tombstones are in ranges for which there was no room.</summary>
+    public long Evicted => Volatile.Read(ref _evicted);
+
+    public EmptyRanges this[byte space] => _spaces.GetValueOrDefault(space, EmptyRanges.None);
+
+    public void Add(byte space, EmptyRange range) => Update(space, ranges => ranges.Add(range));
+
+    /// <summary>Returns the index for the database after a write.</summary>
+    /// <param name="toProbe">Gets keys around which there may be many tombstones that the result does not know.</param>
+    public TombstoneIndex After(IReadOnlyList<WriteBatch> batches, List<(byte Space, byte[] Key)> toProbe)
+    {
+        var next = new TombstoneIndex { _spaces = _spaces };
+        foreach (var (space, rows, _) in batches)
+        {
+            var ranges = next[space];
+            foreach (var row in rows)
+            {
+                // The sample is random, so that no pattern of deletions can hide a long run of tombstones.
+                if (!row.IsRemoval)
+                    ranges = ranges.SplitAt(row.KeySpan);
+                else if (Random.Shared.Next(2 * EmptyRanges.MinTombstones) == 0)
+                    toProbe.Add((space, row.Key.ToArray()));
+            }
+
+            if (ranges == next[space])
+                continue;
+            ranges = ranges.RemoveShort(out var removed);
+            toProbe.AddRange(removed.Select(range => (space, range.Keys.From)));
+            next.Update(space, _ => ranges);
+        }
+
+        return next;
+    }
+
+    private void Update(byte space, Func<EmptyRanges, EmptyRanges> change)
+    {
+        var evicted = 0L;
+        ImmutableInterlocked.Update(ref _spaces, spaces =>
+            spaces.SetItem(space, change(spaces.GetValueOrDefault(space, EmptyRanges.None)).Evict(out evicted))
+        );
+        Interlocked.Add(ref _evicted, evicted);
+    }
+}
