@@ -11,9 +11,6 @@ public interface IPbftClient
     /// <summary>True if its key may change between two calls.</summary>
     internal bool HasTransientKey => false;
 
-    /// <summary>The user for whom it calls grains; null if it calls for itself.</summary>
-    internal GrainUser? User => null;
-
     /// <summary>The client that this one wraps, or itself.</summary>
     internal IPbftClient Signer => this;
 

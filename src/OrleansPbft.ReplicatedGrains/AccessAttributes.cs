@@ -25,6 +25,19 @@ public sealed class AllowGrainsAttribute(params Type[] callers) : Attribute
     public IReadOnlyList<Type> Callers { get; } = callers;
 }
 
+/// <summary>
+/// Lets replicated grains get the stream items that this class publishes, whoever has made them subscribe. Otherwise
+/// the caller that made a subscription needs <see cref="AllowReadAttribute"/> for <see cref="GrainData.Events"/>.
+/// </summary>
+/// <remarks>Those grains must check to whom they show the items. Implicit subscribers always get the items.</remarks>
+/// <param name="subscribers">The interfaces of the grains that may subscribe. Without any, all grains may.</param>
+[AttributeUsage(AttributeTargets.Class)]
+public sealed class AllowSubscribersAttribute(params Type[] subscribers) : Attribute
+{
+    /// <summary>The interfaces of the grains that may subscribe; empty for all.</summary>
+    public IReadOnlyList<Type> Subscribers { get; } = subscribers;
+}
+
 /// <summary>What clients can read of a grain type without calling a method.</summary>
 [Flags]
 public enum GrainData

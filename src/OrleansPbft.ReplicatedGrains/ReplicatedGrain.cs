@@ -54,9 +54,15 @@ public abstract class ReplicatedGrain : IGrainBase
     /// The client that signed the call. Grains that call each other see the one outside. HTTP and Orleans callers act
     /// as their silo.
     /// </summary>
-    /// <exception cref="OperationRejectedException">The transaction is a reminder, which nobody signs.</exception>
+    /// <exception cref="OperationRejectedException">
+    /// Nobody is the caller: in a reminder, an item of a stream, a callback of the outbox, or a one-way call whose caller
+    /// was revoked (docs/guides/callers.md).
+    /// </exception>
     protected ClientId Caller =>
-        Transaction.Caller ?? throw new OperationRejectedException("Nobody signs a reminder, so it has no caller.");
+        Transaction.Caller
+        ?? throw new OperationRejectedException(
+            "This transaction has no caller. It is a reminder, an item of a stream, a callback of the outbox, or a one-way call whose caller was revoked. Use CallingGrain, or pass the client as a value."
+        );
 
     /// <summary>
     /// The name of the user for whom <see cref="Caller"/> calls, such as <c>ada@bank-a</c>, or else its

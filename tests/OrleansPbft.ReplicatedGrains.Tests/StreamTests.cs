@@ -264,7 +264,7 @@ public sealed class StreamTests
     private static IAsyncStream<string> SongsOf(IPbftClient client, string station) =>
         client.GetStreamProvider().GetStream<string>("songs", station);
 
-    private sealed class CountedClient(IPbftClient client, System.Runtime.CompilerServices.StrongBox<int> reads)
+    internal sealed class CountedClient(IPbftClient client, System.Runtime.CompilerServices.StrongBox<int> reads)
         : IPbftClient
     {
         public System.Runtime.CompilerServices.StrongBox<int> Reads => reads;

@@ -99,7 +99,7 @@ public sealed class UserTests
         await silo.StopAsync(Cancelled);
     }
 
-    private static ClaimsPrincipal User(string name, params string[] roles) =>
+    internal static ClaimsPrincipal User(string name, params string[] roles) =>
         new(
             new ClaimsIdentity(
                 [

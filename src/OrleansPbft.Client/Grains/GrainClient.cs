@@ -77,8 +77,8 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
     {
         var outcome = await (
             isReadOnly
-                ? _service.QueryAsync([Encode(call)], cancellationToken)
-                : _service.SubmitAsync([Encode(call)], cancellationToken)
+                ? _service.QueryAsync([call.Encode()], cancellationToken)
+                : _service.SubmitAsync([call.Encode()], cancellationToken)
         );
         try
         {
@@ -157,7 +157,7 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
     {
         if (wasInVain)
             await Task.Delay(PollInterval, cancellationToken);
-        await _service.WaitAsync(Encode(GrainCall.WaitForEvents(log, key, after)), cancellationToken);
+        await _service.WaitAsync(GrainCall.WaitForEvents(log, key, after).Encode(), cancellationToken);
     }
 
     async Task<JsonElement> IGrainCaller.CallAsync(
@@ -184,6 +184,4 @@ internal sealed class GrainClient(IPbftClient client) : IGrainCaller
             }
         }
     }
-
-    private byte[] Encode(GrainCall call) => (client.User is { } user ? call with { User = user } : call).Encode();
 }

@@ -1,4 +1,5 @@
 using System.Security.Claims;
+using OrleansPbft.Client;
 
 namespace OrleansPbft;
 
@@ -15,6 +16,10 @@ public static class UserClientExtensions
     /// <see cref="ClaimsIdentity.Name"/>. Of its roles, only those count that the grant has.
     /// </param>
     /// <param name="domain">The domain of the grant. Grains see the name <c>NAME@domain</c>.</param>
+    /// <returns>
+    /// A client that never has the rights of <paramref name="client"/> itself. Calls of services other than the
+    /// replicated grains throw <see cref="NotSupportedException"/>, and receipts show only the calls of this user.
+    /// </returns>
     /// <exception cref="UnauthorizedAccessException">Nobody has logged in, or the user has no name.</exception>
     public static IPbftClient ForUser(this IPbftClient client, ClaimsPrincipal user, string domain)
     {
@@ -28,29 +33,5 @@ public static class UserClientExtensions
             ?? throw new UnauthorizedAccessException("Nobody has logged in, or the user has no name.");
         var roles = identities.SelectMany(static one => one.FindAll(one.RoleClaimType)).Select(static one => one.Value);
         return new UserClient(client, new($"{name}@{domain}", [.. roles.Distinct().Order(StringComparer.Ordinal)]));
-    }
-
-    private sealed class UserClient(IPbftClient client, GrainUser user) : IPbftClient
-    {
-        bool IPbftClient.HasTransientKey => client.HasTransientKey;
-
-        IPbftClient IPbftClient.Signer => client.Signer;
-
-        GrainUser IPbftClient.User => user;
-
-        public IPbftClient For(string service) => client.For(service);
-
-        public Task<BundleOutcome> SubmitAsync(
-            IReadOnlyList<ReadOnlyMemory<byte>> operations,
-            CancellationToken cancellationToken
-        ) => client.SubmitAsync(operations, cancellationToken);
-
-        public Task<BundleOutcome> QueryAsync(
-            IReadOnlyList<ReadOnlyMemory<byte>> operations,
-            CancellationToken cancellationToken
-        ) => client.QueryAsync(operations, cancellationToken);
-
-        public Task<Receipt> GetReceiptAsync(long ledgerIndex, CancellationToken cancellationToken) =>
-            client.GetReceiptAsync(ledgerIndex, cancellationToken);
     }
 }

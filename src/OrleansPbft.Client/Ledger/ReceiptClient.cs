@@ -32,8 +32,6 @@ public sealed class ReceiptClient : IPbftClient
 
     IPbftClient IPbftClient.Signer => _client.Signer;
 
-    GrainUser? IPbftClient.User => _client.User;
-
     /// <summary>Gets the receipt of the last operation.</summary>
     /// <inheritdoc cref="PbftClient.GetReceiptAsync" path="/returns"/>
     /// <exception cref="InvalidOperationException">There is no <see cref="LedgerIndex"/>.</exception>
@@ -48,7 +46,8 @@ public sealed class ReceiptClient : IPbftClient
             );
         try
         {
-            return await _client.GetReceiptAsync(index, cancellationToken);
+            // A user's client would not recognize its own call in an abridged entry.
+            return await _client.Signer.GetReceiptAsync(index, cancellationToken);
         }
         catch (PbftException failure)
         {

@@ -15,8 +15,7 @@ internal sealed class ClientGrainFactory(IPbftClient client) : GrainFactoryBase
     /// <summary>Where observers report what they have missed.</summary>
     public ILogger? Log { get; init; }
 
-    private ObserverHost Observers =>
-        Hosts.GetValue(client.Signer, signer => new(signer, new ClientGrainFactory(signer), Log));
+    private ObserverHost Observers => Hosts.GetValue(client.Signer, signer => new(signer, Log));
 
     /// <summary>True if the client's key may change between two calls.</summary>
     public bool HasTransientKey => client.HasTransientKey;
@@ -82,7 +81,8 @@ internal sealed class ClientGrainFactory(IPbftClient client) : GrainFactoryBase
             client as IFailureSource
         );
 
-    public override TObserver CreateObjectReference<TObserver>(IGrainObserver obj) => Observers.Add<TObserver>(obj);
+    public override TObserver CreateObjectReference<TObserver>(IGrainObserver obj) =>
+        Observers.Add<TObserver>(obj, Reader);
 
     public override void DeleteObjectReference<TObserver>(IGrainObserver obj) => Observers.Remove(obj);
 }

@@ -107,7 +107,8 @@ internal sealed class AccessRule
             .Select(one => (Split(one.Roles), exempt));
     }
 
-    private static bool IsAmong(Type? grain, IReadOnlyList<Type> callers) =>
+    /// <summary>True if a class has one of the interfaces that an attribute lists, or the list is empty.</summary>
+    public static bool IsAmong(Type? grain, IReadOnlyList<Type> callers) =>
         grain is not null && (callers.Count == 0 || callers.Any(grain.IsAssignableTo));
 
     private static string? FindProblem(IReadOnlyList<Type> callers) =>
@@ -120,6 +121,7 @@ internal sealed class AccessRule
     private static bool IsAccessRule(Type attribute) =>
         attribute == typeof(GrainsOnlyAttribute)
         || attribute == typeof(AllowGrainsAttribute)
+        || attribute == typeof(AllowSubscribersAttribute)
         || GrainClass
             .AncestorsOf(attribute)
             .Concat(attribute.GetInterfaces())
@@ -133,6 +135,7 @@ internal sealed class AccessRule
         {
             GrainsOnlyAttribute grains => FindProblem(grains.Callers),
             AllowGrainsAttribute grains => FindProblem(grains.Callers),
+            AllowSubscribersAttribute grains => FindProblem(grains.Subscribers),
             AuthorizeAttribute { Policy: not null } or AuthorizeAttribute { AuthenticationSchemes: not null } =>
                 "with a policy or scheme, which replicas do not know. Use Roles, or check Caller in the method.",
             AuthorizeAttribute { Roles: { } roles } when Split(roles) is [] =>

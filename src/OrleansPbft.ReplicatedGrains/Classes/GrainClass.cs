@@ -9,6 +9,7 @@ internal sealed class GrainClass
 {
     private readonly Dictionary<string, (GrainMethod Method, AccessRule Rule)> _byName = new(StringComparer.Ordinal);
     private readonly AllowReadAttribute[] _readers;
+    private readonly AllowSubscribersAttribute? _subscribers;
 
     public GrainClass(Type type)
     {
@@ -56,6 +57,7 @@ internal sealed class GrainClass
         Callbacks = new(type);
         ImplicitSubscriptions = [.. type.GetCustomAttributes<ImplicitStreamSubscriptionAttribute>(inherit: true)];
         _readers = [.. type.GetCustomAttributes<AllowReadAttribute>(inherit: true)];
+        _subscribers = type.GetCustomAttribute<AllowSubscribersAttribute>(inherit: true);
     }
 
     public Type Type { get; }
@@ -153,6 +155,10 @@ internal sealed class GrainClass
             && (one.Roles is null || AccessRule.Split(one.Roles).Intersect(client?.Roles ?? []).Any())
             && (!one.OwnerOnly || (key is not null && key == client?.Name))
         );
+
+    /// <summary>True if <see cref="AllowSubscribersAttribute"/> lets another class get the items that this class publishes.</summary>
+    public bool AllowsSubscriber(GrainClass subscriber) =>
+        _subscribers is not null && AccessRule.IsAmong(subscriber.Type, _subscribers.Subscribers);
 
     public string DescribeRefusal(GrainData data, ClientId client) =>
         $"The client {client} may not read the {data} of {Name}. That needs [AllowRead(GrainData.{data})] on its class, and one of the roles that it names. With OwnerOnly, the client's name must be the key.";

@@ -167,7 +167,11 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, ImmutableArray<
     private (EventLog Log, string? Key) LogOf(string name, string? key, bool isForPosition)
     {
         if (name == EventLog.Observers)
-            key = $"{transaction.Caller}";
+            key = transaction.User is null
+                ? $"{transaction.Caller}"
+                : throw new UnauthorizedAccessException(
+                    "A user may not read the calls of the server's observers. Create the observer directly with the client that ForUser returns."
+                );
         else if (name.StartsWith(EventLog.Streams, StringComparison.Ordinal))
             name = StreamPath.Parse($"{name[EventLog.Streams.Length..]}/{key ?? "*"}").Log;
         else if (name == EventLog.Changes && isForPosition)

@@ -2,6 +2,7 @@ using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Streams;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -60,7 +61,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public ServiceState State { get; }
 
     /// <summary>Null if nobody signed the call.</summary>
-    public ClientId? Caller { get; }
+    public ClientId? Caller { get; private set; }
 
     /// <summary>The user for whom the caller calls, with the roles that count; null if it calls for itself.</summary>
     public ClientInfo? User { get; private set; }
@@ -70,6 +71,13 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 
     /// <summary>The name and roles that the access rules see.</summary>
     public ClientInfo? CallerInfo => User ?? ClientInfo;
+
+    /// <summary>The caller, as a one-way call or a subscription stores it; null if there is none.</summary>
+    public StoredCaller? StoredCaller =>
+        Caller is { } client ? new($"{client}", User is { } user ? new(user.Name, [.. user.Roles]) : null) : null;
+
+    /// <summary>The clients that may use the cluster; null if all may.</summary>
+    public IClientList? ListedClients { get; init; }
 
     public MemberKeys Members { get; }
 
@@ -136,17 +144,33 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// <inheritdoc cref="Run(GrainCall, GrainPath?)"/>
     public ReadOnlyMemory<byte> Run(ScheduledWork work)
     {
-        var origin = (work as QueuedWork)?.Origin;
-        var sender = origin is null ? null : GrainPath.Parse(origin.Sender);
-        User = origin?.User is { } user ? new(origin.Caller!, user.Name, user.Roles) : null; // it was admitted then
+        Invariant.Require(Caller is null, "scheduled work does not get the rights of the client that polls for it");
+        var sender = work is QueuedWork { Sender: { } name } ? GrainPath.Parse(name) : null;
         if (work is OneWayCall call)
+        {
+            // After a revocation the call still runs, without a caller, because it may be the second half of a transfer.
+            if (new ClientDirectory(State).Readmit(call.Caller, ListedClients) is { } caller)
+                (Caller, User) = caller;
             return Run(new(call.Grain, call.Key, call.Name, call.Args), sender);
+        }
+
         var (grain, path) = Classes.Resolve(work.Path);
         if (
             work is StreamItem waiting
-            && !new Subscriptions(State).Includes(grain, path, StreamPath.Parse(waiting.Name))
+            && StreamPath.Parse(waiting.Name) is var stream
+            && !Subscriptions.IsImplicit(grain, path, stream)
         )
-            return default;
+        {
+            if (new Subscriptions(State).Find(stream, path) is not { } subscription)
+                return default;
+            if (FindRefusal(sender!.Value.Name, stream, grain, subscription) is { } refusal)
+            {
+                if (waiting.Error is null)
+                    throw new OperationRejectedException(refusal);
+                sender = null; // the subscriber learns of the gap, but not the publisher's key
+            }
+        }
+
         _calls.Run(
             new CallbackInvocation(
                 grain,
@@ -244,7 +268,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         if (allowed is null)
             return;
         var caller =
-            Caller is not { } client ? "a reminder"
+            Caller is not { } client ? "scheduled work without a caller"
             : User is null ? $"the client {client}"
             : $"the user {User.Name} of the client {client}";
         var origin = call.Sender is null ? caller : $"{call.Sender}, for {caller}";
@@ -273,10 +297,6 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         return @event.Position;
     }
 
-    /// <summary>Says who causes work that a grain of this transaction schedules.</summary>
-    public WorkOrigin OriginOf(GrainPath sender) =>
-        new($"{sender}", Caller?.ToString(), User is { } user ? new(user.Name, [.. user.Roles]) : null);
-
     public void Dispose()
     {
         _isOver = true;
@@ -299,6 +319,27 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         );
     }
 
+    /// <summary>Says why an explicit subscriber may not get an item; null if it may.</summary>
+    /// <remarks>A client can choose the stream, so the grain must not read more than that client could.</remarks>
+    private string? FindRefusal(
+        string publisherName,
+        StreamPath stream,
+        GrainClass subscriber,
+        Subscription subscription
+    )
+    {
+        var publisher = Classes.Find(publisherName);
+        if (publisher?.AllowsSubscriber(subscriber) == true)
+            return null;
+        var clients = new ClientDirectory(State);
+        var reader = clients.Readmit(subscription.Caller, ListedClients) is var (client, user)
+            ? user ?? clients.Find(client)
+            : null;
+        return publisher?.AllowsRead(GrainData.Events, reader, stream.Key) == true
+            ? null
+            : $"The caller that made the subscription may not read the events of {publisherName}. That class needs an [AllowRead(GrainData.Events)] for the caller, or [AllowSubscribers(typeof({subscriber.Interface.Type.Name}))].";
+    }
+
     private Task<object?> Schedule(NestedInvocation call, JsonElement[] arguments)
     {
         Authorize(call); // a call that would certainly fail later fails now, when its sender can still see that
@@ -311,7 +352,8 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
                 call.Name,
                 Timestamp.Microseconds,
                 Ordered.NextPosition(),
-                OriginOf(call.Sender!.Value),
+                $"{call.Sender}",
+                StoredCaller,
                 arguments
             )
         );

@@ -60,6 +60,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     /// <summary>The clients that may give names and roles. They are part of the cluster's configuration.</summary>
     public ImmutableArray<ClientId> RoleAuthority { get; set; } = [];
 
+    /// <summary>The clients that may use the cluster; null if all may.</summary>
+    public IClientList? ListedClients { get; set; }
+
     /// <summary>Whom grains can ask through the outbox.</summary>
     public MemberKeys Members { get; set; } = MemberKeys.None;
 
@@ -346,7 +349,10 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     )
     {
         var budget = new CallBudget(Steps);
-        using var transaction = new GrainTransaction(classes, Values, operation, caller, budget, Members);
+        using var transaction = new GrainTransaction(classes, Values, operation, caller, budget, Members)
+        {
+            ListedClients = ListedClients,
+        };
         try
         {
             var result = run(transaction);
@@ -423,11 +429,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         var size = Values.Size;
         try
         {
-            Run(
-                operation,
-                ClientId.TryParse((work as QueuedWork)?.Origin?.Caller, out var caller) ? caller : null,
-                transaction => transaction.Run(work)
-            );
+            Run(operation, caller: null, transaction => transaction.Run(work));
             if (work is Reminder)
                 StateQuota.Require(operation.Context, size, Values.Size);
         }

@@ -1,6 +1,12 @@
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Who has made a one-way call or a subscription. Only <see cref="ClientDirectory.Readmit"/> turns this into rights.</summary>
+/// <param name="Client">The id of the key that signed.</param>
+/// <param name="User">The user for whom the client called, with the roles that counted then; null for none.</param>
+internal sealed record StoredCaller(string Client, GrainUser? User);
 
 /// <summary>The names and roles that the role authority has given to clients.</summary>
 internal sealed class ClientDirectory(ServiceState state)
@@ -62,21 +68,20 @@ internal sealed class ClientDirectory(ServiceState state)
 
     /// <summary>Gets the name of a user for whom a client calls, and those of its roles that the client may give.</summary>
     /// <exception cref="UnauthorizedAccessException">The client may not call for this user.</exception>
-    public ClientInfo Admit(ClientId client, GrainUser user)
+    public ClientInfo Admit(ClientId client, GrainUser user) =>
+        TryAdmit(client, user, out var problem)
+        ?? throw new UnauthorizedAccessException($"The client {client} may not call for this user. {problem}");
+
+    /// <summary>Checks a stored caller as if the caller called now, so that a revocation also reaches queued work.</summary>
+    /// <param name="listed">The clients that may use the cluster; null if all may.</param>
+    /// <returns>Null if the client is no longer listed, or may no longer call for the user.</returns>
+    public (ClientId Client, ClientInfo? User)? Readmit(StoredCaller? caller, IClientList? listed)
     {
-        var at = user.Name.LastIndexOf('@');
-        var grant = Find(client)?.Users;
-        var problem =
-            grant is null
-                ? "It may call for no user. The role authority can allow that, with AllowUsersAsync or 'pbft grains roles users'."
-            : user.Name[(at + 1)..] != grant.Domain ? $"The names of its users end with @{grant.Domain}."
-            : at < 1 || user.Name.Length > MaxUserChars || user.Name.Any(char.IsControl)
-                ? $"A user's name has at most {MaxUserChars} characters, and no control characters."
-            : state.Contains(ByName + user.Name) ? "A client has that name."
-            : null;
-        return problem is null
-            ? new($"{client}", user.Name, [.. grant!.Roles.Intersect(user.Roles)])
-            : throw new UnauthorizedAccessException($"The client {client} may not call for this user. {problem}");
+        if (caller is null || !ClientId.TryParse(caller.Client, out var client) || listed?.Allows(client) == false)
+            return null;
+        if (caller.User is null)
+            return (client, null);
+        return TryAdmit(client, caller.User, out _) is { } user ? (client, user) : null;
     }
 
     public void Remove(ClientId client)
@@ -85,6 +90,21 @@ internal sealed class ClientDirectory(ServiceState state)
             return;
         state.Delete(ByName + known.Name);
         state.Delete($"{ById}{client}");
+    }
+
+    private ClientInfo? TryAdmit(ClientId client, GrainUser user, out string? problem)
+    {
+        var at = user.Name.LastIndexOf('@');
+        var grant = Find(client)?.Users;
+        problem =
+            grant is null
+                ? "It may call for no user. The role authority can allow that, with AllowUsersAsync or 'pbft grains roles users'."
+            : user.Name[(at + 1)..] != grant.Domain ? $"The names of its users end with @{grant.Domain}."
+            : at < 1 || user.Name.Length > MaxUserChars || user.Name.Any(char.IsControl)
+                ? $"A user's name has at most {MaxUserChars} characters, and no control characters."
+            : state.Contains(ByName + user.Name) ? "A client has that name."
+            : null;
+        return problem is null ? new($"{client}", user.Name, [.. grant!.Roles.Intersect(user.Roles)]) : null;
     }
 
     private static string[] Sort(IEnumerable<string> roles) => [.. roles.Distinct().Order(StringComparer.Ordinal)];

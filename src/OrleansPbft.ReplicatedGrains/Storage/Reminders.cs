@@ -105,31 +105,31 @@ internal sealed record Reminder(
 
 /// <summary>Work that runs once.</summary>
 /// <param name="Position">What is due at the same time runs in this order.</param>
-/// <param name="Origin">Who has caused it; null for the outbox.</param>
+/// <param name="Sender">The path of the grain that has caused the work; null for the outbox.</param>
 internal abstract record QueuedWork(
     string Grain,
     string Key,
     string Name,
     long Due,
     EventPosition Position,
-    WorkOrigin? Origin
+    string? Sender
 ) : ScheduledWork(Grain, Key, Name, Due);
 
-/// <param name="Sender">The path of a grain.</param>
-/// <param name="Caller">The client of that grain's transaction; null if it had none.</param>
-/// <param name="User">The user for whom that client called; null if there was none.</param>
-internal sealed record WorkOrigin(string Sender, string? Caller, GrainUser? User);
-
 /// <summary>A call of a <c>[OneWay]</c> method that a grain has made.</summary>
+/// <param name="Caller">
+/// The caller of the sender's transaction; null if there was none. No other scheduled work has a caller, because only
+/// here does the sender choose both the receiver and the method.
+/// </param>
 internal sealed record OneWayCall(
     string Grain,
     string Key,
     string Name,
     long Due,
     EventPosition Position,
-    WorkOrigin? Origin,
+    string Sender,
+    StoredCaller? Caller,
     JsonElement[] Args
-) : QueuedWork(Grain, Key, Name, Due, Position, Origin)
+) : QueuedWork(Grain, Key, Name, Due, Position, Sender)
 {
     public override string Describe() => "one-way call";
 }
@@ -145,12 +145,12 @@ internal sealed record StreamItem(
     string Name,
     long Due,
     EventPosition Position,
-    WorkOrigin? Origin,
+    string Sender,
     EventPosition Published,
     string Type,
     JsonElement Item,
     string? Error = null
-) : QueuedWork(Grain, Key, Name, Due, Position, Origin)
+) : QueuedWork(Grain, Key, Name, Due, Position, Sender)
 {
     public override string Describe() => "delivery of a stream";
 

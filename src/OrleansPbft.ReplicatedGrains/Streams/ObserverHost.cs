@@ -7,24 +7,29 @@ using OrleansPbft.Client;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Calls the observers of one client, one call at a time and in order. Thread-safe.</summary>
-/// <param name="orleans">In a silo, it finds the observers that callers have made with Orleans.</param>
+/// <param name="orleans">In a silo, what finds the observers that callers have made with Orleans, and reads their arguments.</param>
 internal sealed partial class ObserverHost(
     IPbftClient client,
-    IGrainReferenceFactory references,
     ILogger? log,
-    IGrainFactory? orleans = null
+    (IGrainFactory Grains, ValueReader Reader)? orleans = null
 )
 {
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(30);
 
-    private readonly ConcurrentDictionary<string, WeakReference> _observers = new(StringComparer.Ordinal); // weak, as in Orleans
+    // The references are weak, as in Orleans.
+    private readonly ConcurrentDictionary<string, (WeakReference Observer, ValueReader Reader)> _observers = new(
+        StringComparer.Ordinal
+    );
     private readonly GrainClient _grains = new(client);
-    private readonly ValueReader _reader = new(references);
     private readonly Lock _gate = new();
     private Task? _started; // gate
     private Exception? _unreported;
 
-    public TObserver Add<TObserver>(IGrainObserver observer)
+    /// <param name="reader">
+    /// Reads the observer's arguments. All users of a server share this host, and the grain references that a user's
+    /// observer receives must call as that user.
+    /// </param>
+    public TObserver Add<TObserver>(IGrainObserver observer, ValueReader reader)
     {
         if (client.HasTransientKey)
             throw new NotSupportedException(
@@ -36,7 +41,7 @@ internal sealed partial class ObserverHost(
                 nameof(observer)
             );
         var id = Guid.NewGuid().ToString("N");
-        _observers[id] = new(observer);
+        _observers[id] = (new(observer), reader);
         return (TObserver)ObserverProxy.Create(typeof(TObserver), owner: null, id);
     }
 
@@ -129,10 +134,10 @@ internal sealed partial class ObserverHost(
         try
         {
             var call = published.Data.Deserialize<ObserverCall>(GrainClient.Json)!;
-            if (Find(call) is not var (observer, contract))
+            if (Find(call) is not var (observer, contract, reader))
                 return;
             var method = contract.GetMethods().Select(GrainMethod.Of).First(one => one.Name == published.Name);
-            var done = method.Invoke(observer, method.ReadArguments(call.Args, _reader));
+            var done = method.Invoke(observer, method.ReadArguments(call.Args, reader));
             // An observer of Orleans may be gone, which takes 30 s to notice. It must not hold up the others.
             if (observer is GrainReference)
                 _ = done.ContinueWith(
@@ -159,19 +164,23 @@ internal sealed partial class ObserverHost(
     }
 
     /// <summary>Returns null if the observer is gone, or is one of another process with the same key.</summary>
-    private (object Observer, Type Contract)? Find(ObserverCall call)
+    private (object Observer, Type Contract, ValueReader Reader)? Find(ObserverCall call)
     {
-        if (orleans is not null && call.Observer.StartsWith(ObserverCodec.OfOrleans, StringComparison.Ordinal))
+        if (
+            orleans is var (grains, reader)
+            && call.Observer.StartsWith(ObserverCodec.OfOrleans, StringComparison.Ordinal)
+        )
         {
             var contract = Type.GetType(call.Interface, throwOnError: true)!;
             return (
-                orleans.GetGrain(GrainId.Parse(call.Observer[ObserverCodec.OfOrleans.Length..])).AsReference(contract),
-                contract
+                grains.GetGrain(GrainId.Parse(call.Observer[ObserverCodec.OfOrleans.Length..])).AsReference(contract),
+                contract,
+                reader
             );
         }
 
-        if (_observers.GetValueOrDefault(call.Observer)?.Target is { } observer)
-            return (observer, Type.GetType(call.Interface, throwOnError: true)!);
+        if (_observers.TryGetValue(call.Observer, out var added) && added.Observer.Target is { } observer)
+            return (observer, Type.GetType(call.Interface, throwOnError: true)!, added.Reader);
         _observers.TryRemove(call.Observer, out _);
         return null;
     }

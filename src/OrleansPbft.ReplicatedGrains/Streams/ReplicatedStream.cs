@@ -52,7 +52,7 @@ internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path
                     $"{Path}",
                     transaction.Timestamp.Microseconds,
                     transaction.Ordered.NextPosition(),
-                    transaction.OriginOf(grain.Path),
+                    $"{grain.Path}",
                     published,
                     type,
                     json
@@ -67,11 +67,15 @@ internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path
     public override Task<StreamSubscriptionHandle<T>> SubscribeAsync(
         IAsyncObserver<T> observer,
         StreamSequenceToken? token
-    )
+    ) =>
+        token is null
+            ? Subscribe(observer, isResumed: false)
+            : throw new OperationRejectedException("A replicated grain misses no item, so it resumes without a token.");
+
+    /// <param name="isResumed">True to keep the caller that made the subscription, whoever calls now.</param>
+    public Task<StreamSubscriptionHandle<T>> Subscribe(IAsyncObserver<T> observer, bool isResumed)
     {
         var grain = GrainTransaction.Running;
-        if (token is not null)
-            throw new OperationRejectedException("A replicated grain misses no item, so it resumes without a token.");
         var (callbacks, instance) = (grain.Class.Callbacks, grain.Instance);
         Subscription subscription =
             ReferenceEquals(observer, instance) ? new(OnNext: null, OnError: null)
@@ -81,7 +85,11 @@ internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path
                 "No observer stays in memory. Pass the grain itself, or one of its methods."
             );
         grain.Transaction.ChangeReminders(Path.Key.Length);
-        new Subscriptions(grain.Transaction.State).Set(Path, grain.Path, subscription);
+        var subscriptions = new Subscriptions(grain.Transaction.State);
+        var caller = grain.Transaction.StoredCaller;
+        if ((isResumed || caller is null) && subscriptions.Find(Path, grain.Path) is { } earlier)
+            caller = earlier.Caller;
+        subscriptions.Set(Path, grain.Path, subscription with { Caller = caller });
         return Task.FromResult<StreamSubscriptionHandle<T>>(new ReplicatedSubscription<T>(Path));
     }
 
@@ -125,7 +133,7 @@ internal sealed class ReplicatedSubscription<T>(StreamPath path, Action<IAsyncOb
     )
     {
         if (onResumed is null)
-            return new ReplicatedStream<T>(path).SubscribeAsync(observer, token: null);
+            return new ReplicatedStream<T>(path).Subscribe(observer, isResumed: true);
         onResumed(observer);
         return Task.FromResult<StreamSubscriptionHandle<T>>(this);
     }

@@ -5,7 +5,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The names of the methods that get a stream's items. Without <paramref name="OnNext"/>, the grain is the observer.</summary>
-internal sealed record Subscription(string? OnNext, string? OnError);
+/// <param name="Caller">Who made the subscription, and must be allowed to read each item; null for nobody.</param>
+internal sealed record Subscription(string? OnNext, string? OnError, StoredCaller? Caller = null);
 
 /// <summary>Which replicated grains subscribe to which streams.</summary>
 internal sealed class Subscriptions(ServiceState state)

@@ -53,6 +53,8 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
         if (cluster.Configuration is not { } configuration)
             return own;
         var clients = configuration.Access == AccessMode.Listed ? cluster.CreateRegister() : null;
+        foreach (var grains in own.OfType<ReplicatedGrainService>())
+            grains.ListedClients = clients;
         return [.. own, .. clients is null ? [] : new[] { clients }, new ConfigurationService(configuration, clients)];
     }
 

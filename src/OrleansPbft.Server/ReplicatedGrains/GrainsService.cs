@@ -39,9 +39,8 @@ internal static class GrainsService
         services.TryAddSingleton<OrleansReferences>();
         services.TryAddSingleton(static provider => new ObserverHost(
             provider.GetRequiredService<GrainClient>().Client,
-            provider.GetRequiredService<OrleansReferences>(),
             provider.GetRequiredService<ILogger<ObserverHost>>(),
-            provider.GetRequiredService<IGrainFactory>()
+            (provider.GetRequiredService<IGrainFactory>(), new(provider.GetRequiredService<OrleansReferences>()))
         ));
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, OutboxWorker>());
         services.TryAddSingleton<IGrainCaller, OrleansCaller>();

@@ -1,0 +1,79 @@
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Client;
+
+/// <summary>A server's client, restricted to the rights of one of the server's users.</summary>
+/// <remarks>
+/// The user is added to each operation as the operation passes through. So no wrapper, reference or stream provider
+/// that is built on this client can lose the user and fall back on the server's rights.
+/// </remarks>
+/// <param name="serviceName">The service that gets the operations. Only replicated grains know users.</param>
+internal sealed class UserClient(IPbftClient server, GrainUser user, string serviceName = GrainCall.Service)
+    : IPbftClient
+{
+    bool IPbftClient.HasTransientKey => server.HasTransientKey;
+
+    IPbftClient IPbftClient.Signer => server.Signer;
+
+    private IPbftClient Grains =>
+        serviceName == GrainCall.Service
+            ? server.For(serviceName)
+            : throw new NotSupportedException(
+                $"The service {serviceName} knows no users, so the call would have the server's rights. Check that the user may make the call, and use the server's own client."
+            );
+
+    public IPbftClient For(string service)
+    {
+        _ = server.For(service); // throws if the cluster lacks the service
+        return new UserClient(server, user, service);
+    }
+
+    public Task<BundleOutcome> SubmitAsync(
+        IReadOnlyList<ReadOnlyMemory<byte>> operations,
+        CancellationToken cancellationToken
+    ) => Grains.SubmitAsync([.. operations.Select(AddUser)], cancellationToken);
+
+    public Task<BundleOutcome> QueryAsync(
+        IReadOnlyList<ReadOnlyMemory<byte>> operations,
+        CancellationToken cancellationToken
+    ) => Grains.QueryAsync([.. operations.Select(AddUser)], cancellationToken);
+
+    Task IPbftClient.WaitAsync(ReadOnlyMemory<byte> operation, CancellationToken cancellationToken) =>
+        Grains.WaitAsync(AddUser(operation), cancellationToken);
+
+    /// <remarks>The replicas show the server the calls of all its users. A user sees only the user's own calls.</remarks>
+    public async Task<Receipt> GetReceiptAsync(long ledgerIndex, CancellationToken cancellationToken)
+    {
+        var receipt = await server.GetReceiptAsync(ledgerIndex, cancellationToken);
+        var isOwn =
+            !receipt.Body.IsEmpty
+            && LedgerBody.Read(receipt.Body) is { Service: GrainCall.Service } body
+            && TryDecode(body.Operation.Span)?.User?.Name == user.Name;
+        return isOwn ? receipt : receipt.WithBody(default);
+    }
+
+    private static GrainCall? TryDecode(ReadOnlySpan<byte> operation)
+    {
+        try
+        {
+            return GrainCall.Decode(operation);
+        }
+        catch (OperationRejectedException)
+        {
+            return null;
+        }
+    }
+
+    private ReadOnlyMemory<byte> AddUser(ReadOnlyMemory<byte> operation) =>
+        TryDecode(operation.Span) switch
+        {
+            null => throw new PbftOperationException(
+                OperationStatus.Rejected,
+                "The operation is not a valid grain call, and a user's client sends nothing else."
+            ),
+            { User: null } call => (call with { User = user }).Encode(),
+            _ => throw new UnauthorizedAccessException(
+                "A user's client cannot call for another user. Call ForUser on the server's own client."
+            ),
+        };
+}

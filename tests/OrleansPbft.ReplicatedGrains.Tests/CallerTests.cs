@@ -1,0 +1,442 @@
+using System.Net.Http.Json;
+using System.Text.Json;
+using Microsoft.AspNetCore.Authorization;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Orleans.Concurrency;
+using Orleans.Streams;
+using OrleansPbft.Client;
+using OrleansPbft.Server;
+using OrleansPbft.Services;
+using OrleansPbft.Testing;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.ReplicatedGrains.Tests;
+
+/// <summary>The rows of docs/guides/callers.md: nobody acts with rights that were not lent to them.</summary>
+public sealed class CallerTests
+{
+    private const string AdaName = "ada@bank";
+    private const string AsAda = "ada@bank by web [teller]";
+    private const string AsServer = "web by web [admin]";
+    private const string AsNobody = "nobody";
+
+    private static readonly UserGrant Grant = new("bank", ["teller"]);
+
+    private readonly ReplicatedGrainTester _server = new(typeof(Witness), typeof(Confidant));
+    private readonly IPbftClient _ada;
+
+    public CallerTests()
+    {
+        _server.SignInAs("web", "admin");
+        _server.AllowUsers(Grant);
+        _ada = ForUser(_server, "ada");
+    }
+
+    private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
+
+    private IWitness Own => _ada.GetGrain<IWitness>(AdaName);
+
+    private IWitness Other => _server.GetGrain<IWitness>("other");
+
+    [Fact]
+    public async Task A_client_calls_as_its_key_or_as_its_user()
+    {
+        Assert.Equal(AsServer, await Other.Who());
+        Assert.Equal(AsAda, await Own.Who());
+    }
+
+    [Fact]
+    public async Task A_nested_call_has_the_caller_of_the_transaction_whoever_has_passed_the_reference()
+    {
+        await _server.GetGrain<IWitness>(AdaName).Keep(Other);
+
+        Assert.Equal($"{AsAda} from {AdaName}", await Own.AskKept());
+    }
+
+    [Theory]
+    [InlineData("nothing", AsAda)]
+    [InlineData("role", "ada@bank by web []")]
+    [InlineData("grant", AsNobody)]
+    [InlineData("domain", AsNobody)]
+    [InlineData("server", AsNobody)]
+    public async Task A_one_way_call_has_what_is_left_of_the_rights_of_its_user(string revoked, string expected)
+    {
+        await Own.Tell("other");
+
+        await RevokeAsync(revoked);
+        _server.RunReminders();
+
+        Assert.Equal([$"{expected} from {AdaName}"], await Other.Seen());
+    }
+
+    [Fact]
+    public async Task A_one_way_call_has_what_is_left_of_the_roles_of_its_client()
+    {
+        await Other.Tell("other");
+
+        _server.SignInAs("web");
+        _server.SignInAs("poller", "admin");
+        _server.RunReminders();
+
+        Assert.Equal(["web by web [] from other"], await Other.Seen());
+    }
+
+    [Fact]
+    public async Task A_method_that_continues_itself_ends_when_the_server_of_its_user_is_removed()
+    {
+        await Own.Recur();
+
+        await RevokeAsync("server");
+
+        Assert.Contains(
+            "the role teller",
+            Assert.Throws<PbftOperationException>(_server.RunReminders).Message,
+            StringComparison.Ordinal
+        );
+        Assert.Equal([AsAda], await _server.GetGrain<IWitness>(AdaName).Seen());
+    }
+
+    [Theory]
+    [InlineData(true, AsServer)]
+    [InlineData(false, AsNobody)]
+    public void A_one_way_call_has_no_caller_once_its_client_is_off_the_list(bool isListed, string expected)
+    {
+        var list = new ClientRegister([(ExecutedGrains.Authority, "authority"), (_server.Client, "web")]);
+        var grains = new ExecutedGrains(typeof(Witness)) { Service = { ListedClients = list } };
+        grains.Call(GrainCall.SetRoles($"{_server.Client}", "web", ["admin"]));
+        grains.Call(ExecutedGrains.CallOf<Witness>(nameof(IWitness.Tell), "a"), _server.Client);
+
+        if (!isListed)
+            list.SetPermanent([(ExecutedGrains.Authority, "authority")]);
+        grains.Call(GrainCall.Remind);
+
+        Assert.Equal(
+            $"[\"{expected} from a\"]",
+            $"{grains.Call(ExecutedGrains.CallOf<Witness>(nameof(IWitness.Seen)))}"
+        );
+    }
+
+    [Fact]
+    public async Task A_reminder_and_a_callback_of_the_outbox_have_no_caller()
+    {
+        await Own.Schedule();
+
+        _server.AnswerOutbox<Knock, int>(static (_, _) => 0);
+
+        Assert.Equal([AsNobody, AsNobody], await Own.Seen());
+    }
+
+    [Fact]
+    public async Task An_item_of_a_stream_has_no_caller()
+    {
+        await _ada.GetGrain<IWitness>("other").Follow(AdaName);
+        await Other.Refollow(AdaName); // the server itself may not read this stream
+
+        await Own.Announce();
+        _server.RunReminders();
+
+        Assert.Equal([$"{AsNobody} from {AdaName}"], await Other.Seen());
+    }
+
+    [Theory]
+    [InlineData("eve", "nothing")]
+    [InlineData("ada", "grant")]
+    public async Task A_grain_gets_an_error_for_an_item_that_the_maker_of_its_subscription_may_not_read(
+        string user,
+        string revoked
+    )
+    {
+        await ForUser(_server, user).GetGrain<IWitness>("other").Follow(AdaName);
+        await _ada.GetGrain<IWitness>("other").Refollow(AdaName);
+        await Own.Announce();
+
+        await RevokeAsync(revoked);
+
+        var refusal = Assert.Throws<PbftOperationException>(_server.RunReminders);
+        Assert.Contains("[AllowSubscribers(typeof(IWitness))]", refusal.Message, StringComparison.Ordinal);
+        Assert.Equal([$"error for {AsNobody}"], await Other.Seen());
+    }
+
+    [Fact]
+    public async Task A_grain_that_the_publisher_allows_gets_items_whoever_has_made_it_subscribe()
+    {
+        var confidant = ForUser(_server, "eve").GetGrain<IConfidant>("c");
+        await confidant.Follow(AdaName);
+
+        await Own.Announce();
+        _server.RunReminders();
+
+        Assert.Equal(1, await confidant.Items());
+    }
+
+    [Fact]
+    public async Task Clients_and_references_that_are_derived_from_a_users_client_keep_the_user()
+    {
+        IWitness[] derived =
+        [
+            _ada.For(GrainCall.Service).GetGrain<IWitness>("a"),
+            new StreamTests.CountedClient(_ada, new()).GetGrain<IWitness>("a"),
+            _ada.GetGrainFactory().GetGrain<IWitness>("a"),
+            Own.WithCallId("id"),
+            Own.AsReference<IWitness>(),
+            await Own.Keep(Other),
+        ];
+
+        foreach (var reference in derived)
+            Assert.Equal(AsAda, await reference.Who());
+        var raw = await _ada.SubmitAsync([ExecutedGrains.CallOf<Witness>(nameof(IWitness.Who)).Encode()], Cancelled);
+        Assert.Equal($"\"{AsAda}\"", $"{raw.Results[0]}");
+    }
+
+    [Fact]
+    public async Task A_users_client_reads_as_the_user_and_so_do_the_references_in_events_and_items()
+    {
+        var inbox = new Inbox();
+        var subscription = await _ada.GetStreamProvider().GetStream<IWitness>("news", AdaName).SubscribeAsync(inbox);
+
+        await Own.Announce();
+
+        Assert.Equal(AsAda, await inbox.WhoAsync());
+        var published = await _ada.WatchAsync<IWitness>(AdaName, cancellationToken: Cancelled).FirstAsync(Cancelled);
+        Assert.True(published.TryGet<Announced>(out var announced));
+        Assert.Equal(AsAda, await announced.By.Who());
+        Assert.NotNull(await _ada.GetStateAsync<IWitness>(AdaName, Cancelled));
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(() => _ada.GetStateAsync<IWitness>("web", Cancelled));
+        await subscription.UnsubscribeAsync();
+    }
+
+    [Fact]
+    public async Task A_reference_that_an_observer_receives_calls_as_the_creator_of_the_observer()
+    {
+        foreach (var (client, expected) in new[] { (_server, AsServer), (_ada, AsAda) })
+        {
+            var inbox = new Inbox();
+            await client.GetGrain<IWitness>("a").Greet(client.GetGrainFactory().CreateObjectReference<IGreeted>(inbox));
+            Assert.Equal(expected, await inbox.WhoAsync());
+        }
+
+        var ofAllUsers = await _ada.QueryAsync(
+            [GrainCall.ReadEvents(EventLog.Observers, null, null).Encode()],
+            Cancelled
+        );
+        Assert.Equal(OperationStatus.Rejected, ofAllUsers.Results[0].Status);
+    }
+
+    [Fact]
+    public Task A_users_client_cannot_call_for_another_user() =>
+        Assert.ThrowsAsync<UnauthorizedAccessException>(ForUser(_ada, "bob").GetGrain<IWitness>("a").Who);
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task A_silo_calls_with_its_own_keys_and_a_user_sees_only_its_own_part_of_the_ledger()
+    {
+        using var key = KeyPair.Create();
+        using var silo = await HostTests.StartAsync(
+            typeof(Witness),
+            options =>
+            {
+                options.RoleAuthority = $"{key.ClientId}";
+                options.Protocol = options.Protocol with { LedgerMiB = 16 };
+            },
+            add: static silo => silo.AddPbftEndpoints("http://127.0.0.1:0")
+        );
+        var orleans = silo.Services.GetRequiredService<IClusterClient>();
+        await using var web = await orleans.CreatePbftClientAsync(
+            key,
+            options: new() { RequestTimeout = SafetyNet.Limit }
+        );
+        await web.SetRolesAsync(silo.Services.GetRequiredService<CallerKey>().Keys.ClientId, "silo", [], Cancelled);
+        await web.SetRolesAsync(web.Id, "web", ["admin"], Cancelled);
+        await web.AllowUsersAsync(web.Id, Grant, Cancelled);
+
+        RequestContext.Set("user", AdaName);
+        Assert.Equal("silo by silo []", await orleans.GetGrain<IWitness>("a").Who());
+        Assert.Equal("silo by silo []", await orleans.GetGrain<IWitness>("a").WithCallId("id").Who());
+        Assert.Equal(" by  []", await orleans.GetPbftClient("web").GetGrain<IWitness>("a").Who());
+        var who = ExecutedGrains.CallOf<Witness>(nameof(IWitness.Who));
+        Assert.Equal("silo by silo []", await PostAsync(who, "answer"));
+        Assert.Contains(
+            "may call for no user",
+            await PostAsync(who with { User = new(AdaName, []) }, "detail"),
+            StringComparison.Ordinal
+        );
+
+        var ada = ForUser(web, "ada");
+        var call = ada.WithReceipt();
+        Assert.Equal(AsAda, await call.GetGrain<IWitness>("a").Who());
+        var index = call.LedgerIndex!.Value;
+        Assert.NotNull((await ada.GetReceiptAsync(index, Cancelled)).Verify(web.Cluster).Entry.Call);
+        Assert.Null((await ForUser(web, "eve").GetReceiptAsync(index, Cancelled)).Verify(web.Cluster).Entry.Call);
+        await Assert.ThrowsAsync<NotSupportedException>(() => new LedgerClient(ada).EraseAsync(index, Cancelled));
+        await new LedgerClient(web).EraseAsync(index, Cancelled);
+        await silo.StopAsync(Cancelled);
+
+        async Task<string?> PostAsync(GrainCall body, string property)
+        {
+            var address = silo.Services.GetServices<IHostedService>().OfType<EndpointServer>().Single().Urls.First();
+            using var http = new HttpClient { BaseAddress = new(address) };
+            using var response = await http.PostAsJsonAsync("/v1/grains", body, Cancelled);
+            return (await response.Content.ReadFromJsonAsync<JsonElement>(Cancelled)).GetProperty(property).GetString();
+        }
+    }
+
+    private static IPbftClient ForUser(IPbftClient server, string name) =>
+        server.ForUser(UserTests.User(name, "teller", "admin"), Grant.Domain);
+
+    private async Task RevokeAsync(string what)
+    {
+        var web = _server.Client;
+        _server.Client = TestReplica.Authority;
+        await (
+            what switch
+            {
+                "role" => _server.AllowUsersAsync(web, Grant with { Roles = [] }, Cancelled),
+                "domain" => _server.AllowUsersAsync(web, Grant with { Domain = "shop" }, Cancelled),
+                "grant" => _server.AllowUsersAsync(web, null, Cancelled),
+                "server" => _server.RemoveRolesAsync(web, Cancelled),
+                _ => Task.CompletedTask,
+            }
+        );
+    }
+
+    private sealed class Inbox : IGreeted, IAsyncObserver<IWitness>
+    {
+        private readonly TaskCompletionSource<IWitness> _first = new(
+            TaskCreationOptions.RunContinuationsAsynchronously
+        );
+
+        public async Task<string> WhoAsync() => await (await _first.Task.WaitAsync(SafetyNet.Limit, Cancelled)).Who();
+
+        public Task OnGreeted(IWitness by) => Task.FromResult(_first.TrySetResult(by));
+
+        public Task OnNextAsync(IWitness item, StreamSequenceToken? token = null) => OnGreeted(item);
+
+        public Task OnErrorAsync(Exception ex) => Task.FromResult(_first.TrySetException(ex));
+    }
+
+    public interface IGreeted : IGrainObserver
+    {
+        Task OnGreeted(IWitness by);
+    }
+
+    public interface IWitness : IReplicatedGrain, IGrainWithStringKey
+    {
+        Task<string> Who();
+
+        Task<string[]> Seen();
+
+        Task<IWitness> Keep(IWitness other);
+
+        Task<string> AskKept();
+
+        Task Tell(string other);
+
+        [OneWay]
+        Task Note();
+
+        [OneWay]
+        [Authorize(Roles = "teller")]
+        Task Recur();
+
+        Task Schedule();
+
+        Task Follow(string key);
+
+        Task Refollow(string key);
+
+        Task Announce();
+
+        Task Greet(IGreeted observer);
+    }
+
+    public interface IConfidant : IReplicatedGrain, IGrainWithStringKey
+    {
+        Task Follow(string key);
+
+        Task<int> Items();
+    }
+
+    public sealed record Knock(int Times) : IOutboxRequest<int>;
+
+    public sealed record Announced(IWitness By);
+
+    [AllowRead(GrainData.Events | GrainData.State, OwnerOnly = true)]
+    [AllowSubscribers(typeof(IConfidant))]
+    public sealed class Witness : ReplicatedGrain, IWitness, IRemindable, IAsyncObserver<IWitness>
+    {
+        private readonly List<string> _seen = [];
+        private IWitness? _kept;
+
+        private IWitness Self => GrainFactory.GetGrain<IWitness>(Key);
+
+        public Task<string> Who()
+        {
+            var sender = CallingGrain is null ? "" : $" from {CallingGrain.GetPrimaryKeyString()}";
+            var roles = (IsInRole("teller") ? "teller" : "") + (IsInRole("admin") ? "admin" : "");
+            try
+            {
+                _ = Caller;
+                return Task.FromResult($"{CallerName} by {ClientName} [{roles}]{sender}");
+            }
+            catch (OperationRejectedException)
+            {
+                return Task.FromResult($"{AsNobody}{CallerName}{roles}{sender}");
+            }
+        }
+
+        public Task<string[]> Seen() => Task.FromResult(_seen.ToArray());
+
+        public Task<IWitness> Keep(IWitness other) => Task.FromResult(_kept = other);
+
+        public Task<string> AskKept() => _kept!.Who();
+
+        public Task Tell(string other) => GrainFactory.GetGrain<IWitness>(other).Note();
+
+        public async Task Note() => _seen.Add(await Who());
+
+        public Task Recur() => Task.WhenAll(Note(), _seen.Count < 10 ? Self.Recur() : Task.CompletedTask);
+
+        public Task Schedule()
+        {
+            Outbox.Send(Outbox.Members[0], new Knock(1), OnAnswer, TimeSpan.FromHours(1));
+            return RegisterOrUpdateReminder("note", TimeSpan.Zero, Timeout.InfiniteTimeSpan);
+        }
+
+        public Task Follow(string key) => News(key).SubscribeAsync(this);
+
+        public async Task Refollow(string key) =>
+            await (await News(key).GetAllSubscriptionHandles())[0].ResumeAsync(this);
+
+        public Task Announce()
+        {
+            Publish(new Announced(Self));
+            return News(Key).OnNextAsync(Self);
+        }
+
+        public Task Greet(IGreeted observer) => observer.OnGreeted(Self);
+
+        public Task ReceiveReminder(string reminderName, TickStatus status) => Note();
+
+        public Task OnNextAsync(IWitness item, StreamSequenceToken? token = null) => Note();
+
+        public async Task OnErrorAsync(Exception ex) => _seen.Add($"error for {await Who()}");
+
+        private Task OnAnswer(OutboxResult<int> result) => Note();
+
+        private IAsyncStream<IWitness> News(string key) =>
+            this.GetStreamProvider("any").GetStream<IWitness>("news", key);
+    }
+
+    public sealed class Confidant : ReplicatedGrain, IConfidant
+    {
+        private int _items;
+
+        public Task Follow(string key) =>
+            this.GetStreamProvider("any").GetStream<IWitness>("news", key).SubscribeAsync(OnItem);
+
+        public Task<int> Items() => Task.FromResult(_items);
+
+        private Task<int> OnItem(IWitness item, StreamSequenceToken? token) => Task.FromResult(_items++);
+    }
+}
