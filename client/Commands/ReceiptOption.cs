@@ -41,9 +41,11 @@ internal sealed class ReceiptOption
     /// <summary>Adds the ledger index to the output, and saves the receipt. A refused call has both too.</summary>
     public async Task<CommandOutput> CompleteAsync(CommandOutput result, ParseResult parse, CancellationToken cancelled)
     {
-        if (Interlocked.Exchange(ref _client, null) is not { LedgerIndex: { } index } client)
+        if (Interlocked.Exchange(ref _client, null) is not { IsAnswered: true } client)
             return result;
         var json = result.Json["error"] ?? result.Json;
+        if (client.LedgerIndex is not { } index)
+            return parse.GetValue(Option) is null ? result : Fail(ReceiptClient.Unrecorded);
         json["ledgerIndex"] = index;
         if (parse.GetValue(Option) is not { } file)
             return result.WithLine($"  ledger entry {index}");
@@ -56,8 +58,13 @@ internal sealed class ReceiptOption
         catch (Exception failure)
             when (failure is PbftException or IOException or UnauthorizedAccessException or OperationCanceledException)
         {
-            var problem =
-                $"The call was executed, so do not repeat it. But its receipt was not saved. {failure.Message} To get it later: ledger receipt {index}";
+            return Fail(
+                $"The call was executed, so do not repeat it. But its receipt was not saved. {failure.Message} To get it later: ledger receipt {index}"
+            );
+        }
+
+        CommandOutput Fail(string problem)
+        {
             json["receiptProblem"] = problem;
             return result.WithLine(problem) with { ExitCode = ExitCode.Failure, Raw = null };
         }

@@ -153,11 +153,12 @@ public sealed class PbftRefusedException(int status, string code, string message
 /// <param name="ledgerIndex">See <see cref="LedgerIndex"/>.</param>
 /// <param name="message">Says why.</param>
 /// <param name="inner">The cause.</param>
-public sealed class PbftNoReceiptException(long ledgerIndex, string message, Exception? inner = null)
+public sealed class PbftNoReceiptException(long? ledgerIndex, string message, Exception? inner = null)
     : PbftException("no-receipt", message, mayHaveExecuted: true, inner)
 {
     /// <summary>The call's place in the ledger, for <see cref="IPbftClient.GetReceiptAsync"/>.</summary>
-    public long LedgerIndex { get; } = ledgerIndex;
+    /// <value>Null if the call changed nothing and the ledger had no room for it. It then never gets a receipt.</value>
+    public long? LedgerIndex { get; } = ledgerIndex;
 }
 
 /// <summary>A subscriber is so far behind that the replicas no longer keep its next events.</summary>

@@ -59,6 +59,35 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
         Assert.Contains(Convert.ToHexStringLower(proven.Operation.Span), $"{proven}", StringComparison.Ordinal);
     }
 
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task A_caller_is_told_when_the_ledger_has_no_room_for_its_read_and_a_name_helps()
+    {
+        await using var flooded = new Office();
+        await flooded.InitializeAsync();
+        var call = flooded.Bob.WithReceipt();
+        var deed = call.GetGrain<IDeed>("a");
+        await deed.Assign(new('x', 120_000));
+
+        for (var i = 0; i < 40; i++)
+            await deed.Owner();
+
+        var failure = await Assert.ThrowsAsync<PbftNoReceiptException>(() => call.GetReceiptAsync(Cancelled));
+        Assert.Null(failure.LedgerIndex);
+        using var http = new HttpClient { BaseAddress = flooded.Address };
+        using var response = await http.PostAsJsonAsync(
+            "/v1/grains?receipt=true",
+            ExecutedGrains.CallOf<Deed>(nameof(IDeed.Owner)),
+            Cancelled
+        );
+        var answer = await response.Content.ReadFromJsonAsync<JsonElement>(Cancelled);
+        Assert.Equal(failure.Message, answer.GetProperty("receiptProblem").GetString());
+
+        await flooded.Auditor.SetRolesAsync(flooded.Bob.Id, "bob", [], Cancelled);
+        await deed.Owner();
+        Assert.NotNull((await call.GetReceiptAsync(Cancelled)).Verify(flooded.Bob.Cluster).Entry.Call);
+    }
+
     /// <summary>The calls go through a gateway, so indexes, receipts and refusals are serialized.</summary>
     [Fact]
     [Trait("Category", "Long")]
@@ -184,7 +213,7 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
         );
     }
 
-    private static void KeepLedger(PbftOptions options) => options.Protocol = options.Protocol with { LedgerMiB = 64 };
+    private static void KeepLedger(PbftOptions options) => options.Protocol = options.Protocol with { LedgerMiB = 16 };
 
     internal static async Task<LedgerEntry[]> HistoryAsync(IPbftClient reader, string grain, string key) =>
         await new LedgerClient(reader)

@@ -52,7 +52,7 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
 
     /// <summary>
     /// True if <see cref="Operation"/> is only the SHA-256 of the operation, and the reason of a refusal is cut after
-    /// 256 bytes. The ledger keeps no more of a call of over 1 KiB that was refused or needs no right.
+    /// 256 bytes. The ledger keeps no more of a call of over 1 KiB that was refused or changed nothing.
     /// </summary>
     public bool IsAbridged { get; init; }
 

@@ -15,18 +15,24 @@ namespace OrleansPbft;
 /// </example>
 public sealed class ReceiptClient : IPbftClient
 {
+    internal const string Unrecorded =
+        "The call changed nothing and has no receipt, because clients without a name have used up the ledger's room for such calls. Have the role authority give this client a name, or repeat the call after further writes.";
+
     private readonly IPbftClient _client;
     private readonly bool _ordersReads;
-    private readonly StrongBox<long?> _last; // shared with the clients of other services
+    private readonly StrongBox<OperationResult?> _last; // shared with the clients of other services
 
-    internal ReceiptClient(IPbftClient client, bool ordersReads, StrongBox<long?>? last = null) =>
+    internal ReceiptClient(IPbftClient client, bool ordersReads, StrongBox<OperationResult?>? last = null) =>
         (_client, _ordersReads, _last) = (client, ordersReads, last ?? new());
 
     /// <summary>
-    /// The <see cref="OperationResult.LedgerIndex"/> of the last operation. Null if that got no answer, or the cluster
-    /// keeps no ledger.
+    /// The <see cref="OperationResult.LedgerIndex"/> of the last operation. Null if that got no answer, or has no
+    /// entry in the ledger.
     /// </summary>
-    public long? LedgerIndex => _last.Value;
+    public long? LedgerIndex => _last.Value?.LedgerIndex;
+
+    /// <summary>True if the last operation got an answer.</summary>
+    internal bool IsAnswered => _last.Value is not null;
 
     bool IPbftClient.HasTransientKey => _client.HasTransientKey;
 
@@ -34,16 +40,15 @@ public sealed class ReceiptClient : IPbftClient
 
     /// <summary>Gets the receipt of the last operation.</summary>
     /// <inheritdoc cref="PbftClient.GetReceiptAsync" path="/returns"/>
-    /// <exception cref="InvalidOperationException">There is no <see cref="LedgerIndex"/>.</exception>
+    /// <exception cref="InvalidOperationException">The last call got no answer, or there was none.</exception>
     /// <exception cref="PbftNoReceiptException">
-    /// The operation was executed, but its receipt cannot be had now.
+    /// The operation was executed, but its receipt cannot be had now, or the ledger had no room for it.
     /// </exception>
     public async Task<Receipt> GetReceiptAsync(CancellationToken cancellationToken = default)
     {
-        var index = LedgerIndex
-            ?? throw new InvalidOperationException(
-                "The last call through this client got no answer, or there was none."
-            );
+        if (!IsAnswered)
+            throw new InvalidOperationException("The last call through this client got no answer, or there was none.");
+        var index = LedgerIndex ?? throw new PbftNoReceiptException(ledgerIndex: null, Unrecorded);
         try
         {
             // A user's client would not recognize its own call in an abridged entry.
@@ -88,7 +93,7 @@ public sealed class ReceiptClient : IPbftClient
     {
         _last.Value = null;
         var outcome = await call();
-        _last.Value = outcome.Results[^1].LedgerIndex;
+        _last.Value = outcome.Results[^1];
         return outcome;
     }
 }

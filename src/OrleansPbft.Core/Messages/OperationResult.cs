@@ -31,8 +31,8 @@ public enum OperationStatus : byte
 public readonly record struct OperationResult(OperationStatus Status, ReadOnlyMemory<byte> Data)
 {
     /// <summary>
-    /// The operation's place in the ledger, from 0, with which its receipt can be had. Null if it was not ordered, or
-    /// the cluster keeps no ledger.
+    /// The operation's place in the ledger, from 0, with which its receipt can be had. Null if it was not ordered, if
+    /// the cluster keeps no ledger, or if it changed nothing and the ledger had no room for it (docs/guides/receipts.md).
     /// </summary>
     public long? LedgerIndex { get; init; }
 

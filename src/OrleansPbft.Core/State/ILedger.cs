@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Records every ordered operation in a Merkle log (ADR 0055). It is exempt from the quota.</summary>
+/// <summary>Records ordered operations in a Merkle log (ADR 0055). It is exempt from the quota.</summary>
 internal interface ILedger
 {
     /// <summary>The name under which a cluster has it, behind the services of the application.</summary>
@@ -13,12 +13,19 @@ internal interface ILedger
     static string AddTo(string services, ProtocolOptions options) =>
         options.LedgerMiB > 0 ? $"{services},{ServiceName}" : services;
 
-    /// <summary>The operations that follow are those of this request. Returns the index of the first one.</summary>
+    /// <summary>The operations that follow are those of this request. Returns the index of the next entry.</summary>
     long Begin(Request request);
 
     /// <summary>Records the operation that has just ended.</summary>
     /// <param name="operation">The operation, with its <see cref="ServiceAddress"/>.</param>
-    void Append(in OperationContext context, ReadOnlySpan<byte> operation, OperationResult result);
+    /// <param name="isPrivileged">True if the operation succeeded with <see cref="IStateMachine.WasLastPrivileged"/>.</param>
+    /// <returns>False if the operation gets no entry. A privileged operation always gets an entry.</returns>
+    bool TryAppend(
+        in OperationContext context,
+        ReadOnlySpan<byte> operation,
+        OperationResult result,
+        bool isPrivileged
+    );
 }
 
 /// <summary>A service that tells the ledger what its operations change, and who may read them.</summary>
@@ -35,6 +42,6 @@ internal interface IHistorySource
     /// <summary>True if a client may read an operation of another one, and its result.</summary>
     bool MayRead(ClientId reader, ReadOnlySpan<byte> operation);
 
-    /// <summary>True for an operation that every client may call, whatever the application allows.</summary>
-    bool NeedsNoRight(ReadOnlySpan<byte> operation) => false;
+    /// <summary>True if the role authority has given the client a name.</summary>
+    bool IsNamed(ClientId client) => false;
 }

@@ -37,6 +37,12 @@ public interface IStateMachine
     /// </summary>
     internal bool ChecksQuota => false;
 
+    /// <summary>
+    /// False if a client that may change nothing could have made the last successful <see cref="Apply"/>. The ledger
+    /// limits the room for such operations. A service without access rules leaves this true.
+    /// </summary>
+    internal bool WasLastPrivileged => true;
+
     /// <summary>Does a bounded step of deleting what is no longer needed. It is called after each batch with requests.</summary>
     internal void EndBatch() { }
 

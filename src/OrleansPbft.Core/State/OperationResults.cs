@@ -6,13 +6,16 @@ namespace OrleansPbft.Core;
 
 /// <summary>
 /// The canonical encoding of a bundle's results: count (u32) ‖ count × (status (u8) ‖ length (u32) ‖ bytes),
-/// little-endian. If the ledger has recorded the operations, the index of the first one (i64) follows.
+/// little-endian. If a ledger is kept, the index of the request's first entry (i64) follows.
 /// </summary>
 internal static class OperationResults
 {
     internal const int HeaderBytes = sizeof(uint);
     internal const int ResultHeaderBytes = sizeof(byte) + sizeof(uint);
     internal const int LedgerIndexBytes = sizeof(long);
+
+    /// <summary>The bit in the status of an operation for which the ledger had no room.</summary>
+    internal const byte Unrecorded = 0x80;
 
     /// <summary>
     /// The fewest bytes for the results of <paramref name="operations"/> operations: none of them has any data.
@@ -27,25 +30,28 @@ internal static class OperationResults
         if (!reader.TryReadLength(out var count) || count > (uint)reader.Remaining / ResultHeaderBytes)
             return false;
 
+        HashSet<int>? unrecorded = null;
         var read = ImmutableArray.CreateBuilder<OperationResult>((int)count);
         for (var i = 0; i < count; i++)
         {
             if (
                 !reader.TryReadByte(out var status)
-                || (OperationStatus)status > OperationStatus.ResultTooLarge
+                || (OperationStatus)(status & ~Unrecorded) > OperationStatus.ResultTooLarge
                 || !reader.TryReadLength(out var length)
                 || !reader.TryReadBytes(length, out var data)
             )
                 return false;
-            read.Add(new((OperationStatus)status, data));
+            read.Add(new((OperationStatus)(status & ~Unrecorded), data));
+            if (status >= Unrecorded)
+                (unrecorded ??= []).Add(i);
         }
 
-        if (reader.Remaining > 0)
+        if (reader.Remaining > 0 || unrecorded is not null)
         {
-            if (reader.Remaining != LedgerIndexBytes || !reader.TryReadNumber(min: 0, out var first))
+            if (reader.Remaining != LedgerIndexBytes || !reader.TryReadNumber(min: 0, out var next))
                 return false;
             for (var i = 0; i < count; i++)
-                read[i] = read[i] with { LedgerIndex = first + i };
+                read[i] = read[i] with { LedgerIndex = unrecorded?.Contains(i) == true ? null : next++ };
         }
 
         results = read.MoveToImmutable();
@@ -209,7 +215,10 @@ internal sealed class OperationResultsBuilder : IBufferWriter<byte>
         EndResult(OperationStatus.ResultTooLarge, System.Text.Encoding.UTF8.GetBytes(sizes));
     }
 
-    /// <summary>Adds the ledger's index of the first operation, after the last result.</summary>
+    /// <summary>Notes that the operation that has just ended has no entry in the ledger.</summary>
+    public void MarkLastUnrecorded() => _buffer[_resultStart] |= OperationResults.Unrecorded;
+
+    /// <summary>Adds the ledger's index of the request's first entry, after the last result.</summary>
     public void WriteLedgerIndex(long first)
     {
         Reserve(OperationResults.LedgerIndexBytes);

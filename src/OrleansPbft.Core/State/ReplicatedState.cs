@@ -468,7 +468,8 @@ internal sealed class ReplicatedState
             var seeded = context with { Seed = SeedOf(batch.Digest, context.Position) };
             Run(operation.Span, seeded, _results, isRead: false);
             RequireState();
-            _ledger?.Append(context, operation.Span, _results.Last);
+            if (_ledger?.TryAppend(context, operation.Span, _results.Last, WasPrivileged(operation.Span)) == false)
+                _results.MarkLastUnrecorded();
             context = context with { Position = context.Position + 1 };
         }
 
@@ -487,6 +488,10 @@ internal sealed class ReplicatedState
 
         return ReplyOf(request, reply, view, self);
     }
+
+    private bool WasPrivileged(ReadOnlySpan<byte> lastOperation) =>
+        _results.Last.Status == OperationStatus.Done
+        && _services[ServiceAddress.Take(ref lastOperation, _services.Length)].WasLastPrivileged;
 
     private bool IsForConfiguration(ReadOnlyMemory<byte> operation) =>
         ServiceAddress.IsFor(operation.Span, _services.Length - 1);

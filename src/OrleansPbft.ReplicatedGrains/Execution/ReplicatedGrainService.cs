@@ -41,6 +41,8 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     private const int MaxRecordedInBatch = 16;
     private const int MaxChangedTopics = 100_000;
 
+    private static readonly int RemindBytes = GrainCall.Remind.Encode().Length;
+
     private readonly OrderedStore _store = new();
     private readonly Queue<(long Sequence, List<GrainCallTrace> Calls)> _recorded = [];
     private (long Sequence, int Operations) _recording;
@@ -80,6 +82,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     /// The quota applies to calls and reminders. One-way calls were accepted earlier, and always run.
     /// </summary>
     bool IStateMachine.ChecksQuota => true;
+
+    /// <summary>True if the last operation changed more than the stored results of calls with ids.</summary>
+    public bool WasLastPrivileged { get; private set; }
 
     /// <remarks>
     /// Keys of records are grain paths. All other keys, those of collections too, begin with a tilde.
@@ -128,6 +133,9 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
         var call = GrainCall.Decode(operation);
+        // Any client may poll, and the ledger keeps every poll that runs something.
+        if (call is { Grain: "", Call: nameof(GrainCall.Remind) } && operation.Length > RemindBytes)
+            throw new OperationRejectedException("Send Remind without a key, arguments, an id, a user or white space.");
         if (_changed.Count > MaxChangedTopics)
             (_changed, _hasAllChanged) = ([], true);
         var ordered = new GrainOperation(context, _changed);
@@ -227,17 +235,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         }
     }
 
-    bool IHistorySource.NeedsNoRight(ReadOnlySpan<byte> operation) =>
-        GrainCall.Decode(operation)
-            is {
-                Grain: "",
-                Call: nameof(GrainCall.Remind)
-                    or nameof(GrainCall.WhoAmI)
-                    or nameof(GrainCall.IsWaiting)
-                    or nameof(GrainCall.WaitForEvents)
-                    or nameof(GrainCall.LatestEvent)
-                    or nameof(GrainCall.ReadEvents)
-            };
+    bool IHistorySource.IsNamed(ClientId client) => new ClientDirectory(Values).Contains(client);
 
     private static void Write(ReadOnlyMemory<byte> answer, IBufferWriter<byte> result)
     {
@@ -295,24 +293,35 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     private ReadOnlyMemory<byte> Apply(GrainCall call, GrainOperation operation)
     {
         if (call is { Grain: "", Call: nameof(GrainCall.Remind) })
-            return ServiceJson.Encode(RunScheduled(operation));
+            return TrackChanges(() => ServiceJson.Encode(RunScheduled(operation)));
         // An ordered result becomes part of the state, and this one differs between silos during an upgrade.
         if (call is { Grain: "", Call: nameof(GrainCall.Describe) })
             throw new OperationRejectedException(
                 "The replicas did not agree in time on which grains there are. Try again."
             );
         var context = operation.Context;
+        WasLastPrivileged = false; // a call that is repeated with its id does not run
         var size = Values.Size;
         var result =
             call.Id is null || IsReadOnly(call)
-                ? Execute(call, operation, context.Client)
+                ? TrackChanges(() => Execute(call, operation, context.Client))
                 : Run(operation, context.Client, transaction =>
                 {
                     transaction.SignIn(call.User); // also before a stored result is returned
-                    return new IdempotencyStore(Values, context).GetOrRun(call, () => transaction.Run(call));
+                    return new IdempotencyStore(Values, context).GetOrRun(call, () =>
+                        TrackChanges(() => transaction.Run(call))
+                    );
                 });
         if (call is not { Grain: "", Call: nameof(GrainCall.Answer) }) // its request was accepted earlier
             StateQuota.Require(context, size, Values.Size);
+        return result;
+    }
+
+    private ReadOnlyMemory<byte> TrackChanges(Func<ReadOnlyMemory<byte>> run)
+    {
+        var revision = Values.Revision;
+        var result = run();
+        WasLastPrivileged = Values.Revision != revision;
         return result;
     }
 

@@ -33,7 +33,7 @@ internal struct FailureSurrogate
     public string? ResumeAfter;
 
     [Id(9)]
-    public long LedgerIndex;
+    public long? LedgerIndex;
 }
 
 [RegisterSerializer]
@@ -51,7 +51,7 @@ internal sealed class FailureCodec(IValueSerializer<FailureSurrogate> serializer
             Status = value is PbftOperationException operation ? operation.Status : default,
             HttpStatus = (value as PbftRefusedException)?.Status,
             ResumeAfter = (value as PbftEventsExpiredException)?.ResumeAfter.ToString(),
-            LedgerIndex = (value as PbftNoReceiptException)?.LedgerIndex ?? 0,
+            LedgerIndex = (value as PbftNoReceiptException)?.LedgerIndex,
         };
 
     public override PbftException ConvertFromSurrogate(ref FailureSurrogate surrogate) =>

@@ -20,6 +20,8 @@ internal sealed class ClientDirectory(ServiceState state)
 
     public ClientInfo? Find(ClientId client) => state.Get<ClientInfo>($"{ById}{client}");
 
+    public bool Contains(ClientId client) => state.Contains($"{ById}{client}");
+
     /// <summary>Lists the next page of clients, by id. It is empty after the last client.</summary>
     public ClientInfo[] List(string after) =>
         [.. state.Keys(ById, after + '\0').Take(PageSize).Select(id => state.Get<ClientInfo>(ById + id)!)];

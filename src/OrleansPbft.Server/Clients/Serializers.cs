@@ -75,7 +75,7 @@ internal struct OutcomeSurrogate
     public AnswerPath Path;
 
     [Id(6)]
-    public long? FirstLedgerIndex;
+    public long?[] LedgerIndexes;
 }
 
 [RegisterConverter]
@@ -90,14 +90,14 @@ internal sealed class OutcomeConverter : IConverter<BundleOutcome, OutcomeSurrog
             Sequence = value.Sequence.Value,
             Replicas = value.Replicas.Bits,
             Path = value.Path,
-            FirstLedgerIndex = value.Results.FirstOrDefault().LedgerIndex,
+            LedgerIndexes = [.. value.Results.Select(static result => result.LedgerIndex)],
         };
 
     public BundleOutcome ConvertFromSurrogate(in OutcomeSurrogate surrogate)
     {
-        var (data, first) = (surrogate.Results, surrogate.FirstLedgerIndex);
+        var (data, indexes) = (surrogate.Results, surrogate.LedgerIndexes);
         var results = surrogate.Statuses.Select(
-            (status, i) => new OperationResult(status, data[i]) { LedgerIndex = first + i }
+            (status, i) => new OperationResult(status, data[i]) { LedgerIndex = indexes[i] }
         );
         return new([.. results], new(surrogate.View), new(surrogate.Sequence), new(surrogate.Replicas))
         {

@@ -129,9 +129,10 @@ internal sealed class ProblemMapper : IExceptionHandler
         };
         problem.Detail ??= detail;
         problem.Extensions.TryAdd("code", code);
-        if (context.HttpContext.Features.Get<ReceiptFilter>() is not { LedgerIndex: { } index } ordered)
+        if (context.HttpContext.Features.Get<ReceiptFilter>() is not { } ordered)
             return;
-        problem.Extensions["ledgerIndex"] = index;
+        if (ordered.LedgerIndex is { } index)
+            problem.Extensions["ledgerIndex"] = index;
         if ((ordered.Receipt ?? ordered.ReceiptProblem) is { } text)
             problem.Extensions[ordered.Receipt is null ? "receiptProblem" : "receipt"] = text;
     }

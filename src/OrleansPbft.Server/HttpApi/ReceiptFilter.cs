@@ -83,12 +83,14 @@ internal sealed class ReceiptFilter(bool isWanted)
     {
         try
         {
-            if (_isWanted && LedgerIndex is not null)
-                Receipt = (await _client!.GetReceiptAsync(cancellationToken)).ToString();
+            if (_isWanted && _client is { IsAnswered: true })
+                Receipt = (await _client.GetReceiptAsync(cancellationToken)).ToString();
         }
         catch (PbftNoReceiptException failure)
         {
-            ReceiptProblem = $"{failure.Message} To get it: GET /v1/receipts/{LedgerIndex}";
+            ReceiptProblem = LedgerIndex is null
+                ? failure.Message
+                : $"{failure.Message} To get it: GET /v1/receipts/{LedgerIndex}";
         }
     }
 }

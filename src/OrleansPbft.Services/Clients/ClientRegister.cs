@@ -60,6 +60,8 @@ internal sealed class ClientRegister : IStateMachine, IClientList
     /// <summary>The list is bounded, and the members must be able to change while the state is full.</summary>
     bool IStateMachine.ChecksQuota => true;
 
+    public bool WasLastPrivileged { get; private set; }
+
     public int PermanentClients => _allowedCounts.Count;
 
     public void SetPermanent(IEnumerable<(ClientId Client, string Name)> clients)
@@ -87,6 +89,7 @@ internal sealed class ClientRegister : IStateMachine, IClientList
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
         var command = ServiceJson.DecodeOperation<ClientCommand>(operation);
+        WasLastPrivileged = command is not ListClients;
         if (command is ListClients)
         {
             Query(operation, result);

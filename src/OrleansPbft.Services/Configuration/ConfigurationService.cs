@@ -33,6 +33,8 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     /// <summary>It is exempt, because it must be able to raise the quota.</summary>
     bool IStateMachine.ChecksQuota => true;
 
+    public bool WasLastPrivileged { get; private set; }
+
     public bool IsProgramAgreed => !current.Program.IsEmpty;
 
     public int Steps { get; private set; }
@@ -78,6 +80,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
         var (command, before) = (Read(operation), State.Fork());
+        WasLastPrivileged = command is not ReadMember; // a member signs the others, and each succeeds only once
         if (command is RequestCheckpoint)
             CheckpointRequestedAt = context.Sequence;
         try

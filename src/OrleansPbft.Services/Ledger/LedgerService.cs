@@ -8,7 +8,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-/// <summary>Records every ordered operation, and answers questions about them (ADR 0055).</summary>
+/// <summary>Records ordered operations, and answers questions about them (ADR 0055).</summary>
 /// <remarks>
 /// Everything is the same at all replicas, except the answers to <see cref="SignCheckpoint"/>.
 /// Those are never ordered, and a client asks each replica for its own.
@@ -29,7 +29,7 @@ internal sealed class LedgerService(
     /// <summary>More than a signature and the MACs for the largest cluster, which follow it.</summary>
     private const int SaltSourceBytes = 4096;
 
-    /// <summary>How much of operation and result it keeps of a call that any client can make without a right.</summary>
+    /// <summary>The size from which on an unprivileged operation is abridged. The reason of a refusal counts too.</summary>
     private const int MaxUnprivilegedBytes = 1024;
 
     private const int MaxAbridgedReasonBytes = 256;
@@ -61,6 +61,8 @@ internal sealed class LedgerService(
 
     bool IStateMachine.ChecksQuota => true;
 
+    public bool WasLastPrivileged { get; private set; }
+
     public void BeginRequest()
     {
         _store.BeginRequest();
@@ -90,32 +92,38 @@ internal sealed class LedgerService(
         return _store.Count;
     }
 
-    public void Append(in OperationContext context, ReadOnlySpan<byte> operation, OperationResult result)
+    public bool TryAppend(
+        in OperationContext context,
+        ReadOnlySpan<byte> operation,
+        OperationResult result,
+        bool isPrivileged
+    )
     {
         var place = ServiceAddress.Find(operation, names.Count);
         var service = place is null ? [] : _names[place.Value];
         operation = place is null ? operation : operation[1..];
+        var isDone = result.Status == OrleansPbft.OperationStatus.Done;
         // Its own answers would be copies of other bodies, which erasing those would miss.
-        if (place == application.Length && result.Status == OrleansPbft.OperationStatus.Done)
+        if (place == application.Length && isDone)
             result = result with { Data = default };
 
-        var isAbridged =
-            operation.Length + result.Data.Length > MaxUnprivilegedBytes && NeedsNoRight(place, operation, result);
+        var isAbridged = !isPrivileged && operation.Length + (isDone ? 0 : result.Data.Length) > MaxUnprivilegedBytes;
         if (isAbridged)
             operation = SHA256.HashData(operation);
-        if (isAbridged && result.Status != OrleansPbft.OperationStatus.Done)
+        if (isAbridged && !isDone)
             result = result with { Data = result.Data[..Math.Min(result.Data.Length, MaxAbridgedReasonBytes)] };
 
         var length = LedgerBody.MinBytes + service.Length + operation.Length + result.Data.Length;
+        if (!TryReserve(LedgerStore.EntryOverheadBytes + length, hasRights: isPrivileged || IsNamed(context.Client)))
+            return false;
         if (_body.Length < length)
             _body = new byte[length];
         LedgerBody.Write(_body, _salts.Span, service, operation, result, isAbridged);
         _salts = _salts[LedgerBody.SaltBytes..];
         _store.Append(context, _body.AsSpan(0, length));
-        if (result.Status != OrleansPbft.OperationStatus.Done || SourceAt(place) is not { } source)
-            return;
-        foreach (var name in source.LastChanged)
+        foreach (var name in isDone && SourceAt(place) is { } source ? source.LastChanged : [])
             _store.AppendChange(place!.Value, name.Span);
+        return true;
     }
 
     /// <summary>Drops the oldest entries that exceed the retention.</summary>
@@ -124,6 +132,7 @@ internal sealed class LedgerService(
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
         var command = Decode(operation);
+        WasLastPrivileged = command is EraseBody;
         if (command is not EraseBody erase)
         {
             Read(command, context.Client, result);
@@ -179,15 +188,24 @@ internal sealed class LedgerService(
         call is { Service: ILedger.ServiceName, Result.Status: OrleansPbft.OperationStatus.Done, IsAbridged: false }
         && LedgerCommand.Decode(call.Operation.Span) is EraseBody;
 
-    /// <summary>
-    /// True for a refusal, and for the cluster's own services, which answer everybody. Kept whole, large calls of these
-    /// kinds would let a stranger push all others out of the retention.
-    /// </summary>
-    private bool NeedsNoRight(int? place, ReadOnlySpan<byte> operation, OperationResult result) =>
-        result.Status != OrleansPbft.OperationStatus.Done
-        || place > application.Length
-        || (place == application.Length && LedgerCommand.Decode(operation) is not EraseBody)
-        || SourceAt(place)?.NeedsNoRight(operation) == true;
+    /// <summary>Accounts for an entry. Returns false if clients without rights have used up their allowance.</summary>
+    /// <remarks>
+    /// The allowance is a quarter of the retention R, and other entries refill it by half of their size. Any stretch of
+    /// the ledger with E bytes of other entries so has at most R/4 + E/2 bytes of clients without rights. It exceeds R
+    /// only if E exceeds R/2. All such clients share the allowance because keys are free, and time does not refill it
+    /// because a patient client would then flush a quiet ledger.
+    /// </remarks>
+    private bool TryReserve(int bytes, bool hasRights)
+    {
+        if (!hasRights && _store.UsedAllowance + bytes > Retention / 4)
+            return false;
+        _store.UsedAllowance = hasRights
+            ? Math.Max(0, _store.UsedAllowance - (bytes / 2))
+            : _store.UsedAllowance + bytes;
+        return true;
+    }
+
+    private bool IsNamed(ClientId client) => application.OfType<IHistorySource>().Any(source => source.IsNamed(client));
 
     private int RoomIn(IBufferWriter<byte> result) =>
         (result as OperationResultsBuilder)?.Remaining ?? options.MaxResultBytes;

@@ -11,6 +11,9 @@ namespace OrleansPbft.Services;
 /// </remarks>
 internal sealed class LedgerStore : MerkleLog
 {
+    /// <summary>What an entry takes besides its body: leaf, hash, offset and length.</summary>
+    public const int EntryOverheadBytes = LedgerLeaf.BundledBytes + Digest.Bytes + (2 * sizeof(long));
+
     private const int BodyBlockBytes = 16 << 10;
     private const int ChangeBytes = sizeof(long) + sizeof(uint);
 
@@ -26,7 +29,7 @@ internal sealed class LedgerStore : MerkleLog
         1024 * ChangeBytes,
     ];
 
-    private static readonly int HeaderBytes = BlockBytes.Length * 2 * sizeof(long);
+    private static readonly int HeaderBytes = ((BlockBytes.Length * 2) + 1) * sizeof(long);
 
     private readonly StateTable _table;
     private readonly BlockStream[] _streams;
@@ -44,6 +47,8 @@ internal sealed class LedgerStore : MerkleLog
             _streams[i] = new(table, (byte)i, BlockBytes[i], start, length);
         }
 
+        header.TryReadInt64(out var used);
+        UsedAllowance = used;
         _sizeBeforeBatch = table.Size;
     }
 
@@ -52,6 +57,9 @@ internal sealed class LedgerStore : MerkleLog
 
     /// <summary>The index of the oldest entry that it retains. It is the first of a tile.</summary>
     public long First => Leaves.Start / LedgerLeaf.BundledBytes;
+
+    /// <summary>How many bytes of the allowance for clients without rights are in use.</summary>
+    public long UsedAllowance { get; set; }
 
     /// <summary>How many bytes it takes.</summary>
     public long Size => _table.Size;
@@ -73,6 +81,8 @@ internal sealed class LedgerStore : MerkleLog
                 writer.WriteInt64(stream.Length);
             }
 
+            if (Count > 0)
+                writer.WriteInt64(UsedAllowance);
             _table.SetHeader(header);
             return _table;
         }

@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using System.Text.Json;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 
@@ -37,6 +38,8 @@ internal sealed class LedgerChecker(EpochChecker epochs, EpochReport report)
     {
         var index = result.LedgerIndex ?? long.MaxValue;
         var service = _founding.Services[ServiceAddress.Find(operation.Span, _founding.Services.Count)!.Value];
+        if (result.LedgerIndex is null && IsUnprivileged(service, operation.Span[1..], result))
+            return; // the allowance for such calls is used up
         epochs.Require(
             index < _log.Count
                 && _acknowledged.Add(index)
@@ -107,4 +110,11 @@ internal sealed class LedgerChecker(EpochChecker epochs, EpochReport report)
 
         epochs.Require(false, "Ledger: stolen keys have signed a receipt that verifies.");
     }
+
+    private static bool IsUnprivileged(string service, ReadOnlySpan<byte> operation, OperationResult result) =>
+        result.Status != OperationStatus.Done
+        || (
+            service == IConfigurationService.ServiceName
+            && JsonSerializer.Deserialize(operation, EpochJson.Default.ConfigurationCommand) is ReadMember
+        );
 }
