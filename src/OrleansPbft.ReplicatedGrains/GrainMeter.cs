@@ -161,6 +161,9 @@ public static class GrainMeter
             throw budget.Abort(problem);
     }
 
+    /// <summary>Charges for stored bytes that are loaded, but not parsed.</summary>
+    internal static void ChargeLoaded(long bytes) => Charge((double)bytes / BytesPerStep);
+
     /// <summary>Charges for reading or writing JSON.</summary>
     internal static void ChargeJson(int jsonBytes)
     {

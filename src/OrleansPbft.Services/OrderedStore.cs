@@ -65,8 +65,14 @@ internal sealed class OrderedStore
     }
 
     /// <summary>The keys that the last transaction has written, some perhaps several times.</summary>
-    public IEnumerable<ReadOnlyMemory<byte>> ChangedKeys =>
-        _undo.Select(static change => change.Key).Where(static key => key.Span is not [HiddenMark, ..]);
+    public IEnumerable<ReadOnlyMemory<byte>> ChangedKeys => ChangedKeysSince(default);
+
+    /// <summary>The keys that were written after a savepoint, some perhaps several times.</summary>
+    public IEnumerable<ReadOnlyMemory<byte>> ChangedKeysSince(Savepoint savepoint) =>
+        _undo
+            .Take(_undo.Count - savepoint.Changes)
+            .Select(static change => change.Key)
+            .Where(static key => key.Span is not [HiddenMark, ..]);
 
     public Row? Find(ReadOnlySpan<byte> key) => _table.Get(key) is { } row && HiddenPrefixOf(key) is null ? row : null;
 

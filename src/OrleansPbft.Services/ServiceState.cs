@@ -5,7 +5,10 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Services;
 
 /// <summary>JSON values by key, in the order of the keys' UTF-8 bytes. Replicated grains are stored in it.</summary>
-internal sealed class ServiceState(OrderedStore store)
+/// <param name="onUnseenBytes">
+/// Gets the size of each value that is loaded but not returned, and for which the caller therefore cannot charge.
+/// </param>
+internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenBytes = null)
 {
     /// <summary>The size limit of one value.</summary>
     public const int MaxBytes = 64 * PartBytes;
@@ -18,20 +21,40 @@ internal sealed class ServiceState(OrderedStore store)
     // Their last byte numbers them. It cannot follow a whole character in UTF-8, so no other key's prefix has it.
     private const byte FirstPartByte = 0x7F;
 
-    /// <summary>The value at <paramref name="key"/>; the default if there is none.</summary>
-    public T? Get<T>(string key) => FindJson(key) is { } json ? ServiceJson.Decode<T>(json.Span) : default;
+    // Serializing a record takes a few microseconds, and each of its bytes takes much longer than loading that byte.
+    private const int CostOfRecord = 4 << 10;
+    private const int CostOfRecordByte = 8;
 
-    public bool Contains(string key) => store.Find(BytesOf(key)) is not null;
+    private long _recordCost;
+
+    /// <summary>
+    /// Grows with each access, in the unit of <see cref="StateTable.BytesVisited"/>. Only its growth during an operation
+    /// is equal at all replicas.
+    /// </summary>
+    public long Cost => store.BytesVisited + _recordCost;
+
+    /// <summary>The value at <paramref name="key"/>; the default if there is none.</summary>
+    public T? Get<T>(string key) => FindJson(key) is { } json ? Decode<T>(json) : default;
+
+    public bool Contains(string key)
+    {
+        var entry = store.Find(BytesOf(key));
+        onUnseenBytes?.Invoke(entry?.Value.Length ?? 0);
+        return entry is not null;
+    }
 
     /// <inheritdoc cref="PutJson"/>
-    public void Put<T>(string key, T value) => PutJson(key, ServiceJson.EncodeRecord(value));
+    public void Put<T>(string key, T value) => PutJson(key, CountRecord(ServiceJson.EncodeRecord(value)).Span);
+
+    /// <summary>Decodes a value of <see cref="FindJson"/>, and counts that in <see cref="Cost"/>.</summary>
+    public T Decode<T>(ReadOnlyMemory<byte> json) => ServiceJson.Decode<T>(CountRecord(json).Span);
 
     /// <summary>Returns false if there is no value at <paramref name="key"/>.</summary>
     public bool Delete(string key) => DeleteParts(BytesOf(key), 0);
 
     /// <summary>Enumerates the keys with a prefix, and their values. The state must not change meanwhile.</summary>
     public IEnumerable<(string Key, T Value)> Range<T>(string prefix) =>
-        RangeJson(prefix).Select(static entry => (entry.Key, ServiceJson.Decode<T>(entry.Json.Span)));
+        RangeJson(prefix).Select(entry => (entry.Key, Decode<T>(entry.Json)));
 
     /// <inheritdoc cref="Range"/>
     public IEnumerable<(string Key, ReadOnlyMemory<byte> Json)> RangeJson(string prefix) =>
@@ -42,7 +65,11 @@ internal sealed class ServiceState(OrderedStore store)
     /// <param name="isDescending">True to begin with the last key, and end at <paramref name="from"/>.</param>
     public IEnumerable<string> Keys(string prefix, string from = "", string? to = null, bool isDescending = false) =>
         Entries(prefix, from, to, isDescending)
-            .Select(entry => Encoding.UTF8.GetString(entry.Key.Span)[prefix.Length..]);
+            .Select(entry =>
+            {
+                onUnseenBytes?.Invoke(entry.Value.Length);
+                return Encoding.UTF8.GetString(entry.Key.Span)[prefix.Length..];
+            });
 
     /// <inheritdoc cref="OrderedStore.DeletePrefix"/>
     public void DeletePrefix(string prefix)
@@ -58,10 +85,15 @@ internal sealed class ServiceState(OrderedStore store)
     public long Revision => store.Revision;
 
     /// <inheritdoc cref="OrderedStore.ChangedKeys"/>
-    public IEnumerable<string> ChangedKeys =>
-        store.ChangedKeys.Select(static key =>
-            Encoding.UTF8.GetString(key.Span is [FurtherPart, .. var whole, _] ? whole : key.Span)
-        );
+    public IEnumerable<string> ChangedKeys => ChangedKeysSince(default);
+
+    /// <inheritdoc cref="OrderedStore.ChangedKeysSince"/>
+    public IEnumerable<string> ChangedKeysSince(Savepoint savepoint) =>
+        store
+            .ChangedKeysSince(savepoint)
+            .Select(static key =>
+                Encoding.UTF8.GetString(key.Span is [FurtherPart, .. var whole, _] ? whole : key.Span)
+            );
 
     /// <inheritdoc cref="OrderedStore.Save"/>
     public Savepoint Save() => store.Save();
@@ -135,6 +167,12 @@ internal sealed class ServiceState(OrderedStore store)
     private static byte[] PartKey(byte[] key, int part) =>
         part == 0 ? key : [FurtherPart, .. key, (byte)(FirstPartByte + part)];
 
+    private ReadOnlyMemory<byte> CountRecord(ReadOnlyMemory<byte> json)
+    {
+        _recordCost += CostOfRecord + ((long)CostOfRecordByte * json.Length);
+        return json;
+    }
+
     private ReadOnlyMemory<byte> JsonOf(Row first)
     {
         if (first.Value.Length != PartBytes)
@@ -157,9 +195,10 @@ internal sealed class ServiceState(OrderedStore store)
 
     private bool DeleteParts(byte[] key, int from)
     {
-        var part = from;
+        var (part, size) = (from, store.Size);
         while (store.Delete(PartKey(key, part)) is not null)
             part++;
+        onUnseenBytes?.Invoke(size - store.Size);
         return part > from;
     }
 }

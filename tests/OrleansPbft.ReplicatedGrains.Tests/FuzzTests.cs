@@ -61,6 +61,7 @@ public sealed class FuzzTests
         for (var i = 0; i < 10_000; i++)
         {
             var call = i == 0 ? CutEmoji : Change(Encoding.UTF8.GetBytes(Calls[random.Next(Calls.Length)]), random);
+            service.BeginRequest();
             try
             {
                 service.Apply(call, new(new(1), new(i + 1), new(i + 1), 0, 0), new ArrayBufferWriter<byte>());

@@ -44,7 +44,8 @@ public sealed class SharedRequestTests
             ["4000000", "4000000"],
             Read(new(new() { Cluster = new(4) }, default, _service), out var cost, size, size)
         );
-        Assert.InRange(cost, 4_000_000, 4_001_000); // each reads the state, and writes it to see that it is unchanged
+        // Each loads the rows, reads the state, and writes it to see that it is unchanged.
+        Assert.InRange(cost, 4_252_000, 4_253_000);
     }
 
     [Theory]

@@ -9,6 +9,9 @@ namespace OrleansPbft.Client;
 /// </summary>
 internal sealed class GrainCallJson : JsonConverter<GrainCall>
 {
+    /// <summary>Each argument becomes a document of its own, which costs far more than its two bytes.</summary>
+    private const int MaxArguments = 256;
+
     public override GrainCall Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)
     {
         Require(reader.TokenType == JsonTokenType.StartObject);
@@ -76,7 +79,11 @@ internal sealed class GrainCallJson : JsonConverter<GrainCall>
         var strict = (JsonConverter<JsonElement>)options.GetConverter(typeof(JsonElement));
         List<JsonElement> arguments = [];
         while (reader.Read() && reader.TokenType != JsonTokenType.EndArray)
+        {
+            Require(arguments.Count < MaxArguments);
             arguments.Add(strict.Read(ref reader, typeof(JsonElement), options));
+        }
+
         return [.. arguments];
     }
 

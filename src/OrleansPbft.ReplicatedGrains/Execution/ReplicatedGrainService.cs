@@ -57,7 +57,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
 
     public StateTable State => _store.State;
 
-    public ServiceState Values => field ??= new(_store);
+    public ServiceState Values => field ??= new(_store, GrainMeter.ChargeLoaded);
 
     /// <summary>The clients that may give names and roles. They are part of the cluster's configuration.</summary>
     public ImmutableArray<ClientId> RoleAuthority { get; set; } = [];
@@ -73,10 +73,11 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     public IGrainServiceObserver? Observer { get; init; }
 
     /// <summary>When a poll has something to do next; null for never.</summary>
-    private long? NextDue => _waiting.Keys.Except(Members.Names).Any() ? 0 : new Reminders(Values).First?.Due;
+    private long? NextDue => _waiting.Keys.Except(Members.Names).Any() ? 0 : new Reminders(Values).FirstDue;
 
-    /// <summary>The steps that the calls of the current request have taken. Equal at all replicas.</summary>
-    public int Steps { get; private set; }
+    private RequestMeter Meter => field ??= new(Values);
+
+    public int Steps => Meter.Steps;
 
     /// <summary>
     /// The quota applies to calls and reminders. One-way calls were accepted earlier, and always run.
@@ -120,7 +121,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     public IEnumerable<GrainCallTrace> CallsIn(long sequence) =>
         _recorded.Where(one => one.Sequence == sequence).SelectMany(static one => one.Calls);
 
-    public void BeginRequest() => Steps = 0;
+    public void BeginRequest() => Meter.BeginRequest();
 
     /// <summary>Deletes some entries of cleared collections. An idle cluster needs polls for the rest.</summary>
     void IStateMachine.EndBatch()
@@ -132,6 +133,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
 
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
+        Meter.BeginOperation(operation.Length);
         var call = GrainCall.Decode(operation);
         // Any client may poll, and the ledger keeps every poll that runs something.
         if (call is { Grain: "", Call: nameof(GrainCall.Remind) } && operation.Length > RemindBytes)
@@ -174,6 +176,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
 
     public void Query(ReadOnlySpan<byte> operation, ClientId client, IBufferWriter<byte> result)
     {
+        Meter.BeginOperation(operation.Length);
         var call = GrainCall.Decode(operation);
         if (!IsReadOnly(call))
             throw new OperationRejectedException("The call is not read-only.");
@@ -357,14 +360,17 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         Func<GrainTransaction, ReadOnlyMemory<byte>> run
     )
     {
-        var budget = new CallBudget(Steps);
+        var budget = new CallBudget(Meter.CallSteps);
         using var transaction = new GrainTransaction(classes, Values, operation, caller, budget, Members)
         {
             ListedClients = ListedClients,
         };
         try
         {
+            var savepoint = Values.Save();
             var result = run(transaction);
+            if (operation is not null && classes.Fed.Length > 0)
+                new ChangeFeed(Values, classes).Charge(savepoint);
             ExecutionScope.Current?.ThrowIfEscaped();
             return result;
         }
@@ -387,7 +393,8 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         }
         finally
         {
-            Steps += budget.Steps;
+            Meter.CallSteps += budget.Steps;
+            Meter.ChargeAccesses();
         }
     }
 
@@ -396,18 +403,18 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     {
         var (scheduled, now) = (new Reminders(Values), operation.Context.Timestamp);
         var (outbox, done) = (new OutboxStore(Values), 0);
-        for (; done < MaxScheduledInOperation / 2 && outbox.FindOrphan(Members) is var (orphan, member); done++)
+        for (; HasRoom(MaxScheduledInOperation / 2) && outbox.FindOrphan(Members) is var (orphan, member); done++)
         {
             outbox.StopWaiting(orphan, member, now);
             operation.HasChangedOutbox = true;
         }
 
-        for (; done < MaxScheduledInOperation && scheduled.First is { } work && work.Due <= now.Microseconds; done++)
+        for (; HasRoom(MaxScheduledInOperation) && scheduled.FirstDue <= now.Microseconds; done++)
         {
             var savepoint = Values.Save();
             try
             {
-                RunScheduled(operation, scheduled, work);
+                RunScheduled(operation, scheduled, scheduled.All.First());
             }
             // It stays due, and is the first in the next operation, where it has all steps.
             catch (ResultTooLargeException) when (done > 0)
@@ -418,7 +425,15 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         }
 
         operation.ScheduledRuns = done;
-        return new(outbox.FindOrphan(Members) is null ? scheduled.First?.Due : 0);
+        var next = outbox.FindOrphan(Members) is null ? scheduled.FirstDue : 0;
+        Meter.ChargeAccesses();
+        return new(next);
+
+        bool HasRoom(int limit)
+        {
+            Meter.ChargeAccesses();
+            return done == 0 || (done < limit && !Meter.IsSpent);
+        }
     }
 
     /// <summary>Only the observer learns of a failure, because any client may ask for reminders.</summary>
@@ -444,6 +459,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         }
         catch (OperationRejectedException failure)
         {
+            Meter.ChargeFailure();
             Values.RollbackTo(savepoint);
             scheduled.Remove(work);
             if (

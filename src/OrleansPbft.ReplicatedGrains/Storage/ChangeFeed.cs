@@ -10,6 +10,7 @@ namespace OrleansPbft.ReplicatedGrains;
 internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
 {
     private const string ClassesKey = "~feed";
+    private const int StepsPerChange = 500;
     private const int PartBytes = 24 << 10;
     private const int MaxPageBytes = 48 << 10;
 
@@ -31,15 +32,17 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
         operation.Topics.Add(EventLog.Changes);
     }
 
+    /// <summary>Charges the running call for what <see cref="Record"/> will do about its changes.</summary>
+    public void Charge(Savepoint beforeCall)
+    {
+        foreach (var location in FedLocations(state.ChangedKeysSince(beforeCall)))
+            GrainMeter.Charge(StepsPerChange + location.Length);
+    }
+
     /// <summary>Notes what the running operation has changed.</summary>
     public void Record(GrainOperation operation)
     {
-        var changed = state
-            .ChangedKeys.Reverse()
-            .Distinct()
-            .Where(key => classes.Fed.Contains(OwnerOf(key)?.Name))
-            .ToArray();
-        foreach (var location in changed)
+        foreach (var location in FedLocations(state.ChangedKeys.Reverse()))
             _log.Append(
                 new(
                     operation.NextPosition(),
@@ -112,6 +115,9 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
             offset == 0 && json.Length > PartBytes ? Digest.Of(json.Span).ToHex() : null
         );
     }
+
+    private string[] FedLocations(IEnumerable<string> keys) =>
+        [.. keys.Distinct().Where(key => classes.Fed.Contains(OwnerOf(key)?.Name))];
 
     private static bool IsWanted(string[] sources, string location) =>
         CollectionHeader.Locate(location) is var (grain, name, _, _)

@@ -69,6 +69,7 @@ internal sealed class EventLog(ServiceState state, string log)
 
         while (bytes > MaxBytes)
         {
+            GrainMeter.Charge(3 * GrainTransaction.StepsPerEntry); // a large event displaces dozens of small ones
             var (entry, oldest) = state.RangeJson(_prefix).First();
             var (at, key) = Split(entry[_prefix.Length..]);
             dropped = at > dropped ? at : dropped;
@@ -113,7 +114,7 @@ internal sealed class EventLog(ServiceState state, string log)
                 return new(events, events[^1].Position, HasMore: true, IsExpired: false);
             GrainMeter.Charge(GrainTransaction.StepsPerEntry);
             var json = state.FindJson(_prefix + entry)!.Value;
-            events.Add(ServiceJson.Decode<GrainEventDocument>(json.Span));
+            events.Add(state.Decode<GrainEventDocument>(json));
             bytes += json.Length;
         }
 
@@ -127,7 +128,7 @@ internal sealed class EventLog(ServiceState state, string log)
 
     private bool HasReached(string other, EventPosition position)
     {
-        GrainMeter.Charge(GrainTransaction.StepsPerEntry);
+        GrainMeter.Charge(4 * GrainTransaction.StepsPerEntry); // it finds, loads and decodes a header
         return new EventLog(state, other).Latest >= position;
     }
 

@@ -188,7 +188,12 @@ internal sealed class Reminders(ServiceState state)
 {
     public const string ByTime = "~due/";
 
-    public ScheduledWork? First => All.FirstOrDefault();
+    /// <summary>When the first work is due, in microseconds; null if there is none.</summary>
+    /// <remarks>Only the key is parsed, because the arguments of a one-way call can take megabytes.</remarks>
+    public long? FirstDue =>
+        state.Keys(ByTime).FirstOrDefault() is { } key
+            ? long.Parse(key.AsSpan(0, key.IndexOf('/')), CultureInfo.InvariantCulture)
+            : null;
 
     /// <summary>Everything, in the order in which it is due.</summary>
     public IEnumerable<ScheduledWork> All => state.Range<ScheduledWork>(ByTime).Select(static one => one.Value);

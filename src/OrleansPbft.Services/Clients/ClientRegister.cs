@@ -36,11 +36,14 @@ internal sealed record ListedEntry(string Client, string Name, bool MayChange = 
 /// The list of the clients that may use the cluster, as a replicated service. So a change takes effect at all replicas
 /// at the same point of the order.
 /// </summary>
-internal sealed class ClientRegister : IStateMachine, IClientList
+internal sealed class ClientRegister : IStateMachine, IClientList, ICountedService
 {
     public const int MaxClients = 65_536;
 
     private const int PageSize = 300;
+
+    /// <summary>The <see cref="Work"/> of reading or writing an entry. The size of the results limits how many a request has.</summary>
+    private const int StepsOfEntry = 128;
 
     private readonly OrderedStore _store = new();
 
@@ -64,22 +67,35 @@ internal sealed class ClientRegister : IStateMachine, IClientList
 
     public int PermanentClients => _allowedCounts.Count;
 
+    public int Steps { get; private set; }
+
+    public void BeginRequest() => Steps = 0;
+
+    /// <remarks>Every epoch ends with this, so it touches only the rows that change.</remarks>
     public void SetPermanent(IEnumerable<(ClientId Client, string Name)> clients)
     {
         ListedEntry[] permanent =
         [
             .. clients.Select(static one => new ListedEntry($"{one.Client}", one.Name, MayChange: true)),
         ];
-        var staying = permanent.Select(static one => one.Client).ToHashSet(StringComparer.Ordinal);
-        var leaving = _store
-            .Scan(KeyRange.All)
-            .Select(Read)
-            .Where(one => !staying.Contains(one.MayChange ? one.Client : one.By));
-        foreach (var one in leaving.ToArray())
-            _store.Delete(Encoding.UTF8.GetBytes(one.Client));
-        foreach (var one in permanent.Where(one => Find(one.Client) != one))
-            Put(one);
-        RebuildIndexes();
+        var staying = permanent.Select(static entry => Parse(entry.Client)).ToHashSet();
+        var leaving = _allowed
+            .Where(pair => !staying.Contains(pair.Key) && !staying.Contains(pair.Value))
+            .Select(static pair => pair.Key)
+            .OrderBy(static client => client.Value);
+        foreach (var client in leaving.ToArray())
+        {
+            _store.Delete(Encoding.UTF8.GetBytes($"{client}"));
+            _allowed.TryRemove(client, out _);
+        }
+
+        foreach (var entry in permanent.Where(entry => Find(entry.Client) != entry))
+        {
+            Put(entry);
+            _allowed[Parse(entry.Client)] = default;
+        }
+
+        CountAllowed();
     }
 
     public ClientId AllowedBy(ClientId client) => _allowed.GetValueOrDefault(client);
@@ -88,7 +104,7 @@ internal sealed class ClientRegister : IStateMachine, IClientList
 
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
-        var command = ServiceJson.DecodeOperation<ClientCommand>(operation);
+        var command = Decode(operation);
         WasLastPrivileged = command is not ListClients;
         if (command is ListClients)
         {
@@ -107,7 +123,7 @@ internal sealed class ClientRegister : IStateMachine, IClientList
 
     public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result)
     {
-        if (ServiceJson.DecodeOperation<ClientCommand>(operation) is not ListClients { After: var after })
+        if (Decode(operation) is not ListClients { After: var after })
             throw new OperationRejectedException("Only listing is a query.");
         var entries = _store
             .Scan(new(Encoding.UTF8.GetBytes(after), null))
@@ -121,7 +137,15 @@ internal sealed class ClientRegister : IStateMachine, IClientList
     {
         if (!_store.Restore(state))
             return false;
-        RebuildIndexes();
+        _allowed = new(
+            _store
+                .Scan(KeyRange.All)
+                .Select(Read)
+                .Select(static entry =>
+                    KeyValuePair.Create(Parse(entry.Client), entry.MayChange ? default : Parse(entry.By))
+                )
+        );
+        CountAllowed();
         return true;
     }
 
@@ -176,7 +200,17 @@ internal sealed class ClientRegister : IStateMachine, IClientList
 
     private void Put(ListedEntry entry) => _store.Put(Encoding.UTF8.GetBytes(entry.Client), ServiceJson.Encode(entry));
 
-    private static ListedEntry Read(Row entry) => ServiceJson.Decode<ListedEntry>(entry.Value.Span);
+    private ClientCommand Decode(ReadOnlySpan<byte> operation)
+    {
+        Steps += (2 * StepsOfEntry) + operation.Length; // a command searches, and may write
+        return ServiceJson.DecodeOperation<ClientCommand>(operation);
+    }
+
+    private ListedEntry Read(Row entry)
+    {
+        Steps += StepsOfEntry;
+        return ServiceJson.Decode<ListedEntry>(entry.Value.Span);
+    }
 
     private static void WriteResult(ListedEntry[] entries, IBufferWriter<byte> result) =>
         ServiceJson.Encode(entries, result);
@@ -187,14 +221,11 @@ internal sealed class ClientRegister : IStateMachine, IClientList
     private static bool TryParse(string client, out ClientId id) =>
         ClientId.TryParse(client, out id) && $"{id}" == client; // only the canonical form, because it is a key
 
-    private void RebuildIndexes()
+    private void CountAllowed()
     {
-        var all = _store.Scan(KeyRange.All).Select(Read).ToArray();
+        var counts = _allowed.CountBy(static pair => pair.Value).ToDictionary();
         _allowedCounts.Clear();
-        foreach (var permanent in all.Where(static one => one.MayChange))
-            _allowedCounts[permanent.Client] = all.Count(one => one.By == permanent.Client);
-        _allowed = new(
-            all.Select(static one => KeyValuePair.Create(Parse(one.Client), one.MayChange ? default : Parse(one.By)))
-        );
+        foreach (var (permanent, _) in _allowed.Where(static pair => pair.Value == default))
+            _allowedCounts[$"{permanent}"] = counts.GetValueOrDefault(permanent);
     }
 }

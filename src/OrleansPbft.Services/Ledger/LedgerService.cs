@@ -35,12 +35,14 @@ internal sealed class LedgerService(
     private const int MaxAbridgedReasonBytes = 256;
     private const int StepsOfSignature = 16 << 10;
     private const int StepsOfNode = 256;
+    private const int StepsOfCommand = 256;
+    private const int StepsOfEntry = 64;
 
     private readonly byte[][] _names = [.. names.Select(Encoding.UTF8.GetBytes)];
     private LedgerStore _store = LedgerStore.Open(new())!;
     private byte[] _body = [];
     private ReadOnlyMemory<byte> _salts; // of the request's remaining operations
-    private long _ownSteps; // of the answers that only this replica gives
+    private long _ownSteps; // all but those for reading blocks
 
     public string Name => ILedger.TableName;
 
@@ -99,6 +101,7 @@ internal sealed class LedgerService(
         bool isPrivileged
     )
     {
+        _ownSteps += StepsOfEntry + ((operation.Length + result.Data.Length) / Work.RowBytesPerUnit);
         var place = ServiceAddress.Find(operation, names.Count);
         var service = place is null ? [] : _names[place.Value];
         operation = place is null ? operation : operation[1..];
@@ -215,8 +218,13 @@ internal sealed class LedgerService(
 
     private int IndexOfService(string service) => names.Take(application.Length).ToList().IndexOf(service);
 
-    private LedgerCommand Decode(ReadOnlySpan<byte> operation) =>
-        Steps < MaxSteps ? LedgerCommand.Decode(operation) : throw new ResultTooLargeException();
+    private LedgerCommand Decode(ReadOnlySpan<byte> operation)
+    {
+        if (Steps >= MaxSteps)
+            throw new ResultTooLargeException();
+        _ownSteps += StepsOfCommand + operation.Length;
+        return LedgerCommand.Decode(operation);
+    }
 
     // The messages have nothing that changes under load, or the replicas would not agree on them.
     private long Existing(long index) =>

@@ -137,8 +137,10 @@ internal sealed class LedgerStore : MerkleLog
     public void Prune(long maxBytes)
     {
         var target = Math.Max(maxBytes, _sizeBeforeBatch - MaxShrinkBytes);
-        while (State.Size > target && (Records.TryDropFirstBlock(OffsetOf(First + TileWidth)) || TryDropFirstTile()))
-        { }
+        while (
+            State.Size > target
+            && (TryDropStaleChanges() || Records.TryDropFirstBlock(OffsetOf(First + TileWidth)) || TryDropFirstTile())
+        ) { }
         _sizeBeforeBatch = Size;
     }
 
@@ -173,6 +175,7 @@ internal sealed class LedgerStore : MerkleLog
     public HistoryPage FindChanges(int service, ReadOnlySpan<byte> name, ReadHistory query, long maxBytesVisited)
     {
         var (checksum, next, found) = (ChecksumOf(service, name), query.Before, new List<long>());
+        var compared = -1L; // each entry only once, however many of its names have the checksum
         Span<byte> change = stackalloc byte[ChangeBytes];
         for (var at = FindFirstChange(query.Before) - ChangeBytes; at >= Changes.Start; at -= ChangeBytes)
         {
@@ -184,7 +187,10 @@ internal sealed class LedgerStore : MerkleLog
                 return new([.. found], next);
             next = index;
             var isCandidate = BinaryPrimitives.ReadUInt32LittleEndian(change[sizeof(long)..]) == checksum;
-            if (isCandidate && (found.Count == 0 || found[^1] != index) && HasChanged(index, name))
+            if (!isCandidate || index == compared)
+                continue;
+            compared = index;
+            if (HasChanged(index, name))
                 found.Add(index);
         }
 
@@ -257,10 +263,12 @@ internal sealed class LedgerStore : MerkleLog
         Offsets.TryDropFirstBlock(Offsets.Length);
         for (var level = 0; level < Levels; level++)
             Hashes(level).TryDropFirstBlock((First >> (level * TileHeight)) * Digest.Bytes);
-        while (
-            Changes.FirstBlockEnd <= Changes.Length && Changes.ReadInt64(Changes.FirstBlockEnd - ChangeBytes) < First
-        )
-            Changes.TryDropFirstBlock(Changes.Length);
         return true;
     }
+
+    /// <summary>Drops one block at a time, because the entries of one tile can have changed millions of names.</summary>
+    private bool TryDropStaleChanges() =>
+        Changes.FirstBlockEnd <= Changes.Length
+        && Changes.ReadInt64(Changes.FirstBlockEnd - ChangeBytes) < First
+        && Changes.TryDropFirstBlock(Changes.Length);
 }

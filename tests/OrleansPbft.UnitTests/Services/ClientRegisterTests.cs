@@ -28,6 +28,20 @@ public sealed class ClientRegisterTests
     }
 
     [Fact]
+    public void A_page_is_charged_for_its_entries_and_the_end_of_an_epoch_does_not_read_them()
+    {
+        for (var i = 1000u; i < 1100; i++)
+            Change(new AllowClient($"{new ClientId(i)}", "client"));
+
+        _register.BeginRequest();
+        _register.SetPermanent([(Operator, "operator")]);
+        Assert.InRange(_register.Steps, 1, 200);
+
+        Assert.Equal(101, Ask("").Length);
+        Assert.InRange(_register.Steps, 10_000, 20_000);
+    }
+
+    [Fact]
     public void Nobody_else_may_change_the_list_and_the_first_clients_stay()
     {
         Change(new AllowClient($"{Alice}", "alice"));

@@ -291,7 +291,7 @@ public sealed class LedgerServiceTests
 
         var results = Decode(ledger.Query(Alice, Enumerable.Repeat(new SignCheckpoint(0), 1000), out var work));
 
-        Assert.Equal(64, results.Count(static one => one.Status == OperationStatus.Done));
+        Assert.Equal(63, results.Count(static one => one.Status == OperationStatus.Done));
         Assert.True(work >= 1 << 20);
     }
 

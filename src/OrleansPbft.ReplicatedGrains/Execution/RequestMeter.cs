@@ -1,0 +1,46 @@
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Counts the <see cref="Work"/> of one request or read: the steps of its calls, and all that is done around them.</summary>
+/// <remarks>
+/// The rows and records are counted where they are accessed, so a built-in call or a piece of housekeeping cannot forget
+/// to charge. That overhead never fails a call. It only keeps further calls of the request from starting.
+/// </remarks>
+internal sealed class RequestMeter(ServiceState state)
+{
+    private const int StepsPerOperation = 200;
+
+    private long _overhead;
+    private long _costCounted;
+
+    /// <summary>The steps that were charged to the <see cref="CallBudget"/>s of the calls.</summary>
+    public int CallSteps { get; set; }
+
+    public int Steps => (int)Math.Min(int.MaxValue, CallSteps + _overhead);
+
+    public bool IsSpent => Steps >= GrainMeter.MaxSteps;
+
+    public void BeginRequest() => (CallSteps, _overhead) = (0, 0);
+
+    /// <summary>Charges for decoding an operation of this many bytes.</summary>
+    /// <exception cref="ResultTooLargeException">The request is spent. Clients send the operation again.</exception>
+    public void BeginOperation(int bytes)
+    {
+        if (IsSpent)
+            throw new ResultTooLargeException();
+        _overhead += StepsPerOperation + bytes;
+        _costCounted = state.Cost; // between operations, replicas read different rows
+    }
+
+    /// <summary>Charges for the operation's accesses so far. Every replica must have made the same accesses.</summary>
+    public void ChargeAccesses()
+    {
+        _overhead += (state.Cost - _costCounted) / Work.RowBytesPerUnit;
+        _costCounted = state.Cost;
+    }
+
+    /// <summary>Charges for a failure that is not the result of its operation.</summary>
+    public void ChargeFailure() => _overhead += Work.OfFailure;
+}
