@@ -10,19 +10,27 @@ namespace OrleansPbft.Storage;
 /// <remarks>Thread-safe, until it is disposed of. Its members throw what <see cref="ExceptionOf"/> describes.</remarks>
 internal sealed class RocksDatabase : IDisposable
 {
+    /// <summary>The write buffers and the block cache together.</summary>
+    public const long MemoryBytes = (2 * WriteBufferBytes) + BlockCacheBytes;
+
+    private const long WriteBufferBytes = 16 << 20;
+    private const long BlockCacheBytes = 64 << 20;
+
     // The journal has the engine flush every few MiB, so level 0 collects several small files before it is compacted.
-    // Each open file keeps its whole index and filter in memory, which takes about 2 bytes for each row: a lookup asks
-    // every file of level 0, and is twice as slow if those come from the block cache. That cache only serves short scans.
-    private const string Settings = """
+    // Indexes and filters are partitioned, and take turns in the block cache. Kept whole, they would grow with what clients
+    // store: long keys make the index a quarter of the data. None is pinned, because a file keeps its pins when it is
+    // moved out of level 0.
+    private static readonly string Settings = $$"""
         max_open_files=256; max_file_opening_threads=1; info_log_level=WARN_LEVEL;
         keep_log_file_num=2; max_log_file_size=1048576; stats_dump_period_sec=0; stats_persist_period_sec=0;
         manifest_preallocation_size=65536; bytes_per_sync=1048576; compression=kNoCompression;
-        write_buffer_size=16777216; max_write_buffer_number=2; target_file_size_base=67108864;
+        write_buffer_size={{WriteBufferBytes}}; max_write_buffer_number=2; target_file_size_base=67108864;
         max_bytes_for_level_base=268435456; level0_file_num_compaction_trigger=8;
         level0_slowdown_writes_trigger=40; level0_stop_writes_trigger=60;
         memtable_whole_key_filtering=true; memtable_prefix_bloom_size_ratio=0.02;
         memtable_max_range_deletions=256;
-        block_based_table_factory={filter_policy=bloomfilter:10:false; block_cache={capacity=8388608; num_shard_bits=0}}
+        block_based_table_factory={filter_policy=bloomfilter:10:false; block_cache={capacity={{BlockCacheBytes}}; num_shard_bits=0};
+        index_type=kTwoLevelIndexSearch; partition_filters=true; metadata_block_size=32768}
         """;
 
     /// <summary>The space of one row without a key. It is there while a compaction is due, so that a restart knows.</summary>

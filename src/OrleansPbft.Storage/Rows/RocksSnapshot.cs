@@ -33,8 +33,6 @@ internal sealed unsafe class RocksSnapshot : IEngineSnapshot
         _onDisposed = onDisposed;
         _snapshot = rocksdb_create_snapshot(db);
         _getting = CreateOptions();
-        // Rows have their own cache, and the system has the files. Keeping a block costs more than reading it again.
-        rocksdb_readoptions_set_fill_cache(_getting, 0);
     }
 
     public bool IsDisposed => Volatile.Read(ref _isDisposed);
