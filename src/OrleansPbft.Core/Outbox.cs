@@ -9,7 +9,7 @@ namespace OrleansPbft.Core;
 internal sealed class Outbox
 {
     /// <summary>Once it holds this many bytes of results, no more are added.</summary>
-    private const int MaxResultBytes = 64 << 20;
+    public const int MaxResultBytes = 64 << 20;
 
     private readonly List<Effect> _effects = new(capacity: 32);
     private long _resultBytes;
@@ -26,18 +26,22 @@ internal sealed class Outbox
         _resultBytes = 0;
     }
 
-    internal void Add(in Effect effect) => _effects.Add(effect);
-
-    /// <summary>Adds the answer to an executed request, if there is room.</summary>
+    /// <summary>Adds an effect. An answer to a client is dropped if there is no room for its results.</summary>
     /// <remarks>
-    /// A primary that holds back one batch can have a whole window executed in one step. All its results would have to
-    /// be in memory at once. A client that gets no answer asks again, and gets what its session keeps.
+    /// A primary that holds back one batch can have a whole window executed in one step, and all waiting reads answered.
+    /// All those results would have to be in memory at once. A client that gets no answer asks again.
     /// </remarks>
-    internal void AddExecuted(Reply reply)
+    internal void Add(in Effect effect)
     {
-        if (_resultBytes >= MaxResultBytes)
-            return;
-        _resultBytes += reply.Results.Length;
-        Add(Effect.Answer(reply));
+        if (effect.Kind is EffectKind.Reply or EffectKind.AnswerRead)
+        {
+            if (_resultBytes >= MaxResultBytes)
+                return;
+            _resultBytes += (
+                effect.Kind == EffectKind.Reply ? effect.ReplyMessage.Results : effect.ReadReplyMessage.Results
+            ).Length;
+        }
+
+        _effects.Add(effect);
     }
 }

@@ -151,7 +151,7 @@ internal enum IgnoreReason : byte
     /// <summary>The proposed timestamp is too far from this replica's clock.</summary>
     TimestampOutOfBounds,
 
-    /// <summary>A request's shape is outside the configured limits.</summary>
+    /// <summary>A request's shape is outside the configured limits, or the log has no room for a proposal.</summary>
     OutOfLimits,
 
     /// <summary>The sequence is not a multiple of the checkpoint interval.</summary>

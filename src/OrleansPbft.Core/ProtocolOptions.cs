@@ -100,8 +100,8 @@ public sealed record ProtocolOptions
     public int MaxPendingRequests { get; init; } = 4096;
 
     /// <summary>The most bytes of requests that may wait at one replica before it answers Busy.</summary>
-    /// <value>64 MiB by default; at least <see cref="MaxRequestBytes"/>.</value>
-    public int MaxPendingBytes { get; init; } = 64 << 20;
+    /// <value>16 MiB by default; at least <see cref="MaxRequestBytes"/>.</value>
+    public int MaxPendingBytes { get; init; } = 16 << 20;
 
     /// <summary>How long a Busy answer tells the client to wait.</summary>
     /// <value>50 ms by default.</value>
@@ -172,7 +172,10 @@ public sealed record ProtocolOptions
     /// Once the changes since the last checkpoint weigh this much, requests are deferred until the next. That bounds the
     /// memory of uncertified changes, whatever grains write. Part of the protocol; only tests lower it.
     /// </summary>
-    internal int MaxChangedWeight { get; init; } = 128 << 20;
+    internal int MaxChangedWeight { get; init; } = 32 << 20;
+
+    /// <summary>The weight at which even a batch that began below <see cref="MaxChangedWeight"/> defers the rest.</summary>
+    internal long MaxChangedWeightInBatch => MaxChangedWeight + (MaxChangedWeight / 4L);
 
     /// <summary>
     /// How long the leader proposes no empty batches after it has reached a requested checkpoint. Any client can

@@ -84,6 +84,9 @@ internal sealed class Replica : IReplicaState
     /// <inheritdoc cref="StateTransfer.IsDamaged"/>
     public bool IsStateDamaged => _stateTransfer.IsDamaged;
 
+    /// <inheritdoc cref="ReplicatedState.IsLost"/>
+    public bool IsStateLost => _executor.IsStateLost;
+
     /// <inheritdoc cref="StateTransfer.Progress"/>
     public (long Present, long Total)? TransferProgress => _stateTransfer.Progress;
 
@@ -132,8 +135,6 @@ internal sealed class Replica : IReplicaState
     bool IReplicaState.IsStateDurable => _checkpointer.IsStateDurable;
 
     IEnumerable<StateSnapshot> IReplicaState.KeptStates => _checkpointer.KeptStates;
-
-    bool IReplicaState.IsStateLost => _executor.IsStateLost;
 
     bool IReplicaState.HasPendingRequests => Pending > 0;
 

@@ -261,8 +261,13 @@ internal sealed class ReplicaHost : ILoopObserver, IDisposable
     public T InspectLeader<T>(Func<Leader, T> read) => Inspect(_ => read(Loop.Leader));
 
     /// <summary>Reads one of the services between two iterations.</summary>
+    /// <exception cref="DamagedStateException">
+    /// The state is being repaired, so the service may have stopped halfway through a batch. Or this read finds damage.
+    /// </exception>
     public TResult InspectService<TService, TResult>(Func<TService, TResult> read) =>
-        Inspect(_ => read(Services.OfType<TService>().Single()));
+        Inspect(machine =>
+            machine.IsStateLost ? throw new DamagedStateException() : read(Services.OfType<TService>().Single())
+        );
 
     /// <summary>Has the replica hand its view over, if it is the primary.</summary>
     public void Resign() => Loop.Post(Input.Resign);

@@ -27,6 +27,7 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
     private readonly OutgoingFrames _frames = new(maxBytes); // guarded by _gate
     private TaskCompletionSource? _asleep; // null while the pump is sending; guarded by _gate
     private bool _isWoken; // somebody is about to call Execute; guarded by _gate
+    private int _sendingBytes; // guarded by _gate
     private bool _isComplete; // guarded by _gate
     private (WebSocketCloseStatus Status, string Reason)? _close; // written once, under _gate
 
@@ -37,6 +38,19 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
         {
             lock (_gate)
                 return _frames.Bytes;
+        }
+    }
+
+    /// <summary>
+    /// About how much memory the link holds. The message that is being sent counts four times, because the pump, the
+    /// WebSocket and the stream below each have a copy, in buffers that may be larger.
+    /// </summary>
+    public int HeldBytes
+    {
+        get
+        {
+            lock (_gate)
+                return _frames.Bytes + (4 * _sendingBytes);
         }
     }
 
@@ -152,31 +166,24 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
             static pump => ThreadPool.UnsafeQueueUserWorkItem((FramePump)pump!, preferLocal: false),
             this
         );
-        var buffer = ArrayPool<byte>.Shared.Rent(messageBytes);
-        try
+        while (true)
         {
-            while (true)
+            if (!Thread.CurrentThread.IsThreadPoolThread && Bytes > messageBytes)
+                await Task.Yield();
+            var message = TakeMessage(out var asleep);
+            cancellationToken.ThrowIfCancellationRequested();
+            if (message.Array is { } buffer)
             {
-                if (!Thread.CurrentThread.IsThreadPoolThread && Bytes > messageBytes)
-                    await Task.Yield();
-                var bytes = TakeMessage(ref buffer, out var asleep);
-                cancellationToken.ThrowIfCancellationRequested();
-                if (bytes > 0)
-                {
-                    await send(buffer.AsMemory(0, bytes));
-                    continue;
-                }
-
-                if (asleep is null)
-                    return;
-                await asleep;
-                if (isMoreLikely is not null)
-                    await GatherAsync(isMoreLikely);
+                await send(message);
+                ArrayPool<byte>.Shared.Return(buffer);
+                continue;
             }
-        }
-        finally
-        {
-            ArrayPool<byte>.Shared.Return(buffer);
+
+            if (asleep is null)
+                return;
+            await asleep;
+            if (isMoreLikely is not null)
+                await GatherAsync(isMoreLikely);
         }
     }
 
@@ -196,21 +203,20 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
             await Task.Yield();
     }
 
-    private int TakeMessage(ref byte[] buffer, out Task? asleep)
+    /// <summary>Takes the next message in a rented buffer, so that an idle link holds none. Default if nothing waits.</summary>
+    private ArraySegment<byte> TakeMessage(out Task? asleep)
     {
         lock (_gate)
         {
             var bytes = _frames.NextMessageBytes(messageBytes);
             _asleep = bytes == 0 && !_isComplete ? new() : null;
             asleep = _asleep?.Task;
-            if (bytes > buffer.Length)
-            {
-                ArrayPool<byte>.Shared.Return(buffer);
-                buffer = ArrayPool<byte>.Shared.Rent(bytes);
-            }
-
-            _frames.TakeMessage(buffer.AsSpan(0, bytes));
-            return bytes;
+            _sendingBytes = bytes;
+            if (bytes == 0)
+                return default;
+            var message = new ArraySegment<byte>(ArrayPool<byte>.Shared.Rent(bytes), 0, bytes);
+            _frames.TakeMessage(message);
+            return message;
         }
     }
 

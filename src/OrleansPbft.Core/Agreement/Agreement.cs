@@ -12,6 +12,9 @@ namespace OrleansPbft.Core;
 /// </remarks>
 internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(context)
 {
+    /// <summary>Proposals that are far ahead are dropped while the log has as many uncommitted bytes as so many full batches.</summary>
+    public const int MaxUncommittedBatches = 16;
+
     private SequenceNumber _highestPrepared;
     private NewView? _lastOwnNewView; // of the last view that this replica began as its primary
 
@@ -68,6 +71,10 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
                 Ignore(IgnoreReason.Duplicate, proposal.Sender);
             else
                 OnEquivocation(slot, known.Digest, known.Envelope, proposal);
+        }
+        else if (!HasRoomFor(slot, proposal))
+        {
+            Ignore(IgnoreReason.OutOfLimits, proposal.Sender);
         }
         else
         {
@@ -251,6 +258,37 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         return reason == IgnoreReason.None;
     }
 
+    /// <summary>Limits the memory that a faulty primary can fill with batches that never commit.</summary>
+    /// <remarks>
+    /// Dropping a proposal is as safe as losing it, and <see cref="BatchFetcher"/> gets it when its turn comes. The next
+    /// few batches compete only with their own view, so what a faulty primary has left behind cannot stop a correct one.
+    /// </remarks>
+    private bool HasRoomFor(Slot slot, PrePrepare proposal)
+    {
+        var isNeeded =
+            slot.Reproposed == proposal.Digest || slot.Commits.For(proposal.Digest).Count >= Cluster.WeakQuorum;
+        if (IsPrimary || (isNeeded && slot.FindBatch(proposal.Digest) is null))
+            return true;
+
+        // No correct leader makes such a batch. Decoded, its tiny operations take several times their bytes.
+        var requests = proposal.Batch.Requests;
+        if (
+            requests.Length > 1
+            && requests.Sum(static request => (long)RequestQueue.BytesOf(request)) > Options.MaxBatchBytes
+        )
+            return false;
+
+        // A whole log of these takes only as much as a few full batches, so the usual small proposal skips the sum.
+        if (proposal.Batch.Encoding.Length <= Options.MaxBatchBytes / (4 * Options.LogWindow))
+            return true;
+
+        var isNext = slot.Sequence <= SequenceNumber.Max(Replica.LastExecuted, LowWatermark).Plus(Options.Pipeline);
+        var bytes = 0L;
+        foreach (var other in Log.AllSlots)
+            bytes += (isNext ? other?.UncommittedBytesOfView : other?.UncommittedBytes) ?? 0;
+        return bytes < (isNext ? 2L : 1L) * MaxUncommittedBatches * Options.MaxBatchBytes;
+    }
+
     private bool MayAccept(Slot slot) => IsActive && slot.Proposal is null && slot.Sequence <= Log.HighWatermark;
 
     /// <summary>
@@ -415,6 +453,9 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
             )
         );
         Raise(new ReplicaEvent.PrimaryEquivocated());
+
+        if (!HasRoomFor(slot, second))
+            return;
 
         // The others may commit the second one, so keep whichever batch has more COMMITs.
         if (

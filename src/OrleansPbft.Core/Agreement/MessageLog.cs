@@ -5,6 +5,9 @@ internal sealed class MessageLog(ClusterSize cluster, int window)
 {
     private readonly Slot?[] _ring = new Slot[2 * window];
 
+    /// <summary>All slots, in no order. Those that are not in use are empty or null.</summary>
+    public ReadOnlySpan<Slot?> AllSlots => _ring;
+
     /// <summary>h: the last stable checkpoint, and the low watermark.</summary>
     public SequenceNumber LowWatermark { get; private set; }
 

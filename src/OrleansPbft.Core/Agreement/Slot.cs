@@ -47,6 +47,24 @@ internal sealed class Slot(ClusterSize cluster)
     /// committed here, even one that Q no longer names.</summary>
     public NewView? AcceptedAfter { get; private set; }
 
+    /// <summary>The bytes of the current view's proposals, unless they are the committed batch.</summary>
+    /// <remarks>A buffered copy of the committed batch counts, because a primary can send one for every slot.</remarks>
+    public long UncommittedBytesOfView =>
+        UncommittedBytesOf(Proposal?.Batch)
+        + (Buffered is { Batch: var batch } && batch != Committed ? batch.Encoding.Length : 0);
+
+    /// <summary>The bytes of all batches here, except the committed one.</summary>
+    public long UncommittedBytes
+    {
+        get
+        {
+            var bytes = UncommittedBytesOfView;
+            foreach (var batch in _batches)
+                bytes += batch == Proposal?.Batch ? 0 : UncommittedBytesOf(batch);
+            return bytes;
+        }
+    }
+
     public VoteTally Votes(VotePhase phase) => phase == VotePhase.Prepare ? Prepares : Commits;
 
     /// <summary>Clears the slot and uses it for <paramref name="sequence"/>.</summary>
@@ -59,9 +77,12 @@ internal sealed class Slot(ClusterSize cluster)
         _batches.Clear();
     }
 
-    /// <summary>Forgets the messages of the view that ends. P, Q, their batches and the committed batch stay.</summary>
+    /// <summary>Forgets the messages of the view that ends. P and Q stay.</summary>
+    /// <remarks>Their batches stay too, unless a batch has committed: no later view can choose another one here.</remarks>
     public void LeaveView()
     {
+        if (Committed is not null)
+            _batches.Clear();
         (Proposal, Buffered, Reproposed, IsPrepared) = (null, null, null, false);
         Prepares.Clear();
         Commits.Clear();
@@ -154,4 +175,7 @@ internal sealed class Slot(ClusterSize cluster)
 
         return null;
     }
+
+    private long UncommittedBytesOf(Batch? batch) =>
+        batch is null || batch.Digest == Committed?.Digest ? 0 : batch.Encoding.Length;
 }

@@ -65,6 +65,9 @@ internal sealed class CommittedReplay
             || record.Sequence > _checkpoints.Stable.Sequence
         )
             return;
+        // No log reaches this far, so a batch before it is missing. The rest of the journal must not pile up here.
+        if (record.Sequence > _state.LastExecuted.Plus(2L * _state.Options.LogWindow))
+            return;
         if (record.Kind == JournalRecordKind.Committed)
             _committed[record.Sequence] = record.Digest;
         if (record.Subject is PrePrepare proposal)
@@ -107,6 +110,8 @@ internal sealed class CommittedReplay
             return;
         if (_state.ComputeDigest() != certified)
         {
+            if (_state.FindDamage())
+                return;
             throw new ArgumentException(
                 $"Executing the journal again gives d:{_state.ComputeDigest()} at {sequence}, but the cluster certified d:{certified}. "
                     + "Use the program, runtime, time zone and options that the journal was written with. "

@@ -53,7 +53,18 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
 
     /// <inheritdoc cref="IReplicaState.FindReply"/>
     /// <remarks>The sessions of a lost state may be half changed.</remarks>
-    public Reply? FindReply(Request request) => IsStateLost ? null : state.Answer(request, LastActiveView, Self);
+    public Reply? FindReply(Request request)
+    {
+        try
+        {
+            return IsStateLost ? null : state.Answer(request, LastActiveView, Self);
+        }
+        catch (DamagedStateException)
+        {
+            state.ReportDamage();
+            return null;
+        }
+    }
 
     /// <inheritdoc cref="IReplicaState.IsAllowed"/>
     public bool IsAllowed(ClientId client) => state.Allows(client);

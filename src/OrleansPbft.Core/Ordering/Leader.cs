@@ -27,6 +27,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     private SequenceNumber _lastExecuted;
     private SequenceNumber _stableCheckpoint;
     private SequenceNumber _requestedCheckpoint;
+    private SequenceNumber _defersUntil;
     private Instant _mayPadAt; // when it may again propose empty batches for a requested checkpoint
     private Instant _now;
     private long _wallOffset; // microseconds that the wall clock is ahead of _now
@@ -86,9 +87,17 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     public void Poll(Instant now, Outbox outbox)
     {
         Advance(now);
+
+        // These batches would execute no request, so they are empty. They do not wait for room in the pipeline, and so
+        // the queued requests wait for one round of votes instead of up to K / Pipeline.
+        while (_leads && Queued > 0 && _next <= _defersUntil && _next <= _stableCheckpoint.Plus(_options.LogWindow))
+            Propose([], outbox);
         while (IsTimeToPropose(outbox))
-            Propose(outbox);
-        Invariant.RequireAtMost(_outstanding.Count, _options.Pipeline, "the pipeline is within its limit");
+        {
+            Propose(TakeBatch(), outbox);
+            Invariant.RequireAtMost(_outstanding.Count, _options.Pipeline, "the pipeline is within its limit");
+        }
+
         Invariant.RequireAtMost(_queue.Count, _known.Count, "a request is queued at most once");
         _load.SetIdle(_outstanding.Count == 0 && (_burst is null || _queue.Count == 0));
     }
@@ -138,6 +147,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
         _lastExecuted = SequenceNumber.Max(_lastExecuted, update.LastExecuted);
         _stableCheckpoint = SequenceNumber.Max(_stableCheckpoint, update.StableCheckpoint);
         _requestedCheckpoint = SequenceNumber.Max(_requestedCheckpoint, update.RequestedCheckpoint);
+        _defersUntil = SequenceNumber.Max(_defersUntil, update.DefersUntil);
         if (update.Evicted is { } evicted)
             _queue.Drop(evicted, _known);
         Finish(update.Deferred);
@@ -184,7 +194,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     /// requests of many sessions stream in, it waits for all of them.
     /// </summary>
     /// <remarks>
-    /// Never more than <see cref="ProtocolOptions.Pipeline"/> proposals are outstanding, and none is beyond the window.
+    /// It is never time while <see cref="ProtocolOptions.Pipeline"/> proposals are outstanding, or beyond the window.
     /// </remarks>
     private bool IsTimeToPropose(Outbox outbox)
     {
@@ -267,10 +277,10 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     }
 
     /// <summary>
-    /// Forms the next batch and proposes it. The proposal is made durable first, then sent to every replica, our own
+    /// Proposes the next batch. The proposal is made durable first, then sent to every replica, our own
     /// included.
     /// </summary>
-    private void Propose(Outbox outbox)
+    private void Propose(ImmutableArray<Request> content, Outbox outbox)
     {
         Invariant.Require(_leads, "only the primary of an active view proposes");
         Invariant.RequireAbove(_next, _lastProposed, "no sequence number is proposed twice in a view");
@@ -278,7 +288,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
 
         // Our own clock, and no earlier batch's time: the log may hold any time that a faulty primary invented.
         var timestamp = new Instant(Math.Clamp(_now.Microseconds + _wallOffset, 0, WireLimits.MaxTimestamp));
-        var batch = BatchEncoding.Encode(timestamp, TakeBatch());
+        var batch = BatchEncoding.Encode(timestamp, content);
         var proposal = new PrePrepare(_view, _next, batch, self);
         Invariant.RequireAtMost(batch.Requests.Length, _options.MaxBatchSize, "a batch is within its limit");
         if (_next == _requestedCheckpoint)

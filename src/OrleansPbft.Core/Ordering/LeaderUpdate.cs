@@ -27,4 +27,7 @@ internal sealed record LeaderUpdate(
 
     /// <inheritdoc cref="ReplicatedState.RequestedCheckpoint"/>
     public SequenceNumber RequestedCheckpoint { get; init; }
+
+    /// <inheritdoc cref="ReplicatedState.DefersUntil"/>
+    public SequenceNumber DefersUntil { get; init; }
 }

@@ -71,6 +71,7 @@ internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState stat
             Evicted = _evicted,
             Deferred = _deferred,
             RequestedCheckpoint = state.RequestedCheckpoint,
+            DefersUntil = state.DefersUntil,
         };
         (_evicted, _deferred) = (null, null);
         Emit(Effect.InformLeader(_sent));

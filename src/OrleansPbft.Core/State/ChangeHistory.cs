@@ -57,14 +57,9 @@ internal sealed class ChangeHistory(IStateStorage storage, long minBytes)
         return bytes.ToArray();
     }
 
-    /// <summary>Returns the writes that add a checkpoint, and remove the oldest ones beyond the limits.</summary>
+    /// <summary>Returns the writes that add a header, and remove the oldest checkpoints beyond the limits.</summary>
     /// <param name="pending">The writes that will come before them.</param>
-    public List<WriteBatch> Add(
-        SequenceNumber sequence,
-        StateHeader header,
-        ChangeSet changes,
-        IReadOnlyList<WriteBatch> pending
-    )
+    public List<WriteBatch> Add(SequenceNumber sequence, StateHeader header, IReadOnlyList<WriteBatch> pending)
     {
         Bytes += BytesOf(header);
         List<Row> headers = [],
@@ -96,15 +91,24 @@ internal sealed class ChangeHistory(IStateStorage storage, long minBytes)
         List<WriteBatch> Finish(bool isKept)
         {
             if (isKept)
-            {
-                var piece = 0;
                 headers.Add(new(StateStore.KeyOf(sequence.Value), BytesOf(header), header.Encode()));
-                changes.Encode(PieceBytes, bytes => pieces.Add(new(KeyOf(sequence.Value, piece++), 0, bytes)));
-            }
-
             Bytes = isKept ? Bytes : 0;
             return [new(HeaderSpace, [.. headers]), new(ChangeSpace, [.. pieces]), StateStore.Mark(SizeKey, Bytes)];
         }
+    }
+
+    /// <summary>Writes the change set of a checkpoint, if the writes of <see cref="Add"/> have kept its header.</summary>
+    /// <remarks>
+    /// The storage holds an atomic write in memory twice, so the change set is no part of the checkpoint's write. If a
+    /// crash comes between the two, peers fetch this change set from another replica.
+    /// </remarks>
+    public void WriteChanges(SequenceNumber sequence, ChangeSet changes)
+    {
+        if (Bytes == 0 || sequence.Value < _oldest)
+            return;
+        List<Row> pieces = [];
+        changes.Encode(PieceBytes, bytes => pieces.Add(new(KeyOf(sequence.Value, pieces.Count), 0, bytes)));
+        storage.Write(new WriteBatch(ChangeSpace, [.. pieces]));
     }
 
     /// <summary>Returns the writes that remove everything, because the next checkpoint does not follow from it.</summary>

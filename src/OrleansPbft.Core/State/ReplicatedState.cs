@@ -129,6 +129,12 @@ internal sealed class ReplicatedState
     public SequenceNumber RequestedCheckpoint =>
         _configuration?.CheckpointRequestedAt.RoundUp(_options.CheckpointInterval) ?? SequenceNumber.Zero;
 
+    /// <summary>The checkpoint up to which all requests are deferred, because too many changes wait; zero for none.</summary>
+    public SequenceNumber DefersUntil =>
+        _buffer.ChangedWeight >= _options.MaxChangedWeight
+            ? LastExecuted.RoundUp(_options.CheckpointInterval)
+            : SequenceNumber.Zero;
+
     /// <summary>The agreed time of the last batch that had requests.</summary>
     public Instant LastTimestamp { get; private set; }
 
@@ -179,7 +185,7 @@ internal sealed class ReplicatedState
     /// <summary>Replaces the whole state. It reads only the sessions, and what the services read.</summary>
     /// <param name="snapshot">If it is in another storage, it is copied first.</param>
     /// <returns>False if these services or options cannot have such a state. Nothing has changed then.</returns>
-    /// <exception cref="DamagedStateException">A row cannot be read.</exception>
+    /// <exception cref="DamagedStateException">A row is unreadable, missing or wrong. The state is lost.</exception>
     public bool Restore(StateSnapshot snapshot)
     {
         var header = snapshot.Header;
@@ -195,19 +201,33 @@ internal sealed class ReplicatedState
             snapshot = Store.State!;
         }
 
-        var buffer = Open(snapshot);
-        if (SessionTable.From(new(buffer.Tables[0]), _options) is not { } sessions)
-            return false;
-        if (!RestoreServices(buffer))
+        try
         {
-            RestoreServices(_buffer);
-            return false;
+            if (TryOpen(snapshot))
+                return true;
+        }
+        catch (Exception failure)
+        {
+            if (IsCausedByDamage(failure))
+                throw new DamagedStateException(cause: failure);
+            throw;
         }
 
-        (_buffer, _sessions, _repairedDamage) = (buffer, sessions, Store.Storage.RepairedDamage);
-        (LastExecuted, LastTimestamp) = (snapshot.Sequence, header.Timestamp);
-        IsCheckpointDue = false;
-        return true;
+        return FindDamage() ? throw new DamagedStateException() : false;
+    }
+
+    /// <summary>
+    /// Compares all stored rows with their certified checksums. Returns true if they differ: the state is then lost.
+    /// </summary>
+    /// <remarks>
+    /// A missing or wrong row can make a service fail in any way, so this comes before the program is blamed. It reads
+    /// the whole state, and is only for failures that would otherwise stop the replica.
+    /// </remarks>
+    internal bool FindDamage()
+    {
+        if (!NeedsRepair && Store.State is not null && !Store.HasSoundRanges())
+            ReportDamage();
+        return NeedsRepair;
     }
 
     /// <summary>The digest of the settings that must be equal everywhere, but are not part of the state.</summary>
@@ -215,12 +235,15 @@ internal sealed class ReplicatedState
 
     internal ProtocolOptions Options => _options;
 
+    private bool NeedsRepair => Store.Storage.Damage != Store.Storage.RepairedDamage;
+
     private bool IsAtCheckpoint => Checkpoint.Sequence == LastExecuted && !_buffer.IsChanged;
 
     /// <summary>
     /// Returns the reply to a request that was executed or never will be. Null if it may still be executed.
     /// </summary>
     /// <remarks>Every answer given here stays true, even at a replica that lags behind.</remarks>
+    /// <exception cref="DamagedStateException">The row of the reply is damaged.</exception>
     internal Reply? Answer(Request request, View view, ReplicaId self)
     {
         var session = _sessions.Find(request.Id);
@@ -275,7 +298,7 @@ internal sealed class ReplicatedState
     internal bool TryCompleteCheckpoint(StateSnapshot? checkpoint)
     {
         if (checkpoint is null)
-            Store.Storage.ReportDamage();
+            ReportDamage();
         if (IsLost)
             return false;
         _buffer.MoveTo(checkpoint!);
@@ -320,8 +343,10 @@ internal sealed class ReplicatedState
             IsCheckpointDue = LastExecuted.Value % _options.CheckpointInterval == 0;
             return true;
         }
-        catch (Exception) when (IsLost) // a service may have wrapped the exception, or thrown another for it
+        catch (Exception failure)
         {
+            if (!IsLost && !IsCausedByDamage(failure))
+                throw;
             (LastExecuted, LastTimestamp) = before;
             return false;
         }
@@ -369,14 +394,49 @@ internal sealed class ReplicatedState
         {
             using var measured = new WorkloadScope(scheduler, WorkloadKind.Request, request);
             if (Execute(batch, request, context with { Client = request.Id.Client }, view, self) is { } reply)
-                outbox.AddExecuted(reply);
+                outbox.Add(Effect.Answer(reply));
             else
                 _deferred.Add(request.Id);
             context = context with { Position = context.Position + request.Operations.Length };
         }
     }
 
-    private StateBuffer Open(StateSnapshot checkpoint) => new(checkpoint, _cacheBytes, Store.Storage.ReportDamage);
+    private StateBuffer Open(StateSnapshot checkpoint) => new(checkpoint, _cacheBytes, ReportDamage);
+
+    private bool TryOpen(StateSnapshot snapshot)
+    {
+        var buffer = Open(snapshot);
+        if (SessionTable.From(new(buffer.Tables[0]), _options) is not { } sessions)
+            return false;
+        if (!RestoreServices(buffer))
+        {
+            RestoreServices(_buffer);
+            return false;
+        }
+
+        (_buffer, _sessions) = (buffer, sessions);
+        _repairedDamage = Store.Storage.RepairedDamage;
+        (LastExecuted, LastTimestamp) = (snapshot.Sequence, snapshot.Header.Timestamp);
+        IsCheckpointDue = false;
+        return true;
+    }
+
+    /// <summary>
+    /// Starts a repair, unless one is due or under way. Reads of the lost state keep failing until the repair has
+    /// replaced that state. If they counted as new damage, each would make the repair start again.
+    /// </summary>
+    internal void ReportDamage()
+    {
+        if (!NeedsRepair)
+            Store.Storage.ReportDamage();
+    }
+
+    private bool IsCausedByDamage(Exception failure)
+    {
+        if (failure is DamagedStateException)
+            ReportDamage();
+        return IsOfThisMachine(failure) ? NeedsRepair : FindDamage();
+    }
 
     /// <summary>Moves what has changed in the sessions and the services into the buffer.</summary>
     private void Commit()
@@ -394,7 +454,7 @@ internal sealed class ReplicatedState
         }
         catch (DamagedStateException)
         {
-            Store.Storage.ReportDamage();
+            ReportDamage();
             throw;
         }
     }
@@ -447,12 +507,12 @@ internal sealed class ReplicatedState
             return Reply.Refuse(request, view, ReplyStatus.AboveWindow, default, self);
 
         // Another client's work in this batch cannot defer a request. Otherwise a faulty primary could censor it by what
-        // it puts before it. Only twice the usual weight can, which bounds the memory whatever a batch has.
+        // it puts before it. Only the higher limit of the weight can, which bounds the memory whatever a batch has.
         var before = _workInBatch.GetValueOrDefault(request.Id.Client);
         if (
             before >= _options.MaxClientWork
             || _weightBeforeBatch >= _options.MaxChangedWeight
-            || _buffer.ChangedWeight >= 2L * _options.MaxChangedWeight
+            || _buffer.ChangedWeight >= _options.MaxChangedWeightInBatch
         )
             return null;
         var sessionWork = _sessions.WorkDone;
@@ -594,7 +654,7 @@ internal sealed class ReplicatedState
             request.Id,
             cached.Sequence,
             cached.Results is null ? ReplyStatus.ResultDropped : ReplyStatus.Executed,
-            cached.Results,
+            cached.Results.GetValueOrDefault(),
             self
         )
         {

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Diagnostics.CodeAnalysis;
 
 namespace OrleansPbft.Core;
 
@@ -17,20 +18,19 @@ internal enum RequestState
 
 /// <summary>The result of an executed request.</summary>
 /// <param name="Results">Its encoded results; null when they were dropped to save room.</param>
-internal sealed record CachedReply(long Number, SequenceNumber Sequence, Digest Request, byte[]? Results);
+internal sealed record CachedReply(long Number, SequenceNumber Sequence, Digest Request, ReadOnlyMemory<byte>? Results);
 
 /// <summary>One session: its window of executed requests, and their results. Part of the replicated state.</summary>
 /// <remarks>
-/// Each kept reply is also an entry of <paramref name="table"/>. Key: session (i64) ‖ client ‖ number modulo W (u16),
+/// The replies are only in <paramref name="table"/>, so a session takes the same memory however many it keeps. A member
+/// that reads them throws <see cref="DamagedStateException"/> if a row is damaged.
+/// Key: session (i64) ‖ client ‖ number modulo W (u16),
 /// all big-endian. Version: the number. Value: allowed by ‖ n (i64) ‖ request's digest ‖ has results (u8) ‖ results.
 /// </remarks>
 internal sealed class Session(StateTable table, SessionId id, ClientId client, int window, ClientId allowedBy = default)
 {
     private const int KeyBytes = sizeof(long) + ClientId.Bytes + sizeof(ushort);
     private const int ValueHeadBytes = ClientId.Bytes + sizeof(long) + Digest.Bytes + sizeof(byte);
-
-    // By number modulo W. It grows with the numbers, because many sessions have only one request.
-    private CachedReply?[] _replies = [];
 
     public SessionId Id => id;
 
@@ -52,15 +52,20 @@ internal sealed class Session(StateTable table, SessionId id, ClientId client, i
     /// <summary>Grows by the <see cref="Work"/> of each row from which a reply or its results are removed.</summary>
     public long WorkDone { get; private set; }
 
+    private long Lowest => Math.Max(1, Highest - window + 1);
+
     public RequestState StateOf(long number)
     {
         if (number <= Highest - window)
             return RequestState.BelowWindow;
-        return Find(number)?.Number == number ? RequestState.Executed : RequestState.New;
+        return Find(number) is null ? RequestState.New : RequestState.Executed;
     }
 
     /// <summary>The reply kept for an executed number.</summary>
-    public CachedReply ReplyOf(long number) => Find(number)!;
+    public CachedReply ReplyOf(long number) =>
+        Find(number) is { } row && TryDecode(row, out _, out var reply)
+            ? reply
+            : throw new DamagedStateException("It is a session's reply.");
 
     /// <summary>
     /// Notes that a request was executed, and keeps its results. Drops the oldest results beyond
@@ -92,27 +97,20 @@ internal sealed class Session(StateTable table, SessionId id, ClientId client, i
         List<Session> sessions = [];
         foreach (var row in table.Scan(KeyRange.All))
         {
-            var (key, number, value) = (row.Key, row.Version, row.Value);
-            var reader = new WireReader(value);
+            var (key, number) = (row.Key, row.Version);
             if (
                 key.Length != KeyBytes
                 || number < 1
                 || BinaryPrimitives.ReadUInt16BigEndian(key.Span[^2..]) != number % window
-                || !reader.TryReadIdentifier(out var allowedBy)
-                || !reader.TryReadInt64(out var sequence)
-                || !reader.TryReadDigest(out var request)
-                || !reader.TryReadByte(out var hasResults)
+                || !TryDecode(row, out var allowedBy, out _)
             )
                 return null;
             var id = new SessionId(BinaryPrimitives.ReadInt64BigEndian(key.Span));
             var client = new ClientId(BinaryPrimitives.ReadUInt128BigEndian(key.Span[sizeof(long)..]));
             if (sessions is not [.., var last] || (last.Id, last.Client) != (id, client))
-                sessions.Add(last = new(table, id, client, window, new(allowedBy)));
+                sessions.Add(last = new(table, id, client, window, allowedBy));
             last.Highest = Math.Max(last.Highest, number);
-            last.Put(
-                number,
-                new(number, new(sequence), request, hasResults == 0 ? null : value[ValueHeadBytes..].ToArray())
-            );
+            last.ResultBytes += ResultBytesOf(row);
         }
 
         return sessions;
@@ -124,44 +122,67 @@ internal sealed class Session(StateTable table, SessionId id, ClientId client, i
     /// </summary>
     public void DropResults(int maxBytes)
     {
-        for (var number = Math.Max(1, Highest - window + 1); ResultBytes > maxBytes && number <= Highest; number++)
+        for (var number = Lowest; ResultBytes > maxBytes && number <= Highest; number++)
         {
-            if (Find(number) is { Results: not null } kept && kept.Number == number)
-                Keep(number, kept with { Results = null });
+            if (ResultBytesOf(Find(number)) > 0)
+                Keep(number, ReplyOf(number) with { Results = null });
         }
+
+        if (ResultBytes > maxBytes)
+            throw new DamagedStateException("A session's reply is missing.");
     }
 
     /// <summary>Removes all its entries from the table.</summary>
     public void Clear()
     {
-        for (var slot = 0; slot < _replies.Length; slot++)
-            Keep(slot, null);
+        for (var number = Lowest; number <= Highest; number++)
+            Keep(number, null);
     }
 
-    private CachedReply? Find(long number) => number % window < _replies.Length ? _replies[number % window] : null;
+    private static int ResultBytesOf(Row? row) => row?.Value.Length - ValueHeadBytes ?? 0;
 
-    /// <summary>Sets or empties the place of a number, here and in the table.</summary>
+    private static bool TryDecode(Row row, out ClientId allowedBy, [NotNullWhen(true)] out CachedReply? reply)
+    {
+        (allowedBy, reply) = (default, null);
+        var reader = new WireReader(row.Value);
+        if (
+            !reader.TryReadIdentifier(out var identifier)
+            || !reader.TryReadInt64(out var sequence)
+            || !reader.TryReadDigest(out var request)
+            || !reader.TryReadByte(out var hasResults)
+        )
+            return false;
+        allowedBy = new(identifier);
+        reply = new(
+            row.Version,
+            new(sequence),
+            request,
+            hasResults == 0 ? default(ReadOnlyMemory<byte>?) : row.Value[ValueHeadBytes..]
+        );
+        return true;
+    }
+
+    /// <summary>Finds the row of an executed number. A number above all executed ones, as usual, reads nothing.</summary>
+    private Row? Find(long number) =>
+        number <= Highest && table.Get(KeyOf(number)) is { } row && row.Version == number ? row : null;
+
+    /// <summary>Sets or empties the place of a number.</summary>
     private void Keep(long number, CachedReply? reply)
     {
-        if (reply is null && Find(number) is null)
-            return;
+        var key = KeyOf(number);
+        var replaced = table.Make(reply is null ? Row.Removal(key) : new(key, number, Encode(reply)));
+        ResultBytes += (reply?.Results?.Length ?? 0) - ResultBytesOf(replaced);
         if (reply?.Results is null)
-            WorkDone += Work.OfScannedRow + ((Find(number)?.Results?.Length ?? 0) / Work.RowBytesPerUnit);
-        Put(number, reply);
+            WorkDone += Work.OfScannedRow + (ResultBytesOf(replaced) / Work.RowBytesPerUnit);
+    }
+
+    private byte[] KeyOf(long number)
+    {
         var key = new byte[KeyBytes];
         BinaryPrimitives.WriteInt64BigEndian(key, id.Value);
         BinaryPrimitives.WriteUInt128BigEndian(key.AsSpan(sizeof(long)), client.Value);
         BinaryPrimitives.WriteUInt16BigEndian(key.AsSpan(^2), (ushort)(number % window));
-        table.Make(reply is null ? Row.Removal(key) : new(key, number, Encode(reply)));
-    }
-
-    private void Put(long number, CachedReply? reply)
-    {
-        var index = (int)(number % window);
-        if (index >= _replies.Length)
-            Array.Resize(ref _replies, Math.Min(window, 2 * (index + 1)));
-        ResultBytes += (reply?.Results?.Length ?? 0) - (_replies[index]?.Results?.Length ?? 0);
-        _replies[index] = reply;
+        return key;
     }
 
     private byte[] Encode(CachedReply reply)
@@ -172,7 +193,7 @@ internal sealed class Session(StateTable table, SessionId id, ClientId client, i
         writer.WriteInt64(reply.Sequence.Value);
         writer.WriteDigest(reply.Request);
         writer.WriteByte(reply.Results is null ? (byte)0 : (byte)1);
-        writer.WriteBytes(reply.Results);
+        writer.WriteBytes(reply.Results.GetValueOrDefault().Span);
         return value;
     }
 }

@@ -56,7 +56,8 @@ internal sealed class StateStore
     public StateSnapshot? UnverifiedState =>
         Ranges is { } ranges ? new(Id!.Value, Header, ranges, new([], Storage.Current), Storage) : null;
 
-    /// <summary>Version: n. Value: the state's digest ‖ its header.</summary>
+    /// <summary>Version: n. Value: the state's digest ‖ its header ‖ CRC-32C of n and those two (i64).</summary>
+    /// <remarks>Without the CRC, a wrong header would look like a state that was kept with other options.</remarks>
     private static ReadOnlySpan<byte> CheckpointKey => "checkpoint"u8;
 
     /// <summary>Version: that of <see cref="SalvageKey"/> when all rows were last verified.</summary>
@@ -82,8 +83,9 @@ internal sealed class StateStore
             _isUnused = !rows.Scan(MarkSpace, KeyRange.All).Any();
             History.Reload();
             if (
-                rows.Get(MarkSpace, CheckpointKey) is not { Value.Length: > Digest.Bytes } stored
-                || !StateHeader.TryRead(stored.Value[Digest.Bytes..], out var header)
+                rows.Get(MarkSpace, CheckpointKey) is not { Value.Length: > Digest.Bytes + sizeof(long) } stored
+                || !stored.IsSameAs(CheckpointRow(stored.Version, stored.Value.Span[..^sizeof(long)]))
+                || !StateHeader.TryRead(stored.Value[Digest.Bytes..^sizeof(long)], out var header)
             )
                 return;
             (Id, Header) = (new(new(stored.Version), new(stored.Value.Span[..Digest.Bytes])), header);
@@ -117,11 +119,13 @@ internal sealed class StateStore
         foreach (var next in unsaved)
         {
             batches.AddRange(next.Unsaved!.Value.Changes.Tables);
-            batches.AddRange(History.Add(next.Sequence, next.Header, next.Unsaved.Value.Changes, batches));
+            batches.AddRange(History.Add(next.Sequence, next.Header, batches));
         }
 
         batches.Add(new(IndexSpace, ChangesOf(isFirstState ? [] : first.Ranges, state.Ranges)));
         Write(state.Id, state.Header, state.Ranges, batches);
+        foreach (var next in unsaved)
+            History.WriteChanges(next.Sequence, next.Unsaved!.Value.Changes);
         state.Rows.ReplaceBy(Storage.Current);
         (state.Unsaved, State) = (null, isVerified ? state : null);
         return true;
@@ -138,7 +142,8 @@ internal sealed class StateStore
     public void WriteChanges(CheckpointId id, StateHeader header, ChangeSet changes)
     {
         Invariant.Require(State is null && header.Previous == Id, "a change set follows its checkpoint");
-        Write(id, header, null, [.. changes.Tables, .. History.Add(id.Sequence, header, changes, [])]);
+        Write(id, header, null, [.. changes.Tables, .. History.Add(id.Sequence, header, [])]);
+        History.WriteChanges(id.Sequence, changes);
     }
 
     /// <summary>Begins to turn the rows into those of a checkpoint, range by range.</summary>
@@ -173,13 +178,13 @@ internal sealed class StateStore
     /// <summary>Marks the rows as verified if they once were, and every range still has its checksum.</summary>
     public void VerifyAgain()
     {
-        if (
-            Ranges is { } ranges
-            && ranges.All(static one => one.Hash is not null)
-            && ranges.All(one => one.Verify(one.TryRead(Storage.Current)) is not null)
-        )
+        if (Ranges is { } ranges && ranges.All(static range => range.Hash is not null) && HasSoundRanges())
             Finish(ranges);
     }
+
+    /// <summary>Reads all rows, and returns true if each range of the index has its checksum.</summary>
+    public bool HasSoundRanges() =>
+        Ranges?.All(range => range.Verify(range.TryRead(Storage.Current)) is not null) == true;
 
     /// <summary>Replaces the state by one whose verified ranges come in order. No replica may be running on it.</summary>
     public StateSnapshot Import(
@@ -213,6 +218,9 @@ internal sealed class StateStore
 
     internal static WriteBatch Mark(ReadOnlySpan<byte> key, long version, ReadOnlySpan<byte> value = default) =>
         new(MarkSpace, [new(key, version, value)]);
+
+    private static Row CheckpointRow(long sequence, ReadOnlySpan<byte> content) =>
+        new(CheckpointKey, sequence, [.. content, .. KeyOf(Crc32C.Of([.. KeyOf(sequence), .. content]))]);
 
     private static long SalvageOf(IRowReader rows) => rows.Get(MarkSpace, SalvageKey)?.Version ?? 0;
 
@@ -273,10 +281,7 @@ internal sealed class StateStore
         var hasShrunk = _peakBytes - bytes >= Math.Max(MinShrinkBytes, _peakBytes / 4);
         _peakBytes = hasShrunk ? bytes : Math.Max(_peakBytes, bytes);
         batches.Add(
-            Mark(CheckpointKey, id.Sequence.Value, [.. digest, .. header.Encode()]) with
-            {
-                Compacts = hasShrunk,
-            }
+            new(MarkSpace, [CheckpointRow(id.Sequence.Value, [.. digest, .. header.Encode()])]) { Compacts = hasShrunk }
         );
         Storage.Write(batches);
         (Id, Header, Ranges, _isUnused) = (id, header, ranges, false);

@@ -80,7 +80,7 @@ internal sealed class BackupSource(
         catch (DamagedStateException damaged)
         {
             if (nodes.Own == backup.Replica) // otherwise its epoch has ended, and so has the lease
-                backup.Lease.State.Storage.ReportDamage();
+                backup.Lease.ReportDamage();
             log.BackupAborted(damaged.Message);
             return false;
         }

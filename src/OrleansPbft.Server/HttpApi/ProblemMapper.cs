@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text.Json;
 using Microsoft.AspNetCore.Diagnostics;
 using Microsoft.AspNetCore.Mvc;
+using OrleansPbft.Core;
 
 namespace OrleansPbft.Server;
 
@@ -38,6 +39,14 @@ internal sealed class ProblemMapper : IExceptionHandler
                     failure.Message,
                     failure.MayHaveExecuted,
                     (failure as PbftOperationException)?.Details
+                );
+                return true;
+            case DamagedStateException:
+                await WriteAsync(
+                    context,
+                    StatusCodes.Status503ServiceUnavailable,
+                    "repairing",
+                    "This silo's replica is repairing its state. Ask another member, or try again when /health/ready answers 200."
                 );
                 return true;
             case OrleansException or TimeoutException:

@@ -49,8 +49,10 @@ internal sealed class OutboxWorker(
                     : (default, new(MaxAttemptsAtOnce));
                 foreach (var request in ReadAfter(member, after))
                 {
+                    // Thousands may wait for their turn, so each attempt reads the data again.
+                    var withoutData = request with { Data = default, Answers = [] };
                     var task = Task.Run(
-                        () => HandleAsync(request, member, slots, stoppingToken),
+                        () => HandleAsync(withoutData, member, slots, stoppingToken),
                         CancellationToken.None
                     );
                     _running[task] = true;
@@ -89,6 +91,12 @@ internal sealed class OutboxWorker(
         }
     }
 
+    private OutboxRequest Read(Guid id) =>
+        services
+            .GetRequiredService<SiloNodes>()
+            .TryInspect((ReplicatedGrainService grains) => new OutboxStore(grains.Values).Find(id))
+        ?? throw new InvalidOperationException("This silo's replica does not have the request now.");
+
     private async Task HandleAsync(OutboxRequest request, string member, SemaphoreSlim slots, CancellationToken stop)
     {
         MemberAnswer? answer = null;
@@ -99,7 +107,7 @@ internal sealed class OutboxWorker(
             {
                 if (answer is null && !await Client.ReadAsync<bool>(GrainCall.IsWaiting(request.Id, member), stop))
                     return;
-                answer ??= await RunAsync(request, member, attempt, stop);
+                answer ??= await RunAsync(Read(request.Id), member, attempt, stop);
                 var taken = await Client.AskAsync(
                     GrainCall.Answer(request.Id, answer, Sign(request, answer)),
                     isReadOnly: false,

@@ -19,7 +19,9 @@ internal sealed class ConnectionGuard
     /// </summary>
     public const int MaxPerPeer = 8;
 
-    private const long BytesMaxLeast = 256 << 20;
+    /// <summary>How much the connections of an endpoint may hold in unfinished messages and unread replies.</summary>
+    public const long MaxHeldBytes = 128 << 20;
+
     private const int MessagesMaxLeast = 16;
 
     private readonly IServiceProvider _services;
@@ -41,7 +43,7 @@ internal sealed class ConnectionGuard
     public ConnectionGuard(IServiceProvider services, int maxConnections, long? maxBytes = null)
     {
         maxBytes ??= Math.Max(
-            BytesMaxLeast,
+            MaxHeldBytes,
             MessagesMaxLeast * (long)services.GetRequiredService<IOptions<ClientPortOptions>>().Value.MaxMessageBytes
         );
         _services = services;

@@ -31,6 +31,8 @@ public sealed class LedgerSilo : IAsyncLifetime
     /// <summary>The file with the role authority's key.</summary>
     public string AuthorityKey => Path.Combine(_folder.FullName, "authority.pem");
 
+    internal IReadOnlyList<Node.ReplicaHost> Replicas => _host.Services.GetRequiredService<Server.SiloNodes>().All;
+
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
     /// <param name="ledgerMiB">The retention.</param>

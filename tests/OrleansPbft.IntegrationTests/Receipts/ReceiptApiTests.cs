@@ -60,6 +60,32 @@ public sealed class ReceiptApiTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
     }
 
     [Fact]
+    [Trait("Category", "Long")]
+    public async Task A_history_is_refused_until_the_replica_has_repaired_its_state()
+    {
+        await using var damaged = await LedgerSilo.StartAsync();
+        while (damaged.Replicas.Any(static replica => replica.StableState is null))
+            await damaged.PutAsync("h", "1");
+        foreach (var replica in damaged.Replicas)
+        {
+            var storage = replica.StableState!.Storage;
+            await damaged.SetFaultAsync(replica.Id.Index, "crash"); // so that the repair waits
+            _ = replica.GetStatus(); // waits for an iteration that has begun
+            storage.ReportDamage();
+        }
+
+        var (status, problem) = await SendAsync(damaged, "GET /v1/history?key=h");
+        Assert.Equal(503, status);
+        Assert.Equal("repairing", problem.GetProperty("code").GetString());
+
+        foreach (var replica in damaged.Replicas)
+            await damaged.SetFaultAsync(replica.Id.Index, null);
+        while (status == 503)
+            (status, _) = await SendAsync(damaged, "GET /v1/history?key=h");
+        Assert.Equal(200, status);
+    }
+
+    [Fact]
     public async Task A_history_comes_in_pages()
     {
         long[] indexes = [await silo.PutAsync("h", "1"), await silo.PutAsync("h", "2"), await silo.PutAsync("h", "3")];

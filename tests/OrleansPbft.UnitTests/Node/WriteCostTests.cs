@@ -77,7 +77,7 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
         Assert.All(_replicas, static one => Assert.Equal(2 * Batches, one.Node.Replica!.Gauges.StableCheckpoint));
         // For each replica. Each row is hashed as it was and as it is, and is stored again in the change set.
         Assert.Equal(
-            (1152, 138_368, 142_585), // rows hashed, their bytes, and bytes stored
+            (1152, 138_368, 142_593), // rows hashed, their bytes, and bytes stored
             (
                 (LtHash.HashedByThisThread.Elements - hashed.Elements) / 4,
                 (LtHash.HashedByThisThread.Bytes - hashed.Bytes) / 4,

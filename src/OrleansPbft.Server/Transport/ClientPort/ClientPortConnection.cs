@@ -80,7 +80,7 @@ internal sealed class ClientPortConnection(
         var dropped = _pump.AddDroppingOldest(from, envelope);
         if (dropped > 0)
             metrics.OnDropped(dropped);
-        if (Math.Abs(_pump.Bytes - Volatile.Read(ref _repliesHeld)) >= HeldStep)
+        if (Math.Abs(_pump.HeldBytes - Volatile.Read(ref _repliesHeld)) >= HeldStep)
             HoldReplies();
     }
 
@@ -381,7 +381,7 @@ internal sealed class ClientPortConnection(
     {
         lock (_holding)
         {
-            Volatile.Write(ref _repliesHeld, _pump.Bytes);
+            Volatile.Write(ref _repliesHeld, _pump.HeldBytes);
             caller.Connection.Place?.Hold((long)_repliesHeld + Volatile.Read(ref _messageHeld));
         }
     }
@@ -391,7 +391,7 @@ internal sealed class ClientPortConnection(
     /// </summary>
     private void OnTimer()
     {
-        if (Volatile.Read(ref _repliesHeld) > 0)
+        if (Volatile.Read(ref _repliesHeld) != _pump.HeldBytes)
             HoldReplies(); // the client may have read some meanwhile
         var limit = _hasRequested ? options.IdleTimeout : options.FirstRequestTimeout;
         if (time.GetElapsedTime(Volatile.Read(ref _lastRequestAt)) >= limit)

@@ -20,6 +20,7 @@ public sealed class WorkTests
     )
     {
         var backup = new ReplicaUnderTest(
+            configure: static o => o with { MaxBatchBytes = 8 << 20 },
             secondService: kind == "steps" ? new CountedService() : null
         ).WithFirstBatch();
 
@@ -88,7 +89,7 @@ public sealed class WorkTests
         Assert.All(Enumerable.Range(0, 4), i => Assert.Empty(cluster.Events(i, ProtocolEventKind.Suspected)));
     }
 
-    /// <summary>That bounds the memory of uncertified changes. The deferred requests themselves fill the batches up to K.</summary>
+    /// <summary>That bounds the memory of uncertified changes. Empty batches lead to the checkpoint.</summary>
     [Fact]
     public void Requests_wait_for_the_next_checkpoint_once_the_changes_since_the_last_weigh_too_much()
     {
@@ -97,8 +98,33 @@ public sealed class WorkTests
         for (var number = 1; number <= 3; number++)
             cluster.Submit(Make.Request(number));
 
+        Assert.Empty(cluster.Events(1, ProtocolEventKind.Deferred));
         Assert.Equal([1, 5, 9], cluster.RepliesOf(1).Select(static reply => reply.Sequence.Value));
         Assert.All(Enumerable.Range(0, 4), i => Assert.Empty(cluster.Events(i, ProtocolEventKind.Suspected)));
+    }
+
+    [Fact]
+    public void The_leader_proposes_all_batches_that_would_defer_their_requests_at_once_and_empty()
+    {
+        var leader = new Leader(new(0), new() { Cluster = new(4) });
+        var outbox = new Outbox();
+        var update = new LeaderUpdate(View.Initial, true, new(11), new(10), default) { DefersUntil = new(128) };
+        leader.Step(Make.Noon, LeaderInput.Of(update), outbox);
+        Assert.Empty(BatchSizes());
+
+        leader.Step(Make.Noon, LeaderInput.Of(Make.Request(1)), outbox);
+        Assert.Equal(new int[118], BatchSizes());
+
+        leader.Step(Make.Noon, LeaderInput.Of(update with { LastExecuted = new(128) }), outbox);
+        Assert.Equal([.. new int[118], 1], BatchSizes());
+
+        int[] BatchSizes() =>
+            [
+                .. outbox
+                    .Effects.ToArray()
+                    .Where(static effect => effect.Kind == EffectKind.Broadcast)
+                    .Select(static effect => ((PrePrepare)effect.Message!).Batch.Requests.Length),
+            ];
     }
 
     [Fact]
@@ -120,7 +146,7 @@ public sealed class WorkTests
     public void A_batch_ends_early_once_its_own_changes_weigh_far_too_much()
     {
         var backup = new ReplicaUnderTest(
-            configure: static o => o with { MaxChangedWeight = 12_000 },
+            configure: static o => o with { MaxChangedWeight = 20_000 },
             secondService: new CountedService(bytesOfWrite: 10_000)
         ).WithFirstBatch();
 

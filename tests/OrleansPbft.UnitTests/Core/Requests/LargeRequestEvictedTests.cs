@@ -35,11 +35,17 @@ public sealed class LargeRequestEvictedTests
         bool isEvicted
     )
     {
-        var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 })
+        var cluster = new ClusterUnderTest(configure: static o =>
+            o with
+            {
+                CheckpointInterval = 128,
+                LogWindow = 256,
+                MaxPendingBytes = 64 << 20,
+            }
+        )
         {
             Latency = Step,
         };
-        // Defaults.
         Assert.Equal((4096, 64 << 20), (cluster[1].Options.MaxPendingRequests, cluster[1].Options.MaxPendingBytes));
         cluster.WarmUp(Victim, Step);
 

@@ -112,7 +112,10 @@ public sealed class LargeRequestsTests
         int latency
     )
     {
-        var cluster = new ClusterUnderTest(configure: Usual) { Latency = TimeSpan.FromMilliseconds(latency) };
+        var cluster = new ClusterUnderTest(configure: static o => Usual(o) with { MaxPendingBytes = 64 << 20 })
+        {
+            Latency = TimeSpan.FromMilliseconds(latency),
+        };
         cluster.WarmUp(1, Step);
         cluster.Holds = Narrow(cluster, megabitsBefore);
         for (var i = 1; i <= 60; i++)

@@ -144,7 +144,10 @@ public sealed class OneClientTests
     [Fact]
     public void Many_clients_with_large_requests_depose_nobody()
     {
-        var cluster = new ClusterUnderTest(configure: Usual) { Latency = Ms };
+        var cluster = new ClusterUnderTest(configure: static o => Usual(o) with { MaxPendingBytes = 64 << 20 })
+        {
+            Latency = Ms,
+        };
         for (var client = 1; client <= 200; client++)
             cluster.Submit(Make.Ping(client), to: 0);
         cluster.PassUnrecorded(0.1, Ms);

@@ -19,11 +19,17 @@ public sealed class PoolEvictionTests
     public void A_censored_request_executes_under_the_next_primary_even_if_faulty_clients_fill_the_backups(int friends)
     {
         var step = TimeSpan.FromMilliseconds(5);
-        var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 })
+        var cluster = new ClusterUnderTest(configure: static o =>
+            o with
+            {
+                CheckpointInterval = 128,
+                LogWindow = 256,
+                MaxPendingBytes = 64 << 20,
+            }
+        )
         {
             Latency = step,
         };
-        // Defaults.
         Assert.Equal((64 << 20, Large), (cluster[1].Options.MaxPendingBytes, cluster[1].Options.MaxRequestBytes));
         cluster.WarmUp(Victim, step);
         cluster.Forget();

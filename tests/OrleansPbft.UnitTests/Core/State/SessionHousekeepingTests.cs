@@ -12,7 +12,7 @@ public sealed class SessionHousekeepingTests
         {
             var session = table.TryOpen(Make.Id(1, client: client))!;
             for (var number = 1; number <= 2; number++)
-                table.Record(session, new(number, new(1), default, [1]));
+                table.Record(session, new(number, new(1), default, new byte[] { 1 }));
         }
 
         var later = Make.Noon.Plus(TimeSpan.FromHours(1));

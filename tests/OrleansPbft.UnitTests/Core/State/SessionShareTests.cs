@@ -56,7 +56,7 @@ public sealed class SessionShareTests
     {
         var opened = 0;
         for (; _table.TryOpen(Make.Id(1, ++_sessions, client), _list) is { } session; opened++)
-            _table.Record(session, new(1, new(1), default, []));
+            _table.Record(session, new(1, new(1), default, ReadOnlyMemory<byte>.Empty));
         return opened;
     }
 

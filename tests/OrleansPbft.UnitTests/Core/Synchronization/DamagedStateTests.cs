@@ -260,6 +260,167 @@ public sealed class DamagedStateTests
         cluster.AssertAllEqual();
     }
 
+    [Fact]
+    public void Reading_the_lost_state_does_not_make_the_repair_start_again()
+    {
+        var cluster = new StoreCluster().Fill(Keys);
+        cluster.Replicas.Drop(MessageKind.Chunks);
+        cluster.Rot(3, Damaged);
+        cluster.Submit(Put(Damaged));
+        var damage = cluster.Disks[3].Damage;
+
+        Assert.Throws<DamagedStateException>(() => cluster.Replicas[3].State.Services[1].State.Entries.Count());
+
+        Assert.Equal(damage, cluster.Disks[3].Damage);
+    }
+
+    [Fact]
+    public void Of_several_backups_that_meet_the_same_damage_only_the_first_starts_a_repair()
+    {
+        var cluster = new StoreCluster().Fill(Keys);
+        using var first = new Node.StateLease(
+            cluster.StableAt(3),
+            cluster.Replicas[3].Replica.Stable,
+            static () => { }
+        );
+        using var second = new Node.StateLease(first.State, first.Certificate, static () => { });
+
+        first.ReportDamage();
+        second.ReportDamage();
+        cluster.AwaitRepair(3);
+        second.ReportDamage();
+
+        Assert.Equal(1, cluster.Disks[3].Damage);
+    }
+
+    /// <summary>That includes the sessions, the index, the history and the storage's own marks.</summary>
+    [Theory]
+    [InlineData("removed")]
+    [InlineData("cut")]
+    [InlineData("changed")]
+    public void A_replica_starts_and_catches_up_whichever_row_is_wrong(string how)
+    {
+        var stored = Create().Disks[3].Current;
+        var rows = Enumerable
+            .Range(0, byte.MaxValue)
+            .SelectMany(space => stored.Scan((byte)space, KeyRange.All).Select(row => ((byte)space, row)))
+            .ToArray();
+        Assert.Contains(rows, static found => found.Item1 == StateStore.MarkSpace);
+
+        foreach (var (space, row) in rows)
+        {
+            var cluster = Create();
+            var value = how == "cut" ? [] : row.Value.ToArray();
+            if (value.Length > 0)
+                value[value.Length / 2] ^= 1;
+            cluster
+                .Disks[3]
+                .Corrupt(space, how == "removed" ? Row.Removal(row.KeySpan) : new(row.KeySpan, row.Version, value));
+
+            cluster.Replicas.Restart(3);
+            cluster.Replicas.Pass(TimeSpan.FromSeconds(5));
+            cluster.Fill(keys: 4);
+
+            cluster.AssertAllEqual();
+            cluster.StableAt(3).Verify();
+        }
+
+        static StoreCluster Create() => new StoreCluster(static () => new TrustingStore()).Fill(keys: 4);
+    }
+
+    [Fact]
+    public void A_wrong_row_that_changes_the_digest_of_a_replay_is_not_blamed_on_the_program()
+    {
+        var cluster = new StoreCluster().Fill(Keys);
+        var disk = cluster.Disks[3];
+        WriteBatch[] saved =
+        [
+            .. Enumerable
+                .Range(0, byte.MaxValue)
+                .Select(space => new WriteBatch(
+                    (byte)space,
+                    [.. disk.Current.Scan((byte)space, KeyRange.All)],
+                    KeyRange.All
+                )),
+        ];
+        cluster.Fill(keys: 4);
+        disk.Write(saved); // a crash has lost the rows of the last checkpoint
+        disk.Corrupt(Table, new(Make.Bytes(Key(1)), 99, new byte[20]));
+
+        cluster.Replicas.Restart(3);
+
+        cluster.AwaitRepair(3);
+        cluster.AssertAllEqual();
+    }
+
+    [Fact]
+    public void A_missing_row_that_makes_a_service_throw_outside_of_an_operation_is_repaired()
+    {
+        var cluster = new StoreCluster(static () => new TrustingStore()).Fill(Keys);
+        cluster.Disks[3].Corrupt(Table, Row.Removal(Make.Bytes(Key(0))));
+
+        cluster.Submit(Put(Damaged));
+
+        Assert.Equal(1, cluster.AwaitRepair(3));
+        cluster.AssertAllEqual();
+    }
+
+    [Fact]
+    public void A_service_that_throws_over_sound_rows_still_stops_its_replica()
+    {
+        var cluster = new StoreCluster(static () => new TrustingStore()).Fill(Keys);
+
+        Assert.Throws<KeyNotFoundException>(() => cluster.Submit(KeyValueOperation.Delete(Key(0))));
+
+        Assert.All(cluster.Disks, static disk => Assert.Equal(0, disk.Damage));
+    }
+
+    [Fact]
+    public void A_repeated_request_whose_reply_is_damaged_is_answered_after_the_repair()
+    {
+        var cluster = new StoreCluster();
+        var requests = Enumerable.Range(0, 4).Select(key => cluster.Submit(Put(key))).ToArray();
+        cluster.Replicas.Restart(3); // so that no row is cached
+        foreach (var row in cluster.StableAt(3).Rows.Scan(0, KeyRange.All).ToArray())
+            cluster.Disks[3].Corrupt(0, new(row.KeySpan, row.Version, []));
+        cluster.Replicas.Forget();
+
+        cluster.Replicas.Give(3, Input.Of(requests[1]));
+
+        Assert.True(cluster.Disks[3].Damage > 0);
+        cluster.AwaitRepair(3);
+        Assert.Contains(cluster.Replicas.RepliesOf(3), static reply => reply.Sequence.Value == 2);
+    }
+
+    /// <summary>Relies on its first key outside of operations, as the ledger relies on its last block.</summary>
+    private sealed class TrustingStore : IStateMachine
+    {
+        private readonly KeyValueStore _store = new();
+
+        public string Name => _store.Name;
+
+        public StateTable State => _store.State;
+
+        public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result) =>
+            _store.Apply(operation, context, result);
+
+        public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) => _store.Query(operation, result);
+
+        public bool Restore(StateTable state)
+        {
+            RequireFirstKey(state);
+            return _store.Restore(state);
+        }
+
+        void IStateMachine.EndBatch() => RequireFirstKey(State);
+
+        private static void RequireFirstKey(StateTable state)
+        {
+            if (state.Count > 0 && state.Find(Make.Bytes(Key(0))) is null)
+                throw new KeyNotFoundException();
+        }
+    }
+
     /// <summary>Answers "none" when anything goes wrong.</summary>
     private sealed class CatchingStore : IStateMachine
     {

@@ -42,7 +42,15 @@ public sealed class DonorOrderTests
     /// </summary>
     internal static ClusterUnderTest WithReplicasBehind(int firstBehind)
     {
-        var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = K, LogWindow = 2 * K });
+        // Batches may be so large that a backup has room for all of these, although it sees none of them commit.
+        var cluster = new ClusterUnderTest(configure: static o =>
+            o with
+            {
+                CheckpointInterval = K,
+                LogWindow = 2 * K,
+                MaxBatchBytes = 4 << 20,
+            }
+        );
         cluster.Submit(Make.Ping());
         cluster.Drop(MessageKind.PrePrepare, from: 0, to: 3);
         for (var behind = firstBehind; behind <= 3; behind++)
