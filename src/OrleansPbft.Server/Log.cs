@@ -190,4 +190,12 @@ internal static partial class Log
             + "Raise the limit to {Advised}, with 'ulimit -n' or LimitNOFILE of systemd"
     )]
     public static partial void FewOpenFiles(this ILogger log, long limit, int fitted, int wanted, int advised);
+
+    [LoggerMessage(
+        1407,
+        LogLevel.Warning,
+        "The heap of this process can grow to {AvailableMiB} MiB, but clients and peers can make it hold {NeededMiB} MiB. "
+            + "Give the silo {LimitMiB} MiB of memory, or lower its limits as docs/guides/storage.md describes"
+    )]
+    public static partial void LittleMemory(this ILogger log, long availableMiB, long neededMiB, long limitMiB);
 }

@@ -86,8 +86,9 @@ spec:
               drop: [ALL]
           # No limit on the processor: a throttled primary slows all members.
           resources:
-            requests: { cpu: 250m, memory: 512Mi }
-            limits: { memory: 1Gi }
+            # The memory budget (docs/guides/storage.md). With a lower request, a client's load could get the pod evicted.
+            requests: { cpu: 250m, memory: 4Gi }
+            limits: { memory: 4Gi }
           volumeMounts:
             - { name: config, mountPath: /etc/pbft, readOnly: true }
             - { name: data, mountPath: /var/lib/pbft }

@@ -12,7 +12,7 @@ namespace OrleansPbft.Node;
 internal sealed class EffectSender(LoopContext context)
 {
     /// <summary>How many bytes of results may wait before the loop takes no more inputs.</summary>
-    private const long MaxWaitingBytes = 64 << 20;
+    public const long MaxWaitingBytes = 64 << 20;
 
     /// <summary>How many bytes of results leave in one iteration.</summary>
     private const int SliceBytes = 4 << 20;

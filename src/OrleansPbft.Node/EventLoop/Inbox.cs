@@ -11,6 +11,7 @@ namespace OrleansPbft.Node;
 internal sealed class Inbox
 {
     private const int LanesPerPeer = 3;
+    private const long LargestEnvelopes = 8;
 
     /// <summary>A correct peer has one FETCH-BATCH and one FETCH-CHUNKS outstanding, and a few that have timed out.</summary>
     private const int MaxFetches = 16;
@@ -36,7 +37,7 @@ internal sealed class Inbox
 
         // A peer's votes and proposals of two windows, and several of the largest envelopes. Then some bursts of
         // forwarded requests, which a delay may bring together.
-        var envelopeBytes = 8L * limits.MaxEnvelopeBytes;
+        var envelopeBytes = LargestEnvelopes * limits.MaxEnvelopeBytes;
         var messages = new LaneBounds(
             (8 * options.LogWindow) + options.MaxPendingRequests,
             envelopeBytes + options.MaxPendingBytes
@@ -59,6 +60,11 @@ internal sealed class Inbox
 
     /// <summary>When a throttled sender may have its turn again; never if the last take found none waiting.</summary>
     public Instant ThrottledUntil { get; private set; } = Instant.Never;
+
+    /// <summary>How many bytes the lanes of messages, of forwarded requests and of clients can hold together.</summary>
+    public static long MaxBytes(ProtocolOptions options) =>
+        ((options.Cluster.Replicas + 1L) * options.MaxPendingBytes)
+        + (((2 * options.Cluster.Replicas) - 1) * LargestEnvelopes * new WireLimits(options).MaxEnvelopeBytes);
 
     /// <summary>Puts an envelope into the lane of its origin.</summary>
     /// <param name="isThrottled">True if it waits behind others for <see cref="ThrottledUntil"/>.</param>

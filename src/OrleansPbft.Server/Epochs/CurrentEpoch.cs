@@ -49,7 +49,8 @@ internal sealed class CurrentEpoch(PbftCluster first, IServiceProvider services)
 {
     private volatile SiloEpoch _value = new(first, services);
 
-    private event Action? Changed;
+    /// <summary>Is raised when another epoch has become the current one.</summary>
+    public event Action? Changed;
 
     public SiloEpoch Value => _value;
 

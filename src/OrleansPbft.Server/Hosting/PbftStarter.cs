@@ -17,7 +17,8 @@ internal sealed class PbftStarter(
     FinalCheckpoint final,
     IOptions<PbftOptions> options,
     IHostEnvironment environment,
-    ILogger<PbftStarter> log
+    ILogger<PbftStarter> log,
+    HttpOptions? http = null
 ) : LifecycleService
 {
     /// <summary>
@@ -53,6 +54,12 @@ internal sealed class PbftStarter(
         await nodes.StartAsync(cancellationToken);
         var cluster = epochs.Cluster;
         log.ClusterStarted(cluster.Id, cluster.Options.Cluster, cluster.Service, options.Value.HasJournals);
+        if (!cluster.IsLocal)
+        {
+            epochs.Changed += CheckMemory;
+            CheckMemory();
+        }
+
         var faults = options.Value.FaultInjection;
         if (faults.Enabled && !environment.IsDevelopment())
             log.FaultsEnabled();
@@ -74,5 +81,11 @@ internal sealed class PbftStarter(
             await Task.Delay(DrainDelay, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await final.SaveAsync(cancellationToken);
         await nodes.StopAsync().WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    private void CheckMemory()
+    {
+        var budget = new MemoryBudget(epochs.Cluster.Options, http ?? new(), (long)options.Value.StateCacheMiB << 20);
+        budget.WarnIfAbove(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes, log);
     }
 }

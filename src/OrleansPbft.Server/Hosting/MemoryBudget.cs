@@ -1,0 +1,126 @@
+using OrleansPbft.Core;
+using OrleansPbft.Node;
+using OrleansPbft.Storage;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// Adds up everything that clients and peers can make a member's silo hold (docs/guides/storage.md, "Memory").
+/// </summary>
+/// <remarks>
+/// Each part enforces its own limit, and this class reads those limits. A new queue, cache or buffer that others can fill
+/// needs a term here. <c>MemoryBudgetTests</c> compares the sum with the files in <c>deploy</c> and with the guide.
+/// </remarks>
+internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, long stateCacheBytes)
+{
+    /// <summary>A session with its entries in the indexes of <see cref="SessionTable"/>.</summary>
+    public const int SessionBytes = 640;
+
+    private const long KiB = 1 << 10;
+    private const long MiB = 1 << 20;
+
+    // What decoding adds to the bytes of an envelope: an object for the request, and a slice for each operation.
+    private const int RequestBytes = 128;
+    private const int OperationBytes = 16;
+
+    // Sessions, key-value store, grains, ledger, list of clients and configuration.
+    private const int Tables = 6;
+
+    // Estimates of what .NET, Kestrel and OpenSSL take.
+    private const long ConnectionHeapBytes = 64 * KiB;
+    private const long TlsConnectionBytes = 64 * KiB;
+    private const long RuntimeBytes = 160 * MiB;
+
+    // The collector's youngest generation, Orleans, telemetry, long polls, and the tables of clients' keys and signatures.
+    private const long BaseHeapBytes = 192 * MiB;
+
+    /// <summary>The parts, each with the most that it can hold.</summary>
+    public IReadOnlyList<Part> Parts =>
+        [
+            new("the message log, and records on their way to the journal", MessageLog),
+            new("changed rows that are not stored yet, or a state transfer", Changes, Native: 3 * UnsavedBytes),
+            new(
+                "cached rows and gaps, and RocksDB's buffers and cache",
+                Tables * (stateCacheBytes + (2 * EmptyRanges.MaxBytes)),
+                RocksDatabase.MemoryBytes
+            ),
+            new("the indexes of a state that fills the quota", StateBytes / 64, Native: StateBytes / 128),
+            new("sessions", (long)protocol.MaxSessions * SessionBytes),
+            new("waiting requests and reads", 2 * (protocol.MaxPendingBytes + DecodedBytes)),
+            new("messages from and to peers, and from clients", Messages),
+            new("results that are not sent yet", Outbox.MaxResultBytes + EffectSender.MaxWaitingBytes),
+            new("connections", Connections, (http.MaxConnections + ConnectionGuard.MaxHandshakes) * TlsConnectionBytes),
+            new(
+                "operations of the HTTP API",
+                http.MaxOperationsInFlight * HttpApi.MaxBodyBytes(protocol.MaxRequestBytes)
+            ),
+            new("the program, and the grain call that it runs", BaseHeapBytes + GrainMeter.MaxBytes, RuntimeBytes),
+        ];
+
+    public long HeapBytes => Parts.Sum(static part => part.Heap);
+
+    public long NativeBytes => Parts.Sum(static part => part.Native);
+
+    /// <summary>The lowest limit of the process at which all parts fit.</summary>
+    /// <remarks>
+    /// Under a limit, .NET lets the heap grow to three quarters of it, if only with garbage. So native memory has to fit
+    /// into the last quarter.
+    /// </remarks>
+    public long LimitBytes => Math.Max(HeapBytes * 4 / 3, NativeBytes * 4);
+
+    private int Peers => protocol.Cluster.Replicas - 1;
+
+    private long StateBytes => protocol.MaxStateBytes + protocol.LedgerBytes;
+
+    private long MessageLog
+    {
+        get
+        {
+            var committed = 2L * protocol.LogWindow;
+            // Two limits for this view, one for earlier views, and two for batches that have prepared at other replicas.
+            var uncommitted = (5L * Agreement.MaxUncommittedBatches) + (ViewChange.MaxPrePrepared * protocol.Pipeline);
+            var inJournalBuffers = 4L * Agreement.MaxUncommittedBatches;
+            return (committed + uncommitted + inJournalBuffers)
+                * (protocol.MaxBatchBytes + (protocol.MaxBatchSize * RequestBytes));
+        }
+    }
+
+    /// <summary>
+    /// The changes of all checkpoints in the log. RocksDB holds them three times at worst: in a write batch, in a
+    /// memtable, and as the history in the next memtable.
+    /// </summary>
+    private long UnsavedBytes =>
+        2L * protocol.LogWindow / protocol.CheckpointInterval * protocol.MaxChangedWeightInBatch;
+
+    /// <summary>
+    /// A replica that executes has each change as a row and, for a moment, in the history. A replica that fetches instead has
+    /// a change set from each peer, in a buffer that doubles.
+    /// </summary>
+    private long Changes =>
+        (2 * protocol.MaxChangedWeightInBatch) + (2 * Math.Max(UnsavedBytes, Peers * protocol.MaxChangedWeightInBatch));
+
+    /// <summary>What decoding adds to a full queue of requests. An empty operation takes four bytes on the wire.</summary>
+    private long DecodedBytes =>
+        ((long)protocol.MaxPendingBytes / sizeof(uint) * OperationBytes) + (protocol.MaxPendingRequests * RequestBytes);
+
+    /// <summary>The inbox, and for each peer the queue of its link and the range that it is fetching.</summary>
+    private long Messages =>
+        Inbox.MaxBytes(protocol)
+        + DecodedBytes
+        + (Peers * (new ReplicaLinkOptions().MaxQueueBytes + (2L * protocol.RangeBytes)));
+
+    /// <summary>A member has a public address and one for its operator. Only one of them has the client port.</summary>
+    private long Connections => ConnectionGuard.MaxHeldBytes + (2 * http.MaxConnections * ConnectionHeapBytes);
+
+    /// <summary>Logs a warning if the heap may not grow as far as the parts allow.</summary>
+    /// <param name="availableBytes">The limit of the heap, or the machine's memory if there is none.</param>
+    public void WarnIfAbove(long availableBytes, ILogger log)
+    {
+        if (HeapBytes > availableBytes)
+            log.LittleMemory(availableBytes / MiB, HeapBytes / MiB, (LimitBytes / MiB) + 1);
+    }
+
+    /// <param name="Heap">Bytes of the managed heap.</param>
+    /// <param name="Native">Bytes outside of it.</param>
+    internal sealed record Part(string Name, long Heap, long Native = 0);
+}
