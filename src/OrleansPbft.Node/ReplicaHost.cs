@@ -54,6 +54,12 @@ internal sealed class ReplicaHost : ILoopObserver, IDisposable
 
     public ReplicaLoop Loop { get; }
 
+    /// <summary>For benchmarks: is told of each input, and of the cost of each iteration.</summary>
+    public ILoopObserver? Probe { get; set; }
+
+    /// <inheritdoc cref="LoopContext.Sessions"/>
+    public SessionKeys? SessionKeys => _context.Sessions;
+
     public IReplicaJournal Journal => _context.Journal;
 
     /// <summary>Its epoch; null unless <see cref="Create"/> has made it.</summary>
@@ -336,6 +342,7 @@ internal sealed class ReplicaHost : ILoopObserver, IDisposable
             _health.OnHeard(arrival.Input.Health, _machine.View, _machine.LastExecuted);
         _peers.OnInput(arrival.Input);
         _observer.OnStepping(arrival);
+        Probe?.OnStepping(arrival);
     }
 
     void ILoopObserver.OnStepped(Instant now, in Arrival arrival, ReadOnlySpan<Effect> effects) =>
@@ -378,7 +385,11 @@ internal sealed class ReplicaHost : ILoopObserver, IDisposable
         _observer.OnHalted(reason);
     }
 
-    void ILoopObserver.OnIterated(in IterationCost cost) => _longestStep.OnIterated(_context.Clock.Now, cost);
+    void ILoopObserver.OnIterated(in IterationCost cost)
+    {
+        _longestStep.OnIterated(_context.Clock.Now, cost);
+        Probe?.OnIterated(cost);
+    }
 
     void ILoopObserver.OnPerformed()
     {

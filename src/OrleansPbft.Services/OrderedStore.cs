@@ -20,6 +20,7 @@ internal sealed class OrderedStore
 
     private readonly Stack<Row> _undo = [];
     private StateTable _table = new();
+    private EmptyRanges _withoutHidden = EmptyRanges.None; // a cache of keys that no hidden prefix covers
     private long _revisionBefore;
     private bool _inTransaction;
     private bool _mayHaveHidden; // it only saves searches, which are not charged
@@ -130,6 +131,7 @@ internal sealed class OrderedStore
         foreach (var longer in _table.Scan(KeyRange.OfPrefix(mark)))
             Apply(Row.Removal(longer.KeySpan));
         Apply(new(mark, Revision + 1, []));
+        _withoutHidden = _withoutHidden.Except(KeyRange.OfPrefix(prefix));
         (_mayHaveHidden, MarkBytes) = (true, MarkBytes + Row.HeadBytes + mark.Length);
     }
 
@@ -199,21 +201,34 @@ internal sealed class OrderedStore
         state.RowsScanned = RowsScanned;
         state.BytesVisited = BytesVisited; // an operation that is rolled back has still cost its work
         (_table, Revision) = (state, BinaryPrimitives.ReadInt64LittleEndian(state.Header));
+        _withoutHidden = EmptyRanges.None;
         _mayHaveHidden = state.Fork().Scan(Marks).Any();
         return true;
     }
 
+    /// <remarks>
+    /// The search is not charged, or one client's hidden entries could make the calls of others fail. So it must be rare:
+    /// it is made once for all keys between two hidden prefixes.
+    /// </remarks>
     private KeyRange? HiddenPrefixOf(ReadOnlySpan<byte> key)
     {
-        if (!_mayHaveHidden)
+        if (!_mayHaveHidden || _withoutHidden.Contains(key))
             return null;
+        byte[] afterMark = [HiddenMark, .. key, 0];
+        var previous = FirstHiddenIn(Marks.Below(afterMark), isDescending: true);
+        if (previous?.IsBelowEnd(key) == true)
+            return previous;
+        var next = FirstHiddenIn(Marks.AtLeast(afterMark), isDescending: false);
+        _withoutHidden = _withoutHidden.Evict(out _).Add(new(new(previous?.To ?? [], next?.From), Tombstones: 0));
+        return null;
+    }
+
+    private KeyRange? FirstHiddenIn(KeyRange marks, bool isDescending)
+    {
         var counted = (BytesVisited, RowsScanned);
-        var before = _table
-            .Scan(Marks.Below([HiddenMark, .. key, 0]), isDescending: true)
-            .Cast<Row?>()
-            .FirstOrDefault();
+        var first = _table.Scan(marks, isDescending).Cast<Row?>().FirstOrDefault();
         (BytesVisited, RowsScanned) = counted;
-        return before is { } mark && key.StartsWith(mark.KeySpan[1..]) ? KeyRange.OfPrefix(mark.KeySpan[1..]) : null;
+        return first is { } mark ? KeyRange.OfPrefix(mark.KeySpan[1..]) : null;
     }
 
     private Row? Apply(Row change)

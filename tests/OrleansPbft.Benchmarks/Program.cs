@@ -11,7 +11,6 @@ using OrleansPbft.Client;
 //   telemetry [PAIRS] [SECONDS] [RATIO]        what exporting traces, metrics and logs costs
 //   faults [ADDRESS] [CLIENTS] [FAILURES]      what injected faults cost a local cluster
 //   overload [WHERE] [SECONDS] [PID...]        five times the load that a cluster can handle, and its processes' memory
-//   flood [WHERE] [CLIENTS] [ATTACK|PID...]    what a flooding attacker costs the others
 //   grains [WHERE] [CLIENTS] [PAIRS]           what a replicated grain costs, compared with the key-value store.
 //                                              It needs samples/Bank, with --Pbft:Service=Grains,KeyValueStore
 //   plot FOLDER                                draws a run of the Jepsen-style test, from artifacts/faults
@@ -96,27 +95,13 @@ if (args is ["faults", .. var where])
     );
 }
 
-if (args is ["attack", var victim, var attack])
-    return await AttackProcess.RunAsync(Find(victim), attack);
-
-if (args is ["overload" or "flood", .. var what])
+if (args is ["overload", .. var what])
 {
-    var address = what.Length > 0 ? what[0] : "http://127.0.0.1:5080";
-    var target = Find(address);
-    var pids = what.Skip(2).Where(static text => int.TryParse(text, out _)).Select(int.Parse).ToArray();
-    var number =
-        what.Length > 1 ? int.Parse(what[1])
-        : args[0] == "flood" ? 16
-        : 120;
-    return args[0] == "overload"
-        ? await OverloadReport.RunAsync(target, pids, TimeSpan.FromSeconds(number))
-        : await FloodReport.RunAsync(
-            target,
-            address,
-            number,
-            pids,
-            [.. what.Skip(2).Where(static text => !int.TryParse(text, out _))]
-        );
+    return await OverloadReport.RunAsync(
+        Find(what.Length > 0 ? what[0] : "http://127.0.0.1:5080"),
+        [.. what.Skip(2).Select(int.Parse)],
+        TimeSpan.FromSeconds(what.Length > 1 ? int.Parse(what[1]) : 120)
+    );
 }
 
 if (args is ["grains", .. var from])

@@ -126,8 +126,8 @@ public sealed class CollectionTests
         {
             var service = CreateService();
             var state = new ReplicatedState(new() { Cluster = new(4) }, default, service);
-            for (var from = 0; from < entries; from += 10_000)
-                Fill(from, Math.Min(entries, 10_000));
+            for (var from = 0; from < entries; from += 2000)
+                Fill(from, Math.Min(entries, 2000));
             Fill(50, 1);
             var before = GC.GetAllocatedBytesForCurrentThread();
             Fill(50, 1);

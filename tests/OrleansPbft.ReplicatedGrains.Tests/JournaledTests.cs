@@ -52,7 +52,8 @@ public sealed class JournaledTests
         var service = new ReplicatedGrainService(new([typeof(Tab)], new ServiceCollection().BuildServiceProvider()));
         Order(10);
         var early = Order(1);
-        Order(10_000);
+        Order(5000);
+        Order(5000);
 
         Assert.InRange(Order(1), early, early + 10); // the numbers have more digits
 

@@ -56,7 +56,8 @@ public sealed class LargeCollectionTests
     public void It_takes_as_many_steps_for_many_entries_as_for_few(string method)
     {
         Apply("a", nameof(IDepot.Fill), 1000, 100);
-        Apply("b", nameof(IDepot.Fill), 1000, 3000);
+        Apply("b", nameof(IDepot.Fill), 1000, 1500);
+        Apply("b", nameof(IDepot.Fill), 2500, 1500);
 
         var (few, many) = (Apply("a", method).Steps, Apply("b", method).Steps);
 
@@ -83,6 +84,8 @@ public sealed class LargeCollectionTests
         for (; _service.State.Count > 1 + (4 * 3); batches++)
         {
             Assert.InRange(batches, 0, 10);
+            for (var poll = 0; poll < 5; poll++) // only the first of a batch purges
+                _service.Apply(GrainCall.Remind.Encode(), default, new ArrayBufferWriter<byte>());
             ((IStateMachine)_service).EndBatch();
         }
 

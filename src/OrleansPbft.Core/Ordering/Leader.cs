@@ -21,6 +21,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     private readonly SessionCounter _sessions = new(period: options.RequestTimeout / 20, options.MaxBatchSize);
     private CongestionWindow _window = new(options);
     private View _view;
+    private Instant _viewBeganAt;
     private bool _leads;
     private SequenceNumber _next;
     private SequenceNumber _lastProposed; // in this view
@@ -135,6 +136,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
             if (update.View != _view)
                 _lastProposed = SequenceNumber.Zero;
             _view = update.View;
+            _viewBeganAt = _now;
             _leads = update.IsPrimary;
             _queue.Clear();
             _known.Clear();
@@ -211,7 +213,8 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
         if (_queue.Ready == 0 && _outstanding.Count == 0)
         {
             // Only throttled clients wait. If nobody else asks for a while, they go on, or the backups would suspect us.
-            if (!IsDue(Instant.Min(_queue.PausedUntil, _executedAt.Plus(_options.RequestTimeout / 8)), outbox))
+            var idleSince = Instant.Max(_executedAt, _viewBeganAt);
+            if (!IsDue(Instant.Min(_queue.PausedUntil, idleSince.Plus(_options.RequestTimeout / 4)), outbox))
                 return false;
             _queue.ResumeAll();
             return true;

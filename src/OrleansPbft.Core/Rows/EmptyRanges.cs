@@ -35,6 +35,9 @@ internal sealed class EmptyRanges
 
     public bool IsFull => _bytes > MaxBytes;
 
+    public bool Contains(ReadOnlySpan<byte> key) =>
+        LastUpTo(key) is >= 0 and var index && _ranges[index].Keys.IsBelowEnd(key);
+
     /// <summary>Finds the first empty range that a scan of <paramref name="keys"/> would enter.</summary>
     public KeyRange? FindFirst(KeyRange keys, bool isDescending)
     {
@@ -85,6 +88,21 @@ internal sealed class EmptyRanges
         return Without(range)
             .With(new(range.Keys.Below(key.ToArray()), range.Tombstones / 2))
             .With(new(range.Keys.AtLeast(KeyRange.After(key)), range.Tombstones / 2));
+    }
+
+    /// <summary>Cuts some keys out of all ranges.</summary>
+    public EmptyRanges Except(KeyRange keys)
+    {
+        var result = this;
+        while (result.FindFirst(keys, isDescending: false) is { } overlapping)
+        {
+            var range = result._ranges[result.LastUpTo(overlapping.From)];
+            result = result.Without(range).With(range with { Keys = overlapping.Below(keys.From) });
+            if (keys.To is not null)
+                result = result.With(range with { Keys = overlapping.AtLeast(keys.To) });
+        }
+
+        return result;
     }
 
     /// <summary>Removes the ranges that were split so often that jumping over them probably saves nothing.</summary>

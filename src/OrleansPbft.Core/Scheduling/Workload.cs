@@ -12,7 +12,10 @@ internal enum WorkloadKind
     /// <summary>Executing one ordered request.</summary>
     Request,
 
-    /// <summary>The rest of a batch: expiring sessions, purging deleted rows, and committing the changes.</summary>
+    /// <summary>Executing a poll for work that is due: reminders, one-way calls, and purging deleted rows.</summary>
+    ScheduledWork,
+
+    /// <summary>The rest of a batch: expiring sessions, pruning the ledger, and committing the changes.</summary>
     Batch,
 
     /// <summary>Sealing a checkpoint, or storing a stable one.</summary>
@@ -25,14 +28,14 @@ internal enum WorkloadKind
     Sending,
 }
 
-/// <param name="Request">The request, for <see cref="WorkloadKind.Request"/>.</param>
+/// <param name="Request">The request, for <see cref="WorkloadKind.Request"/> and <see cref="WorkloadKind.ScheduledWork"/>.</param>
 internal readonly record struct Workload(WorkloadKind Kind, Request? Request = null);
 
-/// <summary>Attributes the replica's time to a workload, until it is disposed of.</summary>
+/// <summary>Attributes the replica's time to a workload, until it is disposed of. The default scope does nothing.</summary>
 internal readonly ref struct WorkloadScope(IReplicaScheduler scheduler, WorkloadKind kind, Request? request = null)
     : IDisposable
 {
     private readonly Workload _outer = scheduler.SwitchTo(new(kind, request));
 
-    public void Dispose() => scheduler.SwitchTo(_outer);
+    public void Dispose() => scheduler?.SwitchTo(_outer);
 }

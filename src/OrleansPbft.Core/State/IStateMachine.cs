@@ -43,6 +43,9 @@ public interface IStateMachine
     /// </summary>
     internal bool WasLastPrivileged => true;
 
+    /// <summary>True if the operation only runs work that earlier operations have left. That decides who pays for its time.</summary>
+    internal bool IsPoll(ReadOnlySpan<byte> operation) => false;
+
     /// <summary>Does a bounded step of deleting what is no longer needed. It is called after each batch with requests.</summary>
     internal void EndBatch() { }
 

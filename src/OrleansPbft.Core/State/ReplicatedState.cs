@@ -393,7 +393,9 @@ internal sealed class ReplicatedState
         foreach (var request in batch.Requests)
         {
             using var measured = new WorkloadScope(scheduler, WorkloadKind.Request, request);
-            if (Execute(batch, request, context with { Client = request.Id.Client }, view, self) is { } reply)
+            if (
+                Execute(batch, request, context with { Client = request.Id.Client }, view, self, scheduler) is { } reply
+            )
                 outbox.Add(Effect.Answer(reply));
             else
                 _deferred.Add(request.Id);
@@ -490,7 +492,14 @@ internal sealed class ReplicatedState
     }
 
     /// <summary>Returns the reply, or null if the request is deferred.</summary>
-    private Reply? Execute(Batch batch, Request request, OperationContext context, View view, ReplicaId self)
+    private Reply? Execute(
+        Batch batch,
+        Request request,
+        OperationContext context,
+        View view,
+        ReplicaId self,
+        IReplicaScheduler scheduler
+    )
     {
         if (Answer(request, view, self) is { } known)
             return known;
@@ -525,6 +534,9 @@ internal sealed class ReplicatedState
         var firstIndex = _ledger?.Begin(request);
         foreach (var operation in request.Operations)
         {
+            using var measured = IsPoll(operation.Span)
+                ? new WorkloadScope(scheduler, WorkloadKind.ScheduledWork, request)
+                : default;
             var seeded = context with { Seed = SeedOf(batch.Digest, context.Position) };
             Run(operation.Span, seeded, _results, isRead: false);
             RequireState();
@@ -552,6 +564,12 @@ internal sealed class ReplicatedState
     private bool WasPrivileged(ReadOnlySpan<byte> lastOperation) =>
         _results.Last.Status == OperationStatus.Done
         && _services[ServiceAddress.Take(ref lastOperation, _services.Length)].WasLastPrivileged;
+
+    private bool IsPoll(ReadOnlySpan<byte> operation) =>
+        _services is [var only]
+            ? only.IsPoll(operation)
+            : ServiceAddress.Find(operation, _services.Length) is { } service
+                && _services[service].IsPoll(operation[1..]);
 
     private bool IsForConfiguration(ReadOnlyMemory<byte> operation) =>
         ServiceAddress.IsFor(operation.Span, _services.Length - 1);

@@ -16,7 +16,7 @@ internal static class Work
     public const int SeekBytes = 1024;
 
     /// <summary>What a scan costs for its start and for each row, because it may have to seek past tombstones each time.</summary>
-    public const int OfScannedRow = 256;
+    public const int OfScannedRow = 1024;
 
     /// <summary>
     /// Once a client's requests in a batch have cost this much, its other requests in that batch are deferred to a

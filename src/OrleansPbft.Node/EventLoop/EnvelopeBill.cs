@@ -6,11 +6,17 @@ namespace OrleansPbft.Node;
 /// <param name="envelopeBytes">The size of the envelope.</param>
 internal struct EnvelopeBill(int envelopeBytes)
 {
+    /// <summary>A backup forwards a client's request, and the primary verifies that copy at the backup's expense.</summary>
+    private static readonly TimeSpan CostOfForwarding = TimeSpan.FromMilliseconds(1);
+
     private int _messages;
     private int _needed;
 
     /// <summary>The size of the envelope, and of the answers to its sender.</summary>
     public long Bytes { get; private set; } = envelopeBytes;
+
+    /// <summary>What the envelope's requests will cost later, or at other replicas.</summary>
+    public TimeSpan Surcharge { get; private set; }
 
     /// <summary>How many answers and reports the envelope has caused.</summary>
     public int Effects { get; private set; }
@@ -22,8 +28,12 @@ internal struct EnvelopeBill(int envelopeBytes)
     /// <param name="effects">Those of the message's step. They may include the execution of others' requests.</param>
     public void Add(in Input message, in Account payer, ReadOnlySpan<Effect> effects)
     {
-        var isNeeded = message.Kind is InputKind.PrePrepare or InputKind.Vote or InputKind.Chunks;
+        var isNeeded =
+            message.Kind is InputKind.PrePrepare or InputKind.Vote
+            || message.PeerMessage is Chunks { Items.IsEmpty: false };
         var isOfClient = payer.Kind == AccountKind.Client;
+        if (!isOfClient && message.Kind == InputKind.Request)
+            Surcharge += TimeShares.CostOfOrdering(message.Request);
         foreach (ref readonly var effect in effects)
         {
             switch (effect.Kind)
@@ -40,6 +50,8 @@ internal struct EnvelopeBill(int envelopeBytes)
                     break;
                 case EffectKind.Reply when isOfClient && effect.ReplyMessage.Request.Client == payer.Client:
                     Count(effect.ReplyMessage.BodyBytes);
+                    if (effect.ReplyMessage.Status == ReplyStatus.NotPrimary)
+                        Surcharge += CostOfForwarding;
                     break;
                 case EffectKind.AnswerRead when isOfClient && effect.ReadReplyMessage.Client == payer.Client:
                     Count(effect.ReadReplyMessage.BodyBytes);

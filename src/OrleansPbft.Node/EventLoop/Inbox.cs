@@ -77,18 +77,23 @@ internal sealed class Inbox
         lock (_gate)
         {
             if (!lane.TryAdd(envelope))
+            {
+                if (envelope is { Origin: not IncomingEnvelope.FromClients, IsRequeued: false })
+                    _shares.ChargeDropped(new(envelope.Origin), envelope.Bytes.Length);
                 return DropReason.NoRoom;
+            }
+
             _count++;
             isThrottled = lane is { IsThrottled: true, Count: > 1 };
             return null;
         }
     }
 
-    /// <summary>Returns true while a peer's lane is less than half full. Otherwise its link should not be read.</summary>
+    /// <summary>Returns false while a peer's link should not be read: its lane is half full, or too much was dropped.</summary>
     public bool HasRoom(ReplicaId peer)
     {
         lock (_gate)
-            return _lanes[peer.Index].IsBelowHalf;
+            return _lanes[peer.Index].IsBelowHalf && !_shares.OwesForDropped(peer);
     }
 
     /// <summary>Drops everything that waits from a peer, and returns how many envelopes that were.</summary>

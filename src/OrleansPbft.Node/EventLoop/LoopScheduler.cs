@@ -13,7 +13,8 @@ internal readonly record struct IterationCost(TimeSpan Duration, WorkloadKind Ca
         {
             WorkloadKind.Message => $"handling messages, the costliest from {Costliest}",
             WorkloadKind.Request => $"executing requests, the costliest from {Costliest}",
-            WorkloadKind.Batch => "expiring sessions, purging rows and committing changes",
+            WorkloadKind.ScheduledWork => "running reminders and one-way calls, and purging rows",
+            WorkloadKind.Batch => "expiring sessions, pruning the ledger and committing changes",
             WorkloadKind.Checkpoint => "sealing or storing a checkpoint",
             WorkloadKind.StateTransfer => "verifying or restoring the fetched state",
             WorkloadKind.Sending => "authenticating and sending messages",
@@ -25,8 +26,8 @@ internal readonly record struct IterationCost(TimeSpan Duration, WorkloadKind Ca
 /// <remarks>Only for the loop's thread. Jobs run on other threads, and the loop collects them when they have ended.</remarks>
 internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares shares) : IReplicaScheduler
 {
-    /// <summary>The overhead of ordering is averaged over about this much of it, which spans several checkpoints.</summary>
-    private static readonly TimeSpan OverheadWindow = TimeSpan.FromSeconds(2);
+    /// <summary>The overhead of ordering is averaged over about this much work, which spans several checkpoints.</summary>
+    private static readonly TimeSpan OverheadWindow = TimeSpan.FromSeconds(4);
 
     /// <summary>Nothing leaves during an iteration, not even a heartbeat. So it begins no more work after this time.</summary>
     private static readonly TimeSpan MaxIteration = TimeSpan.FromMilliseconds(20);
@@ -45,9 +46,9 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     private long _switchedAt;
     private TimeSpan _uncharged; // spent on the current envelope
 
-    // What ordered requests have cost lately outside of their own execution, and how large they were.
+    // What ordered requests have cost lately outside of their own execution, and what that execution took.
     private TimeSpan _overhead;
-    private double _orderedBytes = context.Options.MaxBatchBytes;
+    private TimeSpan _execution = MaxIteration;
 
     /// <summary>The clients that this iteration has found beyond their shares. The leader is told of them.</summary>
     public HashSet<ClientId> Overdrawn { get; } = [];
@@ -93,13 +94,9 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     {
         SwitchTo(default);
         NoteCost(payer, _uncharged);
-        if (bill.IsFree)
+        if (!bill.IsFree)
         {
-            _overhead += TimeShares.CostOfBytes(bill.Bytes);
-        }
-        else
-        {
-            shares.Charge(payer, _uncharged + TimeShares.CostOfBytes(bill.Bytes));
+            shares.Charge(payer, _uncharged + TimeShares.CostOfBytes(bill.Bytes) + bill.Surcharge);
             if (bill.Effects > 0)
                 _causes.Add((payer, bill.Effects)); // their sending is charged at the end of the iteration
         }
@@ -123,10 +120,10 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     {
         SwitchTo(default);
         foreach (var (account, caused) in _causes)
-            shares.Charge(account, _spent[(int)WorkloadKind.Sending] * caused / effects);
+            shares.Charge(account, _spent[(int)WorkloadKind.Sending] * caused / Math.Max(1, effects));
         _overhead += _spent[(int)WorkloadKind.Batch] + _spent[(int)WorkloadKind.Checkpoint];
-        if (_overhead > OverheadWindow)
-            (_overhead, _orderedBytes) = (_overhead / 2, Math.Max(context.Options.MaxBatchBytes, _orderedBytes / 2));
+        if (_overhead + _execution > OverheadWindow)
+            (_overhead, _execution) = (_overhead / 2, TimeSpans.Max(MaxIteration, _execution / 2));
 
         var (total, longest) = (TimeSpan.Zero, 0);
         for (var kind = 0; kind < _spent.Length; kind++)
@@ -147,7 +144,7 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         if (previous.Kind == WorkloadKind.Message)
             _uncharged += elapsed;
         else if (previous.Request is { } request)
-            ChargeRequest(request, elapsed);
+            ChargeRequest(request, previous.Kind, elapsed, hasEnded: workload.Request is null);
         return previous;
     }
 
@@ -177,15 +174,31 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
             context.Wake();
         });
 
-    /// <summary>Charges for a request's execution, and by its size for a part of the batches' and checkpoints' cost.</summary>
-    private void ChargeRequest(Request request, TimeSpan execution)
+    /// <summary>Charges for a request's execution, or for a part of it if the request has polls.</summary>
+    private void ChargeRequest(Request request, WorkloadKind kind, TimeSpan execution, bool hasEnded)
     {
-        var bytes = RequestQueue.BytesOf(request);
-        _orderedBytes += bytes;
-        NoteCost(Account.Of(request.Id.Client), execution);
-        if (shares.Clients.Charge(request.Id.Client, execution + (_overhead * (bytes / _orderedBytes))) > TimeSpan.Zero)
-            Overdrawn.Add(request.Id.Client);
+        var client = request.Id.Client;
+        _execution += execution;
+        NoteCost(Account.Of(client), execution);
+        if (kind == WorkloadKind.ScheduledWork)
+            execution = shares.Clients.ChargeScheduledWork(execution, SurchargeFor(execution));
+        var surcharge = SurchargeFor(execution);
+        if (hasEnded)
+        {
+            surcharge += TimeShares.CostOfOrdering(request);
+            _causes.Add((Account.Of(client), Effects: 1)); // the reply
+        }
+
+        if (shares.Clients.Charge(client, execution, surcharge) > TimeSpan.Zero)
+            Overdrawn.Add(client);
     }
+
+    /// <remarks>
+    /// The cost of batches and checkpoints is divided by execution time. A request's size would be the wrong measure,
+    /// because a short grain call can change thousands of rows.
+    /// </remarks>
+    private TimeSpan SurchargeFor(TimeSpan execution) =>
+        (execution * (_overhead / _execution)) + TimeShares.LongPartOf(execution);
 
     private void NoteCost(in Account account, TimeSpan cost)
     {

@@ -41,18 +41,25 @@ internal sealed class TimeShares(ClusterSize cluster, HostClock clock)
     private const double MessageFraction = 0.05;
     private const double RequestFraction = 0.2;
 
+    /// <summary>This pays for 2.5 MB a second. A correct peer forwards at most 1 MB a second.</summary>
+    private const double DroppedFraction = 0.01;
+
+    private const int MinDroppedBytes = 1024;
+    private const int LongReadSurcharge = 3;
+
+    /// <summary>An ordered byte is also proposed, hashed several times, and flushed to the journal.</summary>
+    private const int OrderedByteFactor = 12;
+
+    /// <summary>Shorter work delays a vote no more than a flush or the network does.</summary>
+    private static readonly TimeSpan LongWork = TimeSpan.FromMilliseconds(2);
+
     private static readonly TimeSpan MessageBurst = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan RequestBurst = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(10);
 
-    private readonly TimeShare[] _messages =
-    [
-        .. cluster.All.ToIndexes().Select(static _ => new TimeShare(MessageBurst, MaxWait)),
-    ];
-    private readonly TimeShare[] _requests =
-    [
-        .. cluster.All.ToIndexes().Select(static _ => new TimeShare(RequestBurst, MaxWait)),
-    ];
+    private readonly TimeShare[] _messages = ForEachPeer(cluster, MessageBurst);
+    private readonly TimeShare[] _requests = ForEachPeer(cluster, RequestBurst);
+    private readonly TimeShare[] _dropped = ForEachPeer(cluster, RequestBurst); // guarded by the inbox's lock
     private readonly int _faulty = Math.Max(1, cluster.MaxFaulty);
 
     /// <summary>Any thread may use these. The client port charges them too.</summary>
@@ -60,6 +67,19 @@ internal sealed class TimeShares(ClusterSize cluster, HostClock clock)
 
     /// <summary>What bytes cost in TLS and in the kernel, where the loop cannot measure them: 4 ns each.</summary>
     public static TimeSpan CostOfBytes(long bytes) => new(bytes * 4 / TimeSpan.NanosecondsPerTick);
+
+    /// <summary>What ordering a request costs beside its execution.</summary>
+    public static TimeSpan CostOfOrdering(Request request) => OrderedByteFactor * CostOfBytes(request.Envelope.Length);
+
+    /// <summary>The part of a client's work that is charged extra, because all other clients stand still meanwhile.</summary>
+    public static TimeSpan LongPartOf(TimeSpan cost) => TimeSpans.Max(TimeSpan.Zero, cost - LongWork);
+
+    /// <summary>Charges for receiving an envelope for which a peer's lane had no room. Call it under the inbox's lock.</summary>
+    public void ChargeDropped(ReplicaId peer, int bytes) =>
+        _dropped[peer.Index].Charge(clock.Now, CostOfBytes(Math.Max(bytes, MinDroppedBytes)), DroppedFraction);
+
+    /// <summary>True while a peer's link should not be read because of its dropped envelopes. Call it under the inbox's lock.</summary>
+    public bool OwesForDropped(ReplicaId peer) => _dropped[peer.Index].ThrottledUntil > clock.Now;
 
     /// <inheritdoc cref="TimeShare.ThrottledUntil"/>
     public Instant ThrottledUntil(in Account account) =>
@@ -85,8 +105,13 @@ internal sealed class TimeShares(ClusterSize cluster, HostClock clock)
                 _requests[account.Peer.Index].Charge(clock.Now, cost, RequestFraction / _faulty);
                 break;
             case AccountKind.Client:
-                Clients.Charge(account.Client, cost);
+                // All replicas execute an ordered request at the same time. With reads, a client can block one replica
+                // after another, and each block holds up the whole cluster.
+                Clients.Charge(account.Client, cost, LongReadSurcharge * LongPartOf(cost));
                 break;
         }
     }
+
+    private static TimeShare[] ForEachPeer(ClusterSize cluster, TimeSpan burst) =>
+        [.. cluster.All.ToIndexes().Select(_ => new TimeShare(burst, MaxWait))];
 }

@@ -15,7 +15,7 @@ namespace OrleansPbft.ReplicatedGrains;
 internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 {
     /// <summary>The charge for one look-up in the replicated state.</summary>
-    public const int StepsPerEntry = 50;
+    public const int StepsPerEntry = 100;
 
     private const int BytesPerReference = 256;
     private const int StepsPerCall = 200; // it takes some microseconds

@@ -41,13 +41,14 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
     private const int MaxRecordedInBatch = 16;
     private const int MaxChangedTopics = 100_000;
 
-    private static readonly int RemindBytes = GrainCall.Remind.Encode().Length;
+    private static readonly byte[] EncodedRemind = GrainCall.Remind.Encode();
 
     private readonly OrderedStore _store = new();
     private readonly Queue<(long Sequence, List<GrainCallTrace> Calls)> _recorded = [];
     private (long Sequence, int Operations) _recording;
     private Instant _lastCalledAt;
     private HashSet<string> _changed = [];
+    private bool _hasPurgedInBatch;
     private bool _hasAllChanged;
     private string[]? _awaited;
     private bool _hasFollowedClasses; // it only saves a look-up
@@ -102,6 +103,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         if (!_store.Restore(state))
             return false;
         (_hasAllChanged, _hasFollowedClasses) = (true, false);
+        _hasPurgedInBatch = false;
         OnOutboxChanged();
         clock?.OnScheduled(_store.MayHaveHidden ? 0 : NextDue);
         return true;
@@ -123,10 +125,12 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
 
     public void BeginRequest() => Meter.BeginRequest();
 
-    /// <summary>Deletes some entries of cleared collections. An idle cluster needs polls for the rest.</summary>
+    bool IStateMachine.IsPoll(ReadOnlySpan<byte> operation) => operation.SequenceEqual(EncodedRemind);
+
+    /// <summary>Asks for polls while entries of cleared collections are left.</summary>
     void IStateMachine.EndBatch()
     {
-        _store.Purge();
+        _hasPurgedInBatch = false;
         if (_store.MayHaveHidden)
             clock?.OnScheduled(_lastCalledAt.Microseconds);
     }
@@ -136,7 +140,7 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
         Meter.BeginOperation(operation.Length);
         var call = GrainCall.Decode(operation);
         // Any client may poll, and the ledger keeps every poll that runs something.
-        if (call is { Grain: "", Call: nameof(GrainCall.Remind) } && operation.Length > RemindBytes)
+        if (call is { Grain: "", Call: nameof(GrainCall.Remind) } && operation.Length > EncodedRemind.Length)
             throw new OperationRejectedException("Send Remind without a key, arguments, an id, a user or white space.");
         if (_changed.Count > MaxChangedTopics)
             (_changed, _hasAllChanged) = ([], true);
@@ -162,6 +166,14 @@ internal sealed class ReplicatedGrainService(GrainClasses classes, ReminderClock
 
         _store.Commit();
         _hasFollowedClasses = true;
+
+        // Only polls purge, because they keep to a share of the time. Otherwise one cleared collection slows every batch.
+        if (ordered.ScheduledRuns is not null && !_hasPurgedInBatch)
+        {
+            _store.Purge();
+            _hasPurgedInBatch = true;
+        }
+
         if (ordered.HasChangedOutbox)
             OnOutboxChanged();
         if (ordered.ScheduledRuns is { } runs)

@@ -11,6 +11,9 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
 {
     private const int MaxKeyChars = 1024;
 
+    /// <summary>What changing an entry costs beside its look-up. Each changed row is sorted, hashed and stored.</summary>
+    private const int StepsPerChange = 300;
+
     private readonly SortedDictionary<string, TrackedValue> _loaded = new(StringComparer.Ordinal);
     private CollectionHeader? _header;
     private string? _prefix;
@@ -55,8 +58,10 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
     {
         foreach (var (key, entry) in _loaded)
         {
-            if (entry.WriteIfChanged(owners) is { } json)
-                State.PutJson(Prefix + key, json.Span);
+            if (entry.WriteIfChanged(owners) is not { } json)
+                continue;
+            GrainMeter.Charge(StepsPerChange);
+            State.PutJson(Prefix + key, json.Span);
         }
     }
 
@@ -108,6 +113,7 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
         activation.RequireWriter("change a collection");
         ServiceState.RequireUnicode(key, "The key of an entry"); // before the count changes, because a grain may catch it
         var entry = new TrackedValue(activation, facet.Codec) { Value = value };
+        GrainMeter.Charge(StepsPerChange);
         var json = entry.Write(new());
         if (!Has(key))
             Header = Header with { Id = Count == 0 ? State.Revision + 1 : Header.Id, Count = Count + 1 };
@@ -121,6 +127,7 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
         activation.RequireWriter("change a collection");
         if (Locate(key) is not { } location || !State.Delete(location))
             return false;
+        GrainMeter.Charge(StepsPerChange);
         _loaded.Remove(key);
         Header = Header with { Count = Count - 1 };
         return true;

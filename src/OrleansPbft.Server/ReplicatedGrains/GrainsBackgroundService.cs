@@ -13,6 +13,7 @@ internal sealed class GrainsBackgroundService(
 ) : BackgroundService
 {
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MinDelay = TimeSpan.FromMilliseconds(1); // timers have no finer resolution
     private static readonly TimeSpan MaxWait = TimeSpan.FromDays(1); // timers have a limit
 
     /// <summary>How much longer the silo of each further replica waits, so that usually only one asks.</summary>
@@ -64,6 +65,16 @@ internal sealed class GrainsBackgroundService(
                     .WaitAsync(wait < MaxWait ? wait : MaxWait, time, stop)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 stop.ThrowIfCancellationRequested();
+                continue;
+            }
+
+            // A silo that polls sooner is charged for the work, and its own callers would have to wait.
+            var delay = services
+                .GetRequiredService<SiloNodes>()
+                .All.Max(static replica => (TimeSpan?)replica.Loop.Shares.Clients.ScheduledWorkDelay);
+            if (delay > MinDelay)
+            {
+                await Task.Delay(delay.Value + offset, time, stop);
                 continue;
             }
 

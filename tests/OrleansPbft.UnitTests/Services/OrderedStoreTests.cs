@@ -269,6 +269,33 @@ public sealed class OrderedStoreTests
     }
 
     [Fact]
+    public void Exactly_the_keys_with_a_hidden_prefix_are_hidden_whatever_was_looked_up_before()
+    {
+        var random = new Random(1);
+        string[] keys = [.. Enumerable.Range(0, 64).Select(static number => $"{number:b6}")];
+        Array.ForEach(keys, key => Put(_store, key, "v"));
+
+        for (var round = 0; round < 50; round++)
+        {
+            var visible = keys.ToHashSet();
+            _store.Begin();
+            for (var step = 0; step < 6; step++)
+            {
+                random.Shuffle(keys);
+                var prefix = keys[0][..random.Next(1, 7)];
+                _store.DeletePrefix(Encoding.UTF8.GetBytes(prefix));
+                visible.RemoveWhere(key => key.StartsWith(prefix, StringComparison.Ordinal));
+                Assert.Equal(
+                    keys.Where(visible.Contains),
+                    keys.Where(key => _store.Find(Encoding.UTF8.GetBytes(key)) is not null)
+                );
+            }
+
+            _store.Rollback();
+        }
+    }
+
+    [Fact]
     public void Hiding_a_prefix_is_taken_back_with_its_transaction()
     {
         Put(_store, "a/1", "v");

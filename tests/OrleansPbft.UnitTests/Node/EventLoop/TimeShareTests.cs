@@ -21,6 +21,8 @@ public sealed class TimeShareTests
         _work.Time = _node.Time;
     }
 
+    private ClientShares Clients => _node.Loop.Shares.Clients;
+
     [Theory]
     [InlineData(2)]
     [InlineData(100)]
@@ -61,8 +63,8 @@ public sealed class TimeShareTests
 
     [Theory]
     [InlineData(0, 0.9, 1)]
-    [InlineData(1, 0.37, 0.43)]
-    [InlineData(5, 0.17, 0.23)]
+    [InlineData(1, 0.09, 0.11)]
+    [InlineData(5, 0.09, 0.11)]
     public void A_client_with_costly_reads_gets_a_share_only_beside_other_clients(int others, double least, double most)
     {
         var share = MeasureShare(() =>
@@ -125,10 +127,85 @@ public sealed class TimeShareTests
         Assert.Equal(Make.Client(1), Assert.Single(_work.Proposals.Peek().Batch.Requests).Id.Client);
 
         Commit(_work.Proposals.Dequeue());
-        RunFor(200 * Millisecond);
+        RunFor(450 * Millisecond);
         Assert.Empty(_work.Proposals);
         RunFor(100 * Millisecond);
         Assert.Equal(Make.Client(2), Assert.Single(Assert.Single(_work.Proposals).Batch.Requests).Id.Client);
+    }
+
+    [Fact]
+    public void Two_clients_with_costly_reads_leave_the_node_no_idle_time()
+    {
+        var share = MeasureShare(() =>
+        {
+            Deliver(Make.Read(1, 1, "100"));
+            Deliver(Make.Read(1, 2, "100"));
+        });
+
+        Assert.InRange(share, 0.9, 1);
+    }
+
+    [Theory]
+    [InlineData(1, false)]
+    [InlineData(100, true)]
+    public void Only_a_busy_client_still_counts_after_two_seconds_of_silence(int calls, bool counts)
+    {
+        for (var call = 0; call < calls; call++)
+            Clients.Charge(Make.Client(1), TimeSpan.Zero);
+        _node.Time.Advance(2500 * Millisecond);
+
+        Assert.Equal(counts, Clients.Charge(Make.Client(2), 500 * Millisecond) > TimeSpan.Zero);
+    }
+
+    [Fact]
+    public void One_pause_of_the_process_costs_a_client_five_seconds_but_several_costly_requests_add_up()
+    {
+        Clients.Charge(Make.Client(1), TimeSpan.Zero);
+
+        var waits = Enumerable.Range(0, 5).Select(_ => Clients.Charge(Make.Client(2), TimeSpan.FromMinutes(1)));
+
+        Assert.Equal([5, 10, 15, 20, 20], waits.Select(static wait => wait.TotalSeconds));
+    }
+
+    [Fact]
+    public void Scheduled_work_is_charged_to_a_poller_only_if_the_poll_comes_too_early()
+    {
+        Commit(
+            Make.PrePrepare(
+                1,
+                Make.Request(1, client: 1, operations: "0"),
+                Make.Request(1, client: 2, operations: "+500")
+            )
+        );
+        _node.Run();
+        Assert.True(Clients.ScheduledWorkDelay > TimeSpan.Zero);
+        Assert.True(Clients.DelayOf(Make.Client(2)) <= TimeSpan.Zero);
+
+        Commit(Make.PrePrepare(2, Make.Request(2, client: 2, operations: "+500")));
+        _node.Run();
+        Assert.True(Clients.DelayOf(Make.Client(2)) > TimeSpan.Zero);
+    }
+
+    [Theory]
+    [InlineData(250, true)] // as fast as a correct backup forwards
+    [InlineData(1, false)]
+    public void The_link_of_a_peer_is_not_read_if_too_many_of_its_forwarded_requests_are_dropped(
+        int milliseconds,
+        bool isRead
+    )
+    {
+        var request = new byte[256 << 10];
+        request[0] = EnvelopeEncoding.Version;
+        request[1] = (byte)MessageKind.Request;
+
+        for (var sent = 0; sent < 1000; sent++)
+        {
+            _node.Time.Advance(milliseconds * Millisecond);
+            _node.Loop.Deliver(new(request, Origin: 1));
+        }
+
+        Assert.Equal(isRead, _node.Loop.Inbox.HasRoom(new(1)));
+        Assert.True(_node.Loop.Inbox.HasRoom(new(2)));
     }
 
     private void Deliver(IMessage message) =>
@@ -211,6 +288,8 @@ public sealed class TimeShareTests
 
         public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
             Spend(int.Parse(operation, provider: null) * Millisecond);
+
+        bool IStateMachine.IsPoll(ReadOnlySpan<byte> operation) => operation[0] == '+';
 
         public bool Restore(StateTable state) => false;
 

@@ -1,0 +1,133 @@
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+using static OrleansPbft.Attacks.AttackedFederation;
+
+namespace OrleansPbft.Attacks;
+
+/// <summary>An attack for each command of the list of clients and of the configuration. The attacker is a member.</summary>
+/// <remarks>A signed command of the configuration succeeds only once, so a steady attack sends commands that fail late.</remarks>
+internal static class AdministrationAttacks
+{
+    private const string Clients = IClientList.ServiceName;
+    private const string Configuration = IConfigurationService.ServiceName;
+    private const int AllowedClients = 10_000;
+
+    /// <summary>It is well-formed, so it takes a whole verification to refuse it.</summary>
+    public static byte[] WrongSignature { get; } = [.. Enumerable.Repeat((byte)1, EnvelopeEncoding.SignatureBytes)];
+
+    public static OperationAttack[] All { get; } =
+    [
+        new($"{Clients}/allow", "10,000 clients", Allow) { IsByFounder = true },
+        new($"{Clients}/remove", "allows and removes clients", static number =>
+            number % 2 == 0 ? Allow(number) : new RemoveClient(ClientOf(number - 1)).Encode()
+        )
+        {
+            IsByFounder = true,
+        },
+        .. new OperationAttack(
+            $"{Clients}/list",
+            "full pages",
+            static number => new ListClients(ClientOf(number % 1000)).Encode(),
+            static federation => federation.CallAllAsync(Clients, Enumerable.Range(0, 2000).Select(Allow))
+        ).OrderedAndRead(),
+        new OperationAttack(
+            $"{Configuration}/propose",
+            "200 new keys, and an option that the last check refuses",
+            PrepareProposalAsync
+        ).RejectedWith("LedgerMiB"),
+        .. Of("read", "an open proposal of 200 keys", static (_, record) => new ReadMember(record.Name))
+            .OrderedAndRead(),
+        Of("respond", "wrong signatures for that proposal", static (_, record) =>
+                new Respond(record.Name, record.Open!.Id, ProposalResponse.Approve, WrongSignature)
+            )
+            .RejectedWith("not signed"),
+        Of("renew", "a signed request with a wrong proof of the key", static (federation, record) =>
+                RenewVotingKey.Of(
+                    federation.Cluster.Configuration!,
+                    record.Name,
+                    new(NewKey(), WrongSignature),
+                    new(record.Time!.Value),
+                    federation.FaultyAdminKey
+                )
+            )
+            .RejectedWith("Nothing proves"),
+        Of("declare", "a large program, too late", static (_, record) =>
+                new DeclareProgram(record.Name, record.Open!.Changes, WrongSignature)
+            )
+            .RejectedWith("agreed already"),
+        Of("checkpoint", "asks for a checkpoint in every batch", static (_, _) =>
+            new RequestCheckpoint("replica-0")
+        ) with
+        {
+            OperationsPerRequest = 1,
+        },
+    ];
+
+    public static string ClientOf(int number) => $"{new ClientId((uint)(number % AllowedClients) + 1)}";
+
+    private static byte[] Allow(int number) => new AllowClient(ClientOf(number), $"client{number}").Encode();
+
+    /// <param name="command">Gets the faulty member's record, which has a large open proposal.</param>
+    private static OperationAttack Of(
+        string name,
+        string input,
+        Func<AttackedFederation, MemberRecord, ConfigurationCommand> command
+    ) => new($"{Configuration}/{name}", input, async federation =>
+        {
+            var record = await SubmitAsync(federation, new ReadMember(FaultyMember));
+            if (record.Open is null)
+                record = await SubmitAsync(federation, ProposeClients(federation, record));
+            var operation = command(federation, record).Encode();
+            return _ => operation;
+        });
+
+    private static async Task<OperationSource> PrepareProposalAsync(AttackedFederation federation)
+    {
+        var record = await SubmitAsync(federation, new ReadMember(FaultyMember));
+        if (record.Open is { } open)
+            await SubmitAsync(
+                federation,
+                Respond.Of(
+                    federation.Cluster.Configuration!,
+                    FaultyMember,
+                    open,
+                    ProposalResponse.Withdraw,
+                    federation.FaultyAdminKey
+                )
+            );
+        var operation = ProposeClients(
+                federation,
+                record,
+                [new(Setting.Option + nameof(ProtocolOptions.LedgerMiB), "0")]
+            )
+            .Encode();
+        return _ => operation;
+    }
+
+    private static Propose ProposeClients(
+        AttackedFederation federation,
+        MemberRecord record,
+        params KeyValuePair<string, string>[] further
+    )
+    {
+        var clients = Enumerable
+            .Range(0, 200)
+            .Select(static number => new KeyValuePair<string, string>($"{Setting.Client}c{number}", NewKey()));
+        return Propose.Of(
+            federation.Cluster.Configuration!,
+            record,
+            ConfigurationChanges.Of([.. clients, .. further]),
+            [],
+            federation.FaultyAdminKey
+        );
+    }
+
+    private static string NewKey()
+    {
+        using var key = KeyPair.Create();
+        return $"{key.PublicKey}";
+    }
+
+    private static async Task<MemberRecord> SubmitAsync(AttackedFederation federation, ConfigurationCommand command) =>
+        MemberRecord.Decode(await federation.CallAsync(Configuration, command.Encode()));
+}

@@ -1,0 +1,198 @@
+using System.Text.Json;
+using OrleansPbft.Client;
+using OrleansPbft.ReplicatedGrains;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Attacks;
+
+/// <summary>The grains' state, attacks on the grains' methods, and an attack for each built-in call.</summary>
+internal static class GrainAttacks
+{
+    private const int Archives = 4000;
+    private const int LargeChars = 8_000_000;
+    private const int NamedClients = 1000;
+
+    private static readonly string[] Sources = [$"{nameof(Archive)}/{GrainRecord.Fields}"];
+    private static readonly string[] Roles = [.. Enumerable.Range(0, 32).Select(static role => $"role{role}")];
+
+    public static OperationAttack[] All { get; } =
+    [
+        .. Of("Method/compute", "divides decimals", static _ => Call<Shelf>("full", nameof(IShelf.Compute), 50_000))
+            .OrderedAndRead(),
+        Of("Method/pipeline", "divides decimals, in 4 requests at a time", static _ =>
+            Call<Shelf>("full", nameof(IShelf.Compute), 50_000)
+        ) with
+        {
+            InFlight = 4,
+        },
+        Of("Method/write", "scattered entries of a dictionary", static _ =>
+            Call<Shelf>("full", nameof(IShelf.Write), RandomItem(), 10_000)
+        ),
+        .. Of("Method/look-up", "scattered entries of a dictionary", static _ =>
+                Call<Shelf>("full", nameof(IShelf.LookUp), RandomItem(), 40_000)
+            )
+            .OrderedAndRead(),
+        Of("Method/clear", "fills and clears dictionaries", static number =>
+            number % 2 == 0
+                ? Call<Shelf>("cleared", nameof(IShelf.Write), 0, 40)
+                : Call<Shelf>("cleared", nameof(IShelf.Clear))
+        ),
+        Of("Method/large", "rewrites a state of 4 MB", static _ =>
+            Call<Archive>("rewritten", nameof(IArchive.SetText), LargeChars / 2)
+        ),
+        Of("Method/ids", "new call ids", static _ =>
+            Call<Shelf>("ids", nameof(IShelf.Increment)) with
+            {
+                Id = $"{Guid.NewGuid()}",
+            }
+        ),
+        Of("Method/publish", "small events", static _ => Call<Archive>("0", nameof(IArchive.Announce), 100)),
+        Of("Method/one-way", "queues writes, which the silos poll for", static _ => WriteLater()) with
+        {
+            OperationsPerRequest = 1,
+            InFlight = 1,
+        },
+        Of("Remind", "queues writes, and polls too", static number =>
+            number % 8 == 0 ? WriteLater() : GrainCall.Remind
+        ) with
+        {
+            OperationsPerRequest = 8,
+        },
+        Of("Describe", "all contracts", static _ => GrainCall.Describe).AsRead(),
+        .. Of("WhoAmI", "256 needless arguments", static _ =>
+                GrainCall.WhoAmI with
+                {
+                    Args = [.. Enumerable.Repeat(JsonElement.Parse("0"), 256)],
+                }
+            )
+            .OrderedAndRead(),
+        .. Of("ListKeys", "short pages before large states", static _ =>
+                GrainCall.ListKeys(nameof(Archive), "998", limit: 2)
+            )
+            .OrderedAndRead(),
+        .. Of("Exists", "a state of 8 MB", static _ => GrainCall.Exists(nameof(Archive), "large")).OrderedAndRead(),
+        .. (
+            Of("GetState", "a state of 8 MB, which fits no reply", static _ =>
+                GrainCall.GetState(nameof(Archive), "large")
+            ) with
+            {
+                Expected = OperationStatus.ResultTooLarge,
+            }
+        ).OrderedAndRead(),
+        .. Of("ReadEvents", "full pages of one grain", static _ =>
+                GrainCall.ReadEvents(nameof(Archive), "0", after: null)
+            )
+            .OrderedAndRead(),
+        .. Of("WaitForEvents", "a future position, beside 5,000 logs", static _ =>
+                GrainCall.WaitForEvents(nameof(Archive), key: null, new(int.MaxValue, 0, 0))
+            )
+            .RejectedWith("have not reached")
+            .OrderedAndRead(),
+        .. Of("LatestEvent", "the feed of changes", static _ => GrainCall.LatestEvent(EventLog.Changes))
+            .OrderedAndRead(),
+        .. new OperationAttack(
+            "Grains/ReadChanges",
+            "full pages without a wanted change",
+            PrepareChangesAsync
+        ).OrderedAndRead(),
+        .. Of("ScanValues", "hashes a state of 8 MB", static _ =>
+                GrainCall.ScanValues(Sources, $"{nameof(Archive)}/999")
+            )
+            .OrderedAndRead(),
+        .. Of("ReadValue", "the end of a state of 8 MB", static _ =>
+                GrainCall.ReadValue($"{nameof(Archive)}/large", LargeChars)
+            )
+            .OrderedAndRead(),
+        .. (
+            OfOutbox("IsWaiting", "a request of 16 KB", static id =>
+                GrainCall.IsWaiting(id, AttackedFederation.FaultyMember)
+            ) with
+            {
+                ExpectedText = "true",
+            }
+        ).OrderedAndRead(),
+        OfOutbox("Answer", "wrong signatures", static id =>
+                GrainCall.Answer(
+                    id,
+                    new(AttackedFederation.FaultyMember, "1", null),
+                    AdministrationAttacks.WrongSignature
+                )
+            )
+            .RejectedWith("not signed"),
+        Of("SetRoles", "32 roles", SetRoles),
+        Of("AllowUsers", "32 roles", static number =>
+            number % 2 == 0 ? SetRoles(number) : GrainCall.AllowUsers(ClientOf(number - 1), new("domain", Roles))
+        ),
+        Of("RemoveRoles", "sets and removes 32 roles", static number =>
+            number % 2 == 0 ? SetRoles(number) : GrainCall.RemoveRoles(ClientOf(number - 1))
+        ),
+        .. Of("ListClients", "full pages", static number => GrainCall.ListClients($"name{number % NamedClients}"))
+            .OrderedAndRead(),
+    ];
+
+    public static GrainCall Call<TGrain>(string key, string method, params object[] arguments) =>
+        new(
+            typeof(TGrain).Name,
+            key,
+            method,
+            Array.ConvertAll(arguments, static argument => JsonSerializer.SerializeToElement(argument))
+        );
+
+    public static async Task FillAsync(AttackedFederation federation)
+    {
+        await Console.Error.WriteLineAsync("Filling the grains");
+        GrainCall[] calls =
+        [
+            .. Enumerable
+                .Range(0, Shelf.Capacity / 2000)
+                .Select(static part => Call<Shelf>("full", nameof(IShelf.Write), part * 2000, 2000)),
+            .. Enumerable
+                .Range(0, 10)
+                .Select(static part => Call<Shelf>($"streams{part}", nameof(IShelf.PublishToNamespaces), 500)),
+            Call<Archive>("large", nameof(IArchive.SetText), LargeChars),
+            Call<Archive>("0", nameof(IArchive.Announce), 1000),
+        ];
+        await federation.CallAllAsync(GrainCall.Service, calls.Select(static call => call.Encode()), perRequest: 1);
+        await ChangeArchivesAsync(federation, Archives);
+    }
+
+    private static OperationAttack Of(string name, string input, Func<int, GrainCall> call) =>
+        new($"{GrainCall.Service}/{name}", input, number => call(number).Encode());
+
+    private static OperationAttack OfOutbox(string name, string input, Func<Guid, GrainCall> call) =>
+        new($"{GrainCall.Service}/{name}", input, async federation =>
+        {
+            var order = Call<Shelf>("outbox", nameof(IShelf.Order), AttackedFederation.FaultyMember, 16_000);
+            var operation = call(
+                    JsonSerializer.Deserialize<Guid>(await federation.CallAsync(GrainCall.Service, order.Encode()))
+                )
+                .Encode();
+            return _ => operation;
+        });
+
+    private static async Task<OperationSource> PrepareChangesAsync(AttackedFederation federation)
+    {
+        var latest = await federation.CallAsync(GrainCall.Service, GrainCall.LatestEvent(EventLog.Changes).Encode());
+        await ChangeArchivesAsync(federation, count: 500);
+        var operation = GrainCall.ReadChanges([], ServiceJson.Decode<EventPosition>(latest)).Encode();
+        return _ => operation;
+    }
+
+    private static Task ChangeArchivesAsync(AttackedFederation federation, int count) =>
+        federation.CallAllAsync(
+            GrainCall.Service,
+            Enumerable
+                .Range(0, count)
+                .Select(static key => Call<Archive>($"{key}", nameof(IArchive.SetText), 1).Encode()),
+            perRequest: 250
+        );
+
+    private static GrainCall WriteLater() => Call<Shelf>("full", nameof(IShelf.WriteLater), 10, 2000);
+
+    private static GrainCall SetRoles(int number) =>
+        GrainCall.SetRoles(ClientOf(number), $"name{number % NamedClients}", Roles);
+
+    private static string ClientOf(int number) => AdministrationAttacks.ClientOf(number % NamedClients);
+
+    private static int RandomItem() => Random.Shared.Next(Shelf.Capacity);
+}

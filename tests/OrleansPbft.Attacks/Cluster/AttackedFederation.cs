@@ -1,0 +1,170 @@
+using System.Diagnostics;
+using System.Reflection;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Node;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Attacks;
+
+/// <summary>Four silos with default options, grains, a filled key-value store and a ledger, and the attacker's keys.</summary>
+/// <param name="keptFolder">Null for a temporary folder.</param>
+internal sealed class AttackedFederation(string? keptFolder) : IAsyncDisposable
+{
+    public const int Replicas = 4;
+    public const int FaultyReplica = Replicas - 1;
+    public const string ClientFolder = "cluster/client";
+
+    private readonly List<ChildProcess> _silos = [];
+    private readonly HashSet<Delegate> _prepared = [];
+    private ClusterConnection? _connection;
+    private PbftClient? _client;
+
+    public static string FaultyMember => $"replica-{FaultyReplica}";
+
+    public string Folder { get; } =
+        Directory.CreateDirectory(keptFolder ?? Path.Combine("artifacts", $"attacks-{Guid.NewGuid():N}")).FullName;
+
+    /// <summary>The attacking client. It is the role authority, so that no operation is refused early.</summary>
+    public KeyPair AttackerKey => field ??= KeyFile.LoadOrCreate(PathOf("attacker.pem"));
+
+    /// <summary>A client of the cluster file, which may change the list of clients. It also prepares the attacks.</summary>
+    public KeyPair FounderKey => field ??= Target.CreateKeys();
+
+    public KeyPair FaultyAdminKey => field ??= KeyFile.Load(PathOf($"cluster/{FaultyMember}/{ConfigFolder.AdminKey}"));
+
+    public ClusterTarget Target => ClusterTarget.Federation(PathOf(ClientFolder));
+
+    public ClusterInfo Cluster => _connection!.Cluster;
+
+    public ChildProcess FaultySilo => _silos[FaultyReplica];
+
+    public IEnumerable<ChildProcess> CorrectSilos => _silos.Take(FaultyReplica);
+
+    public string PathOf(string name) => Path.Combine(Folder, name);
+
+    public async Task StartAsync(int port)
+    {
+        await Console.Error.WriteLineAsync($"Starting a federation in {Folder}");
+        if (!Directory.Exists(PathOf("cluster")))
+            await CreateKeysAsync(port);
+        for (var i = 0; i < Replicas; i++)
+            _silos.Add(new(PathOf($"replica-{i}.log"), nameof(ProbedSilo), "--config", PathOf($"cluster/replica-{i}")));
+        await WaitUntilReadyAsync();
+        _connection = Target.Connect(await Target.DescribeAsync(CancellationToken.None), FounderKey);
+        _client = _connection.CreateClient(FounderKey, new() { RequestTimeout = TimeSpan.FromMinutes(1) });
+
+        using var honest = KeyFile.LoadOrCreate(PathOf(HonestCallers.KeyName));
+        foreach (var key in (KeyPair[])[honest, AttackerKey])
+            await CallAsync(
+                IClientList.ServiceName,
+                new AllowClient($"{key.PublicKey.ClientId}", "benchmark").Encode()
+            );
+        if (File.Exists(PathOf("filled")))
+            return;
+        await KeyValueAttacks.FillAsync(this);
+        await GrainAttacks.FillAsync(this);
+        await File.WriteAllTextAsync(PathOf("filled"), "");
+    }
+
+    public async Task WaitUntilReadyAsync()
+    {
+        foreach (var silo in _silos)
+            await silo.WaitUntilAsync<bool>(static isReady => isReady, nameof(ProbedSilo.IsReady));
+    }
+
+    /// <summary>Waits until scheduled work has run and the changes are hashed, which would lower the next baseline.</summary>
+    public async Task WaitForCheckpointAsync()
+    {
+        await _silos[0].WaitUntilAsync<bool>(static hasWork => !hasWork, nameof(ProbedSilo.HasScheduledWork));
+        var executed = await _silos[0].AskAsync<long>(nameof(ReplicaGauges.LastExecuted));
+        await _silos[0].WaitUntilAsync<long>(stable => stable >= executed, nameof(ReplicaGauges.StableCheckpoint));
+    }
+
+    /// <summary>Waits until the attacking clients have no debts, which would weaken the next attack.</summary>
+    public async Task WaitForDebtsAsync()
+    {
+        foreach (var (silo, key) in _silos.SelectMany(silo => new[] { (silo, AttackerKey), (silo, FounderKey) }))
+        {
+            await silo.WaitUntilAsync<bool>(
+                static isThrottled => !isThrottled,
+                nameof(ProbedSilo.IsThrottled),
+                $"{key.PublicKey.ClientId}"
+            );
+        }
+    }
+
+    /// <summary>Runs a preparation that several attacks share, unless it has run.</summary>
+    public Task PrepareOnceAsync(Func<AttackedFederation, Task> prepare) =>
+        _prepared.Add(prepare) ? prepare(this) : Task.CompletedTask;
+
+    /// <summary>Orders an operation, and returns its result. Throws unless it succeeds.</summary>
+    public async Task<byte[]> CallAsync(string service, byte[] operation) =>
+        PbftOperationException
+            .ThrowUnlessDone((await _client!.For(service).SubmitAsync([operation])).Results[0])
+            .ToArray();
+
+    /// <summary>Orders many operations, in any order. Throws unless all succeed.</summary>
+    public Task CallAllAsync(string service, IEnumerable<byte[]> operations, int perRequest = 1000) =>
+        Parallel.ForEachAsync(
+            operations.Chunk(perRequest),
+            new ParallelOptions { MaxDegreeOfParallelism = 4 },
+            async (bundle, stop) =>
+            {
+                foreach (var result in (await _client!.For(service).SubmitAsync([.. bundle], stop)).Results)
+                    PbftOperationException.ThrowUnlessDone(result);
+            }
+        );
+
+    /// <summary>Returns by how much a <see cref="ProbedSilo.Count"/> of replica 0 grows during an attack.</summary>
+    public async Task<long> CountAsync(string what, Func<Task> attack)
+    {
+        var before = await _silos[0].AskAsync<long>(nameof(ProbedSilo.Count), what);
+        await attack();
+        return await _silos[0].AskAsync<long>(nameof(ProbedSilo.Count), what) - before;
+    }
+
+    public async Task<StepReport> TakeLongestStepAsync()
+    {
+        var reports = await Task.WhenAll(
+            CorrectSilos.Select(static silo => silo.AskAsync<StepReport>(nameof(ProbedSilo.TakeLongestStep)))
+        );
+        return reports.MaxBy(static report => report.LongestStep)!;
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        if (_client is not null)
+            await _client.DisposeAsync();
+        if (_connection is not null)
+            await _connection.DisposeAsync();
+        _silos.ForEach(static silo => silo.Dispose());
+        if (keptFolder is null)
+            Directory.Delete(Folder, recursive: true);
+    }
+
+    private async Task CreateKeysAsync(int port)
+    {
+        var console = GetType()
+            .Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
+            .Single(static entry => entry.Key == "Console");
+        string[] arguments =
+        [
+            console.Value!,
+            "keys",
+            "init",
+            $"--out={PathOf("cluster")}",
+            $"--port={port}",
+            $"--http-port={port + Replicas}",
+            $"--service={GrainCall.Service},{KeyValueAttacks.Service}",
+            "--option=LedgerMiB=1024",
+            $"--role-authority={AttackerKey.PublicKey.ClientId}",
+        ];
+        using var process = Process.Start(new ProcessStartInfo("dotnet", arguments) { RedirectStandardOutput = true })!;
+        var output = await process.StandardOutput.ReadToEndAsync();
+        await process.WaitForExitAsync();
+        if (process.ExitCode != 0)
+            throw new InvalidOperationException($"The console could not make the keys. {output}");
+    }
+}

@@ -1,0 +1,112 @@
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Concurrency;
+
+namespace OrleansPbft.Attacks;
+
+/// <summary>A careless grain, whose callers decide how much it does.</summary>
+public interface IShelf : IReplicatedGrain, IGrainWithStringKey
+{
+    Task<long> Increment();
+
+    [ReadOnly]
+    Task<long> Compute(int rounds);
+
+    Task Write(int from, int count);
+
+    [ReadOnly]
+    Task<int> LookUp(int from, int count);
+
+    Task Clear();
+
+    /// <summary>Makes one-way calls that write. They do nothing after two seconds, so that they end with their attack.</summary>
+    Task WriteLater(int calls, int count);
+
+    [OneWay]
+    Task WriteUntil(DateTimeOffset deadline, int count);
+
+    Task PublishToNamespaces(int count);
+
+    Task<Guid> Order(string member, int chars);
+}
+
+/// <summary>A grain whose state, events and changes everybody may read.</summary>
+public interface IArchive : IReplicatedGrain, IGrainWithStringKey
+{
+    Task SetText(int chars);
+
+    Task Announce(int events);
+}
+
+public sealed record Note(string Text) : IOutboxRequest<int>;
+
+public sealed class Shelf([FromKeyedServices("items")] IDurableDictionary<int, long> items) : ReplicatedGrain, IShelf
+{
+    /// <summary>The keys of the items are scattered below this number.</summary>
+    public const int Capacity = 100_003;
+
+    private long _version;
+
+    public Task<long> Increment() => Task.FromResult(++_version);
+
+    public Task<long> Compute(int rounds)
+    {
+        var sum = 0m;
+        for (var i = 1; i <= rounds; i++)
+            sum += 1m / i;
+        return Task.FromResult((long)sum);
+    }
+
+    public Task Write(int from, int count)
+    {
+        _version++;
+        for (var i = from; i < from + count; i++)
+            items[Scatter(i)] = _version;
+        return Task.CompletedTask;
+    }
+
+    public Task<int> LookUp(int from, int count) =>
+        Task.FromResult(Enumerable.Range(from, count).Count(i => items.ContainsKey(Scatter(i))));
+
+    public Task Clear()
+    {
+        items.Clear();
+        return Task.CompletedTask;
+    }
+
+    public async Task WriteLater(int calls, int count)
+    {
+        for (var i = 0; i < calls; i++)
+            await GrainFactory.GetGrain<IShelf>(Key).WriteUntil(Now.AddSeconds(2), count);
+    }
+
+    public Task WriteUntil(DateTimeOffset deadline, int count) =>
+        Now < deadline ? Write(Random.Next(Capacity), count) : Task.CompletedTask;
+
+    public async Task PublishToNamespaces(int count)
+    {
+        for (var i = 0; i < count; i++)
+            await this.GetStreamProvider("streams").GetStream<int>(StreamId.Create($"{Key}-{i}", "key")).OnNextAsync(i);
+    }
+
+    public Task<Guid> Order(string member, int chars) =>
+        Task.FromResult(Outbox.Send(member, new Note(new('x', chars)), OnAnswer));
+
+    private static int Scatter(int index) => (int)(index * 7919L % Capacity);
+
+    private Task OnAnswer(OutboxResult<int> result) => Task.FromResult(_version = result.Answer);
+}
+
+[AllowRead(GrainData.Keys | GrainData.State | GrainData.Events | GrainData.Changes)]
+public sealed class Archive : ReplicatedGrain, IArchive
+{
+    private string _text = "";
+
+    public Task SetText(int chars) => Task.FromResult(_text = new(_text.StartsWith('x') ? 'y' : 'x', chars));
+
+    public Task Announce(int events)
+    {
+        for (var i = 0; i < events; i++)
+            Publish(new Note(""));
+        return Task.CompletedTask;
+    }
+}

@@ -1,0 +1,73 @@
+using System.Reflection;
+using System.Text.Json.Serialization;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.EndToEnd;
+
+/// <summary>Whoever adds a kind of message or a built-in operation must add its costliest input to OrleansPbft.Attacks.</summary>
+[Trait("Category", "Long")]
+public sealed class AttackCatalogTests
+{
+    private static readonly string[] OnlyRead = ["Grains/Describe", "TransparencyLog/sign"];
+
+    private static readonly string[] OnlyOrdered =
+    [
+        "KeyValueStore/Put",
+        "KeyValueStore/Delete",
+        "KeyValueStore/Increment",
+        "Grains/Remind",
+        "Grains/Answer",
+        "Grains/SetRoles",
+        "Grains/AllowUsers",
+        "Grains/RemoveRoles",
+        "TransparencyLog/erase",
+        "Clients/allow",
+        "Clients/remove",
+        "Configuration/checkpoint",
+        "Configuration/propose",
+        "Configuration/respond",
+        "Configuration/renew",
+        "Configuration/declare",
+    ];
+
+    [Fact]
+    public async Task Every_kind_of_message_and_every_built_in_operation_has_an_attack()
+    {
+        var messages = Enum.GetValues<MessageKind>()
+            .Except([MessageKind.None])
+            .Select(static kind => $"Message/{kind}");
+        string[] operations =
+        [
+            "Grains/Method",
+            .. FactoriesOf<byte[]>(typeof(KeyValueOperation), nameof(KeyValueStore)),
+            .. FactoriesOf<GrainCall>(typeof(GrainCall), GrainCall.Service)
+                .Except([$"Grains/{nameof(GrainCall.Decode)}"]),
+            .. CommandsOf<LedgerCommand>(ILedger.ServiceName),
+            .. CommandsOf<ClientCommand>(IClientList.ServiceName),
+            .. CommandsOf<ConfigurationCommand>(IConfigurationService.ServiceName),
+        ];
+
+        await using var benchmark = ProgramProcess.Start("Attacks", ["--list"]);
+        Assert.Equal(0, await benchmark.ExitAsync());
+        var byIsRead = benchmark
+            .Output.Split('\n', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries)
+            .Select(static name => name.Split('/'))
+            .Where(static parts => parts[0] != "Stranger")
+            .ToLookup(static parts => parts is [_, _, .., "read"], static parts => $"{parts[0]}/{parts[1]}");
+
+        Assert.Equal(messages.Concat(operations.Except(OnlyRead)).Order(), byIsRead[false].Distinct().Order());
+        Assert.Equal(operations.Except(OnlyOrdered).Order(), byIsRead[true].Distinct().Order());
+    }
+
+    private static IEnumerable<string> FactoriesOf<TOperation>(Type type, string service) =>
+        type.GetMethods(BindingFlags.Public | BindingFlags.Static)
+            .Where(static method => method.ReturnType == typeof(TOperation))
+            .Select(method => $"{service}/{method.Name.Replace("get_", "", StringComparison.Ordinal)}");
+
+    private static IEnumerable<string> CommandsOf<TCommand>(string service) =>
+        typeof(TCommand)
+            .GetCustomAttributes<JsonDerivedTypeAttribute>()
+            .Select(command => $"{service}/{command.TypeDiscriminator}");
+}
