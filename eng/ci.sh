@@ -10,6 +10,7 @@ results=$(mktemp -d)
 trap 'rm -rf "$results"' EXIT
 passed=0
 failures=()
+started=() # the names of the checks in the background, by process id
 
 step() { printf '\n== %s (after %s s)\n' "$1" "$SECONDS"; }
 
@@ -17,6 +18,21 @@ step() { printf '\n== %s (after %s s)\n' "$1" "$SECONDS"; }
 check() {
   step "$1"
   if "${@:2}"; then passed=$((passed + 1)); else failures+=("$1"); fi
+}
+
+# Starts a check in the background. finish_checks waits for the check, prints its output, and counts it.
+start_check() {
+  (exec >"$results/$BASHPID.log" 2>&1; "${@:2}") &
+  started[$!]=$1
+}
+
+finish_checks() {
+  local process
+  for process in "${!started[@]}"; do
+    check "${started[process]}" wait "$process"
+    cat "$results/$process.log"
+  done
+  started=()
 }
 
 # The README's test command. Here it also writes down what it counted.
@@ -62,19 +78,36 @@ start_postgres() {
 
 count() { grep -ho "<Counters [^>]*" "$results"/*.trx | grep -o " $1=\"[0-9]*" | awk -F'"' '{ n += $2 } END { print n + 0 }'; }
 
+# Adds up the durations of each class's tests. Classes run side by side, and the start of a fixture is not included.
+print_slowest_classes() {
+  step "the slowest classes"
+  awk 'function attribute(name,  value) { value = $0; sub(".* " name "=\"", "", value); sub(/".*/, "", value); return value }
+       /<UnitTestResult .* duration="/ {
+         class = attribute("testName"); sub(/\(.*/, "", class); sub(/\.[^.]*$/, "", class)
+         split(attribute("duration"), time, ":")
+         seconds[class] += 3600 * time[1] + 60 * time[2] + time[3]; tests[class]++
+       }
+       END { for (class in seconds) printf "%7.1f s %5d tests  %s\n", seconds[class], tests[class], class }' "$results"/*.trx |
+    sort -rn | sed -n 1,20p
+}
+
+# print_totals [PASSED FAILED]: prints the closing line for the checks and so many tests. Fails if anything failed.
+print_totals() {
+  local failed=$((${2:-0} + ${#failures[@]}))
+  [ ${#failures[@]} -eq 0 ] || printf 'failed: %s\n' "${failures[@]}"
+  printf '\n%s passed, %s failed\n' $((${1:-0} + passed)) "$failed"
+  [ "$failed" -eq 0 ]
+}
+
 # Repeats the failures for whoever sees only the end, prints a closing line of counts, and fails if anything failed.
 summarize() {
-  step "summary"
   compgen -G "$results/*.trx" >/dev/null || { echo "No test has written a result."; return 1; }
+  print_slowest_classes
+  step "summary"
   awk '/<UnitTestResult .*outcome="Failed"/ { sub(/.* testName="/, ""); sub(/".*/, ""); print "failed: " $0 }
        /<ErrorInfo>/ { message = 6; places = 2; next }
        /<\/ErrorInfo>/ { message = places = 0 }
        /<StackTrace>/ { message = 0 }
        message-- > 0 || (/:line [0-9]/ && places-- > 0) { gsub(/ *<\/?(Message|StackTrace)> */, ""); print "  " substr($0, 1, 300) }' "$results"/*.trx
-  [ ${#failures[@]} -eq 0 ] || printf 'failed: %s\n' "${failures[@]}"
-  local tests failed
-  tests=$(count passed)
-  failed=$(($(count failed) + ${#failures[@]}))
-  printf '\n%s passed, %s failed\n' $((tests + passed)) "$failed"
-  [ "$failed" -eq 0 ] && [ "$tests" -gt 0 ]
+  print_totals "$(count passed)" "$(count failed)" && [ "$(count passed)" -gt 0 ]
 }

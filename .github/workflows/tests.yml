@@ -15,6 +15,11 @@ concurrency:
 
 jobs:
   tests:
+    name: ${{ matrix.part }}
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [lint, quick, long]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     env:
@@ -26,4 +31,4 @@ jobs:
       - uses: actions/setup-dotnet@v5
         with:
           global-json-file: global.json
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.part }}

@@ -85,7 +85,7 @@ internal sealed class DemoStage(
 
     /// <summary>True if all replicas work normally, and have the same view and state.</summary>
     public static bool IsSettled(StatusDocument status) =>
-        status.Replicas.All(static replica => replica.State == "Normal")
+        status.Replicas.All(static replica => replica is { State: "Normal", StateDigest: not "" })
         && status
             .Replicas.DistinctBy(static replica => (replica.View, replica.LastExecuted, replica.StateDigest))
             .Count() == 1;

@@ -4,7 +4,6 @@ namespace OrleansPbft.EndToEnd;
 /// A silo that keeps its state is killed. When it starts again, everything it acknowledged is there. Another silo can
 /// not use its journals.
 /// </summary>
-[Trait("Category", "Nightly")]
 public sealed class DurabilityTests : IDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("orleanspbft-durability-");
@@ -16,6 +15,7 @@ public sealed class DurabilityTests : IDisposable
     public void Dispose() => _directory.Delete(recursive: true);
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Acknowledged_writes_survive_when_a_silo_is_killed()
     {
         var acknowledged = 0L;
@@ -47,6 +47,7 @@ public sealed class DurabilityTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task A_second_silo_on_the_same_journals_is_refused_in_one_line_that_names_the_first()
     {
         await using var first = await SiloProcess.StartAsync(Settings);

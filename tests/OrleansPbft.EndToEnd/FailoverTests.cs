@@ -5,7 +5,7 @@ namespace OrleansPbft.EndToEnd;
 /// Nothing is timed. The time-outs that would replace it anyway are an hour long, and so the load goes on only if the
 /// rule under test works.
 /// </remarks>
-[Trait("Category", "Nightly")]
+[Trait("Category", "Long")]
 public sealed class FailoverTests
 {
     private const string Never = "01:00:00";
@@ -13,12 +13,12 @@ public sealed class FailoverTests
     private static readonly string[] Patient = [$"--Pbft:RequestTimeout={Never}", $"--Pbft:PrimaryTerm={Never}"];
 
     [Theory]
-    [InlineData(false, ProgramProcess.Terminate, "PrimaryResigned")]
-    [InlineData(true, ProgramProcess.Terminate, "PrimaryResigned")]
+    [InlineData(false, ProgramProcess.Terminate, "PrimaryResigned", Traits = ["Category", "Nightly"])]
+    [InlineData(true, ProgramProcess.Terminate, "PrimaryResigned", Traits = ["Category", "Nightly"])]
     [InlineData(false, ProgramProcess.Kill, "PrimaryGone")]
-    [InlineData(true, ProgramProcess.Kill, "PrimaryGone")]
-    [InlineData(false, ProgramProcess.Stop, "PrimarySilent")]
-    [InlineData(true, ProgramProcess.Stop, "PrimarySilent")]
+    [InlineData(true, ProgramProcess.Kill, "PrimaryGone", Traits = ["Category", "Nightly"])]
+    [InlineData(false, ProgramProcess.Stop, "PrimarySilent", Traits = ["Category", "Nightly"])]
+    [InlineData(true, ProgramProcess.Stop, "PrimarySilent", Traits = ["Category", "Nightly"])]
     public async Task The_others_go_on_and_say_why(bool isOneOrleansCluster, int signal, string cause)
     {
         string[] settings = signal == ProgramProcess.Stop ? Patient : [.. Patient, $"--Pbft:SilenceTimeout={Never}"];

@@ -6,7 +6,7 @@ namespace OrleansPbft.EndToEnd;
 /// Replicas made faulty on purpose, through the HTTP API and the console of real processes. Each test heals them at the
 /// end.
 /// </summary>
-public sealed class FaultTests(FaultySiloFixture fixture) : IClassFixture<FaultySiloFixture>
+public sealed class FaultTests(FaultySiloFixture fixture, SharedSilos silos) : IClassFixture<FaultySiloFixture>
 {
     private SiloProcess Silo => fixture.Silo;
 
@@ -115,7 +115,7 @@ public sealed class FaultTests(FaultySiloFixture fixture) : IClassFixture<Faulty
     [Trait("Category", "Long")]
     public async Task Fault_requests_get_403_and_the_name_of_the_setting_if_faults_are_disabled()
     {
-        await using var strict = await SiloProcess.StartAsync();
+        var strict = await silos.GetAsync();
         foreach (
             var (method, path, body) in ((HttpMethod, string, string?)[])
                 [

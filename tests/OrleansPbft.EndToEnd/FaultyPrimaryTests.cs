@@ -95,7 +95,7 @@ public sealed class FaultyPrimaryTests(FaultyPrimaryTests.QuickSilo fixture)
         {
             var status = await StatusDocument.FetchAsync(endpoint, TestContext.Current.CancellationToken);
             if (
-                status.Replicas.All(static replica => replica.State == "Normal")
+                status.Replicas.All(static replica => replica is { State: "Normal", StateDigest: not "" })
                 && status.Replicas.DistinctBy(static replica => replica.StateDigest).Count() == 1
             )
                 return;
@@ -105,20 +105,16 @@ public sealed class FaultyPrimaryTests(FaultyPrimaryTests.QuickSilo fixture)
     /// <summary>
     /// A silo with short time-outs and frequent checkpoints, so that view changes and state transfers are frequent too.
     /// </summary>
-    public sealed class QuickSilo : IAsyncLifetime
+    public sealed class QuickSilo : SiloFixture
     {
-        internal SiloProcess Silo { get; private set; } = null!;
-
-        public async ValueTask InitializeAsync() =>
-            Silo = await SiloProcess.StartAsync(
+        protected override string[] Settings =>
+            [
                 "--Pbft:FaultInjection:Enabled=true",
                 "--Pbft:RequestTimeout=00:00:00.800",
                 "--Pbft:PrimaryTerm=00:00:02",
                 "--Pbft:ViewChangeTimeout=00:00:00.800",
                 "--Pbft:CheckpointInterval=8",
-                "--Pbft:LogWindow=16"
-            );
-
-        public ValueTask DisposeAsync() => Silo.DisposeAsync();
+                "--Pbft:LogWindow=16",
+            ];
     }
 }

@@ -419,6 +419,29 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
     }
 
     [Fact]
+    public async Task The_files_of_the_dashboard_are_sent_again_only_after_a_change()
+    {
+        using var first = await Silo.Http.GetAsync(
+            new Uri("/app.js", UriKind.Relative),
+            TestContext.Current.CancellationToken
+        );
+        using var request = new HttpRequestMessage(HttpMethod.Get, "/app.js");
+        request.Headers.IfNoneMatch.Add(first.Headers.ETag!);
+        using var again = await Silo.Http.SendAsync(request, TestContext.Current.CancellationToken);
+
+        Assert.Equal((200, 304), ((int)first.StatusCode, (int)again.StatusCode));
+        Assert.Equal("text/javascript", first.Content.Headers.ContentType!.MediaType);
+        Assert.True(first.Headers.CacheControl!.NoCache);
+        Assert.Equal("nosniff", Assert.Single(first.Headers.GetValues("X-Content-Type-Options")));
+        Assert.Equal("no-referrer", Assert.Single(first.Headers.GetValues("Referrer-Policy")));
+        Assert.Equal("same-origin", Assert.Single(first.Headers.GetValues("Cross-Origin-Resource-Policy")));
+        Assert.Equal("same-origin", Assert.Single(first.Headers.GetValues("Cross-Origin-Opener-Policy")));
+        var policy = Assert.Single(first.Headers.GetValues("Content-Security-Policy"));
+        Assert.StartsWith("default-src 'none'; script-src 'self'; style-src 'self';", policy, StringComparison.Ordinal);
+        Assert.DoesNotContain("unsafe", policy, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Problem_documents_have_the_media_type_for_problems()
     {
         using var content = new StringContent("plain", Encoding.UTF8, "text/plain");

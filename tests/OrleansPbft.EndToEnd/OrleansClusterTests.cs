@@ -11,16 +11,32 @@ namespace OrleansPbft.EndToEnd;
 /// Four silo processes are one Orleans cluster, with a replica on each. Any of them may be killed, and no
 /// client notices more than a delay.
 /// </summary>
-[Trait("Category", "Nightly")]
 public sealed class OrleansClusterTests
 {
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task Nothing_is_lost_or_doubled_when_all_silos_crash_under_load()
+    {
+        await using var silos = await Federation.CreateAsync(Federation.SmallWindow, isOneOrleansCluster: true);
+        await silos.StartAllAsync();
+        await using var load = silos.BeginLoad();
+        await load.GoesOnAsync();
+
+        await silos.KillAllAsync();
+        await silos.StartAllAsync();
+
+        await load.GoesOnAsync();
+        await silos.EndAsync(load);
+    }
 
     /// <summary>
     /// Each silo is killed in turn, then two at once, then all at once. Nothing that was acknowledged is lost or
     /// doubled.
     /// </summary>
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task Killed_silos_come_back_and_nothing_is_lost_or_doubled()
     {
         await using var silos = await Federation.CreateAsync(
@@ -51,6 +67,7 @@ public sealed class OrleansClusterTests
     }
 
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task Any_silo_shows_what_all_replicas_did_and_says_when_one_is_gone()
     {
         await using var silos = await Federation.CreateAsync(
@@ -106,6 +123,7 @@ public sealed class OrleansClusterTests
     }
 
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task Only_replicas_get_in_at_the_port_of_a_silo()
     {
         await using var silos = await Federation.CreateAsync(isOneOrleansCluster: true);
@@ -118,6 +136,7 @@ public sealed class OrleansClusterTests
     }
 
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task A_silo_that_cannot_join_says_why_and_ends_with_an_exit_code()
     {
         await using var silos = await Federation.CreateAsync(isOneOrleansCluster: true);

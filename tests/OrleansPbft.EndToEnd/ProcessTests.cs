@@ -6,7 +6,7 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>How a silo starts, refuses to start, handles misuse, and stops.</summary>
-public sealed class ProcessTests
+public sealed class ProcessTests(SharedSilos silos)
 {
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
@@ -45,7 +45,7 @@ public sealed class ProcessTests
     {
         if (!OperatingSystem.IsLinux())
             return; // other systems do not tell which process has which port
-        await using var silo = await SiloProcess.StartAsync();
+        var silo = await silos.GetAsync();
         await using var another = await SiloProcess.StartAsync(); // on the same machine
         var listening = await ListeningAsync(silo.Process.Id);
 
@@ -118,7 +118,7 @@ public sealed class ProcessTests
     [Trait("Category", "Long")]
     public async Task A_port_in_use_is_reported_in_one_line()
     {
-        await using var first = await SiloProcess.StartAsync();
+        var first = await silos.GetAsync();
         await using var second = ProgramProcess.Start("Silo", [$"--Urls={first.Address}"]);
 
         Assert.Equal(1, await second.ExitAsync());

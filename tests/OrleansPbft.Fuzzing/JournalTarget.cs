@@ -33,7 +33,7 @@ internal sealed class JournalTarget : ITarget
             AddSeed([sample.First(), Make.Prepared(1), sample.Last()]);
         AddSeed([givenUp, .. Enumerable.Range(1, 40).Select(static n => Make.Prepared(n))]); // two segments
 
-        var alone = new TestCluster(replicas: 1, checkpointInterval: 1, logWindow: 4).Start();
+        var alone = new JournalingCluster(replicas: 1, checkpointInterval: 1, logWindow: 4).Start();
         alone.Submit(Make.Put(1, "key"));
         AddSeed(alone.Records[0]).CreateEngine().CopyTo(_pages); // with a snapshot
     }

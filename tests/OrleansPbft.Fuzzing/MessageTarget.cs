@@ -3,7 +3,7 @@ using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
 using OrleansPbft.Security.Tests;
-using static OrleansPbft.Security.Tests.TestCluster;
+using static OrleansPbft.Security.Tests.TestKeys;
 
 namespace OrleansPbft.Fuzzing;
 
@@ -31,7 +31,7 @@ internal sealed class MessageTarget : ITarget
 
     public AllocationLimit Limit => new(Fixed: 16 << 10, PerByte: 16);
 
-    private TestCluster Keys => _cluster.Keys;
+    private TestKeys Keys => _cluster.Keys;
 
     private Membership Membership => _cluster.Membership;
 

@@ -132,7 +132,8 @@ internal sealed class RocksDatabase : IDisposable
             var tombstones = _tombstones.After(batches, toProbe);
             Write(batches, _tombstones.Evicted > MaxEvictedTombstones || batches.Any(static batch => batch.Compacts));
             _tombstones = tombstones;
-            Probe(toProbe);
+            if (toProbe.Count > 0) // a probe needs a snapshot, whose release can make RocksDB rewrite files
+                Probe(toProbe);
         }
     }
 

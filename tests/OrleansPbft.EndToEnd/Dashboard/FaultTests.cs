@@ -6,8 +6,8 @@ namespace OrleansPbft.EndToEnd.Dashboard;
 /// <summary>Replicas are made faulty at their names in the diagram, and the page shows the effect.</summary>
 [Collection(nameof(BrowserFixture))]
 [Trait("Category", "Nightly")]
-public sealed class FaultTests(SiloFixture fixture, BrowserFixture browser)
-    : IClassFixture<SiloFixture>,
+public sealed class FaultTests(FaultySiloFixture fixture, BrowserFixture browser)
+    : IClassFixture<FaultySiloFixture>,
         IAsyncDisposable
 {
     [Fact]

@@ -6,7 +6,7 @@ namespace OrleansPbft.EndToEnd.Dashboard;
 
 /// <summary>The dashboard's panel for grains, and the auction sample, in a real browser.</summary>
 [Collection(nameof(BrowserFixture))]
-[Trait("Category", "Long")]
+[Trait("Category", "Nightly")]
 public sealed class GrainTests(BrowserFixture browser)
 {
     [Fact]

@@ -4,7 +4,7 @@ namespace OrleansPbft.EndToEnd.Dashboard;
 
 /// <summary>The dashboard's panel for members, in a real browser.</summary>
 [Collection(nameof(BrowserFixture))]
-[Trait("Category", "Long")]
+[Trait("Category", "Nightly")]
 public sealed class MemberTests(BrowserFixture browser)
 {
     [Fact]

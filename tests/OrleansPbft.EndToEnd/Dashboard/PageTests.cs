@@ -9,28 +9,10 @@ namespace OrleansPbft.EndToEnd.Dashboard;
 /// in a narrow window.
 /// </summary>
 [Collection(nameof(BrowserFixture))]
-[Trait("Category", "Long")]
-public sealed class PageTests(SiloFixture fixture, BrowserFixture browser) : IClassFixture<SiloFixture>
+[Trait("Category", "Nightly")]
+public sealed class PageTests(FaultySiloFixture fixture, BrowserFixture browser) : IClassFixture<FaultySiloFixture>
 {
     private SiloProcess Silo => fixture.Silo;
-
-    [Fact]
-    public async Task The_page_loads_without_errors_or_violations_of_its_security_policy()
-    {
-        await using var page = await browser.OpenAsync(Silo.Address);
-        await page.PutAsync("first", "sight");
-
-        await Expect(page.Page).ToHaveTitleAsync("OrleansPbft");
-        await Expect(page.Page.Locator("#service")).ToHaveTextAsync("KeyValueStore");
-        await Expect(page.Page.Locator("#replica-rows tr:visible")).ToHaveCountAsync(4);
-        await Expect(page.Page.Locator("#quorum-left")).ToHaveTextAsync("1");
-        await Expect(page.Page.Locator("#pips li[data-works=true]")).ToHaveCountAsync(4);
-        await Expect(page.Page.Locator("#state-note")).ToContainTextAsync(" of 8.0 GiB.");
-        await Expect(page.Diagram).ToBeVisibleAsync();
-        await Expect(page.Page.Locator("#ledger")).ToBeHiddenAsync(); // this cluster keeps none
-        Assert.DoesNotContain(page.Requests, static url => url.Contains("/v1/history", StringComparison.Ordinal));
-        Assert.Empty(page.Complaints);
-    }
 
     [Fact]
     public async Task The_page_sends_requests_only_to_its_own_silo()
@@ -57,21 +39,6 @@ public sealed class PageTests(SiloFixture fixture, BrowserFixture browser) : ICl
             await Expect(page.Replica(replica).Locator("td.number").Nth(1)).ToHaveTextAsync($"{sequence}");
             await Expect(page.Replica(replica).Locator(".digest")).ToHaveAttributeAsync("data-verdict", "equal");
         }
-    }
-
-    [Fact]
-    public async Task Text_from_clients_is_never_used_as_markup()
-    {
-        const string Hostile = "<img src=x onerror=\"document.title='owned'\"><script>document.title='owned'</script>";
-        await using var page = await browser.OpenAsync(Silo.Address);
-
-        await page.PutAsync(Hostile, Hostile);
-        await page.Page.GetByRole(AriaRole.Button, new() { Name = "Get", Exact = true }).ClickAsync();
-
-        await Expect(page.Answer).ToContainTextAsync("by quorum read");
-        await Expect(page.Answer.Locator("strong")).ToHaveTextAsync($"{Hostile} = {Hostile}");
-        Assert.Equal(0, await page.Answer.Locator("img, script").CountAsync());
-        await Expect(page.Page).ToHaveTitleAsync("OrleansPbft");
     }
 
     [Fact]
@@ -161,29 +128,6 @@ public sealed class PageTests(SiloFixture fixture, BrowserFixture browser) : ICl
     }
 
     [Fact]
-    public async Task The_files_of_the_page_are_sent_again_only_after_a_change()
-    {
-        using var first = await Silo.Http.GetAsync(
-            new Uri("/app.js", UriKind.Relative),
-            TestContext.Current.CancellationToken
-        );
-        using var request = new HttpRequestMessage(HttpMethod.Get, "/app.js");
-        request.Headers.IfNoneMatch.Add(first.Headers.ETag!);
-        using var again = await Silo.Http.SendAsync(request, TestContext.Current.CancellationToken);
-
-        Assert.Equal((200, 304), ((int)first.StatusCode, (int)again.StatusCode));
-        Assert.Equal("text/javascript", first.Content.Headers.ContentType!.MediaType);
-        Assert.True(first.Headers.CacheControl!.NoCache);
-        Assert.Equal("nosniff", Assert.Single(first.Headers.GetValues("X-Content-Type-Options")));
-        Assert.Equal("no-referrer", Assert.Single(first.Headers.GetValues("Referrer-Policy")));
-        Assert.Equal("same-origin", Assert.Single(first.Headers.GetValues("Cross-Origin-Resource-Policy")));
-        Assert.Equal("same-origin", Assert.Single(first.Headers.GetValues("Cross-Origin-Opener-Policy")));
-        var policy = Assert.Single(first.Headers.GetValues("Content-Security-Policy"));
-        Assert.StartsWith("default-src 'none'; script-src 'self'; style-src 'self';", policy, StringComparison.Ordinal);
-        Assert.DoesNotContain("unsafe", policy, StringComparison.Ordinal);
-    }
-
-    [Fact]
     public async Task A_click_on_a_replica_shows_its_details()
     {
         await using var page = await browser.OpenAsync(Silo.Address);
@@ -194,5 +138,39 @@ public sealed class PageTests(SiloFixture fixture, BrowserFixture browser) : ICl
         Assert.Equal(JsonValueKind.String, status.Body.GetProperty("stateDigest").ValueKind);
         await Expect(page.Page.Locator("#replica-2-detail"))
             .ToContainTextAsync($"State digest {status.Body.GetProperty("stateDigest").GetString()}");
+    }
+
+    [Fact]
+    public async Task A_page_of_another_site_changes_nothing()
+    {
+        await using var page = await browser.OpenAsync(Silo.Address);
+        await page.Page.RouteAsync("http://another.example/", static route =>
+            route.FulfillAsync(new() { ContentType = "text/html", Body = "<!doctype html><title>Another</title>" })
+        );
+        await page.Page.GotoAsync("http://another.example/");
+
+        // The requests that a browser allows without asking the silo: a simple POST whose answer the page can not read,
+        // and a form.
+        await page.Page.EvaluateAsync(
+            "address => fetch(address, { method: 'POST', mode: 'no-cors', headers: { 'Content-Type': 'text/plain' }, body: '{\"mode\":\"silent\"}' }).catch(() => {})",
+            $"{Silo.Address}v1/replicas/1/fault"
+        );
+        await page.Page.EvaluateAsync(
+            "address => fetch(address, { method: 'POST', mode: 'no-cors' }).catch(() => {})",
+            $"{Silo.Address}v1/kv/theirs/increment"
+        );
+
+        var (_, faults) = await Silo.SendAsync(HttpMethod.Get, "/v1/faults");
+        Assert.Equal(0, faults.GetProperty("faulty").GetInt32());
+        Assert.Equal(404, (await Silo.SendAsync(HttpMethod.Get, "/v1/kv/theirs")).Status);
+    }
+
+    [Fact]
+    public async Task Without_a_token_the_page_tells_other_machines_why_it_shows_nothing()
+    {
+        await using var silo = await SiloProcess.StartAsync(AccessTests.Elsewhere);
+        await using var page = await browser.OpenAsync(silo.AddressFromElsewhere, isLive: false);
+
+        await Expect(page.Banner).ToContainTextAsync("only on its own machine");
     }
 }

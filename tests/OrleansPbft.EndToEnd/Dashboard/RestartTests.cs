@@ -4,7 +4,7 @@ namespace OrleansPbft.EndToEnd.Dashboard;
 
 /// <summary>The page of a silo that stops and starts again.</summary>
 [Collection(nameof(BrowserFixture))]
-[Trait("Category", "Long")]
+[Trait("Category", "Nightly")]
 public sealed class RestartTests(BrowserFixture browser)
 {
     [Fact]

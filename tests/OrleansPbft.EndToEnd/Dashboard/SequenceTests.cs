@@ -7,8 +7,8 @@ namespace OrleansPbft.EndToEnd.Dashboard;
 
 /// <summary>Compares the message sequence diagram of a new request with figure 1 of the paper.</summary>
 [Collection(nameof(BrowserFixture))]
-[Trait("Category", "Long")]
-public sealed class SequenceTests(SiloFixture fixture, BrowserFixture browser) : IClassFixture<SiloFixture>
+[Trait("Category", "Nightly")]
+public sealed class SequenceTests(FaultySiloFixture fixture, BrowserFixture browser) : IClassFixture<FaultySiloFixture>
 {
     private static readonly XNamespace Svg = "http://www.w3.org/2000/svg";
 

@@ -28,6 +28,9 @@ internal sealed class SiloProcess : IAsyncDisposable
     /// <summary>The address for other machines, if the silo listens on all interfaces.</summary>
     public Uri AddressFromElsewhere { get; }
 
+    /// <summary>The address for this machine, even if the silo listens on all interfaces.</summary>
+    public Uri LoopbackAddress => new($"http://127.0.0.1:{Address.Port}/");
+
     public HttpClient Http { get; }
 
     public ProgramProcess Process => _process;
@@ -73,7 +76,7 @@ internal sealed class SiloProcess : IAsyncDisposable
 
     /// <summary>
     /// The status once all replicas have executed the same. An answer needs only two replies, so the other replicas may
-    /// still be behind.
+    /// still be behind. A replica that is computing a checkpoint has no digest yet.
     /// </summary>
     public Task<JsonElement> SettledStatusAsync()
     {
@@ -84,13 +87,11 @@ internal sealed class SiloProcess : IAsyncDisposable
             while (true)
             {
                 var (_, status) = await SendAsync(HttpMethod.Get, "/v1/status");
+                var replicas = status.GetProperty("replicas").EnumerateArray().ToArray();
                 if (
-                    status
-                        .GetProperty("replicas")
-                        .EnumerateArray()
-                        .Select(static replica => replica.GetProperty("lastExecuted").GetInt64())
-                        .Distinct()
-                        .Count() == 1
+                    replicas.All(static replica => replica.GetProperty("stateDigest").GetString() != "")
+                    && replicas.DistinctBy(static replica => replica.GetProperty("lastExecuted").GetInt64()).Count()
+                        == 1
                 )
                     return status;
             }

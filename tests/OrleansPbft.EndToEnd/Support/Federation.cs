@@ -1,7 +1,5 @@
 using System.Collections.Concurrent;
 using System.Globalization;
-using System.Net;
-using System.Net.Sockets;
 using System.Text.Json;
 using OrleansPbft.Admin;
 using OrleansPbft.Security;
@@ -33,10 +31,6 @@ internal sealed class Federation : IAsyncDisposable
 
     // A federation has three ranges of ports: for the members' addresses, for HTTP, and for gateways or behind proxies.
     private const int MaxMembers = 12;
-    private const int FirstPort = 21_000;
-    private const int Blocks = 300; // all below the ports that the system gives to outgoing connections
-
-    private static int s_block = Random.Shared.Next(Blocks);
 
     private readonly ConcurrentDictionary<int, ProgramProcess> _silos = [];
     private readonly int _port;
@@ -148,20 +142,11 @@ internal sealed class Federation : IAsyncDisposable
         return federation;
     }
 
-    /// <summary>
-    /// The first ports of two ranges of free ports. If another process takes one of them first, the test fails. It
-    /// never passes wrongly.
-    /// </summary>
+    /// <summary>Reserves a federation's ports. Returns the first port for members, and the first for HTTP.</summary>
     public static (int Port, int HttpPort) FreePorts()
     {
-        for (var tried = 0; tried < Blocks; tried++)
-        {
-            var first = FirstPort + (Interlocked.Increment(ref s_block) % Blocks * 3 * MaxMembers); // tests run in parallel
-            if (Enumerable.Range(first, 3 * MaxMembers).All(IsFree))
-                return (first, first + MaxMembers);
-        }
-
-        throw new InvalidOperationException("There are not enough free ports in a row.");
+        var first = TestPorts.Reserve(3 * MaxMembers);
+        return (first, first + MaxMembers);
     }
 
     /// <summary>Adds options to a command line of the console, before a <c>--</c> that ends its options.</summary>
@@ -375,7 +360,7 @@ internal sealed class Federation : IAsyncDisposable
         {
             var replicas = (await StatusAsync()).Replicas;
             return
-                replicas.All(static one => one.State == "Normal")
+                replicas.All(static replica => replica is { State: "Normal", StateDigest: not "" })
                 && replicas.DistinctBy(static one => one.StateDigest).Count() == 1
                 ? null
                 : "the replicas are not in one state: "
@@ -430,20 +415,6 @@ internal sealed class Federation : IAsyncDisposable
         foreach (var silo in started)
             await silo.LineAsync("Serving.");
         _load?.IsLight = false;
-    }
-
-    private static bool IsFree(int port)
-    {
-        try
-        {
-            using var listener = new TcpListener(IPAddress.Loopback, port);
-            listener.Start();
-            return true;
-        }
-        catch (SocketException)
-        {
-            return false;
-        }
     }
 
     private static string Text(int number) => number.ToString(CultureInfo.InvariantCulture);

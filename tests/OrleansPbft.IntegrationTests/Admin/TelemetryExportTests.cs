@@ -213,10 +213,7 @@ public sealed class TelemetryExportTests : IDisposable
 
     private static string Listen(HttpListener receiver)
     {
-        using var probe = new TcpListener(IPAddress.Loopback, 0);
-        probe.Start();
-        var address = $"http://127.0.0.1:{((IPEndPoint)probe.LocalEndpoint).Port}";
-        probe.Stop();
+        var address = $"http://127.0.0.1:{TestPorts.Reserve()}";
         receiver.Prefixes.Add($"{address}/");
         receiver.Start();
         return address;

@@ -4,7 +4,7 @@ using OrleansPbft.ClientConsole.Tests.Support;
 namespace OrleansPbft.ClientConsole.Tests;
 
 /// <summary>A small benchmark against a real cluster.</summary>
-public sealed class BenchCommandTests(TestCluster cluster) : IClassFixture<TestCluster>
+public sealed class BenchCommandTests(ScriptedSilo cluster) : IClassFixture<ScriptedSilo>
 {
     [Fact]
     public async Task A_benchmark_does_the_requested_operations_and_leaves_equal_digests()

@@ -14,7 +14,7 @@ public sealed class ClientKeyTests : IDisposable
     [Trait("Category", "Long")]
     public async Task The_library_and_the_console_use_the_key_in_the_file()
     {
-        await using var cluster = new TestCluster();
+        await using var cluster = new ScriptedSilo();
         await cluster.StartAsync();
         var (first, second) = (Path.Combine(_directory, "first.pem"), Path.Combine(_directory, "second.pem"));
 

@@ -5,7 +5,7 @@ namespace OrleansPbft.ClientConsole.Tests;
 /// <summary>
 /// Each command against a real cluster: its text, its JSON and its exit code. Each test has its own keys.
 /// </summary>
-public sealed class CommandsTests(TestCluster cluster) : IClassFixture<TestCluster>
+public sealed class CommandsTests(ScriptedSilo cluster) : IClassFixture<ScriptedSilo>
 {
     [Fact]
     public async Task Put_and_get_show_the_value_and_who_agreed()

@@ -10,7 +10,7 @@ namespace OrleansPbft.ClientConsole.Tests;
 /// Every guided scenario against a real cluster: what it observes, what it checks, and that it heals everything at the
 /// end.
 /// </summary>
-public sealed class DemoTests(TestCluster cluster) : IClassFixture<TestCluster>, IAsyncDisposable
+public sealed class DemoTests(ScriptedSilo cluster) : IClassFixture<ScriptedSilo>, IAsyncDisposable
 {
     private Uri Endpoint => new(cluster.Address);
 

@@ -5,7 +5,7 @@ using OrleansPbft.ClientConsole.Tests.Support;
 namespace OrleansPbft.ClientConsole.Tests;
 
 /// <summary>The events in words, and the durations of the phases.</summary>
-public sealed class EventsCommandTests(TestCluster cluster) : IClassFixture<TestCluster>
+public sealed class EventsCommandTests(ScriptedSilo cluster) : IClassFixture<ScriptedSilo>
 {
     [Fact]
     public async Task Events_are_printed_as_lines_or_as_one_json_document()

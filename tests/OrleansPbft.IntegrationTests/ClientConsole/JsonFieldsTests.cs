@@ -11,7 +11,7 @@ namespace OrleansPbft.ClientConsole.Tests;
 /// The JSON of every command has exactly the members that docs/reference/console.md lists, because programs depend on
 /// them.
 /// </summary>
-public sealed class JsonFieldsTests(TestCluster cluster) : IClassFixture<TestCluster>, IDisposable
+public sealed class JsonFieldsTests(ScriptedSilo cluster) : IClassFixture<ScriptedSilo>, IDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("orleanspbft-fields-");
 

@@ -13,7 +13,7 @@ namespace OrleansPbft.ClientConsole.Tests;
 /// </summary>
 public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
 {
-    private readonly TestCluster _cluster;
+    private readonly ScriptedSilo _cluster;
 
     public LyingSiloTests(Silo silo)
     {
@@ -205,7 +205,7 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
     /// <summary>A silo that lies, after some real requests and faults there.</summary>
     public sealed class Silo : IAsyncLifetime
     {
-        internal TestCluster Cluster { get; } = new() { HasSecondService = true };
+        internal ScriptedSilo Cluster { get; } = new() { HasSecondService = true };
 
         public async ValueTask InitializeAsync()
         {

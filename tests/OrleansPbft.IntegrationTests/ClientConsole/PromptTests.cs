@@ -7,7 +7,7 @@ namespace OrleansPbft.ClientConsole.Tests;
 /// <summary>The prompt against a real cluster. All lines share one connection while it lasts.</summary>
 public sealed class PromptTests : IAsyncLifetime
 {
-    private readonly TestCluster _cluster = new();
+    private readonly ScriptedSilo _cluster = new();
 
     public ValueTask InitializeAsync() => _cluster.InitializeAsync();
 

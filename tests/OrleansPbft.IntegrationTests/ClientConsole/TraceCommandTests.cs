@@ -6,7 +6,7 @@ using OrleansPbft.ClientConsole.Tests.Support;
 namespace OrleansPbft.ClientConsole.Tests;
 
 /// <summary>The sequence diagram as text.</summary>
-public sealed class TraceCommandTests(TestCluster cluster) : IClassFixture<TestCluster>
+public sealed class TraceCommandTests(ScriptedSilo cluster) : IClassFixture<ScriptedSilo>
 {
     private static readonly ConsoleIo Elsewhere = new(TextReader.Null, TextWriter.Null, TextWriter.Null);
 

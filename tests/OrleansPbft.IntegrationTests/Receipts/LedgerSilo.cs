@@ -1,7 +1,5 @@
 using System.Text;
-using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Security;
@@ -11,19 +9,19 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Receipts.Tests;
 
-/// <summary>A local cluster with a ledger and all endpoints, in this process, with a client and a folder.</summary>
+/// <summary>A <see cref="TestSilo"/> with a ledger, and what tests of receipts need: a client and a folder.</summary>
 public sealed class LedgerSilo : IAsyncLifetime
 {
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("orleanspbft-ledger-");
-    private IHost _host = null!;
+    private TestSilo _silo = null!;
 
-    public string Address { get; private set; } = "";
+    public string Address => _silo.Address;
 
     public PbftClient Client { get; private set; } = null!;
 
     public KeyValueClient Store => new(Client);
 
-    public IGrainFactory Grains => _host.Services.GetRequiredService<IGrainFactory>();
+    public IGrainFactory Grains => _silo.Grains;
 
     /// <summary>The file that a verifier trusts.</summary>
     public string ClusterFile => Path.Combine(_folder.FullName, ConfigFolder.Cluster);
@@ -31,7 +29,7 @@ public sealed class LedgerSilo : IAsyncLifetime
     /// <summary>The file with the role authority's key.</summary>
     public string AuthorityKey => Path.Combine(_folder.FullName, "authority.pem");
 
-    internal IReadOnlyList<Node.ReplicaHost> Replicas => _host.Services.GetRequiredService<Server.SiloNodes>().All;
+    internal IReadOnlyList<Node.ReplicaHost> Replicas => _silo.Services.GetRequiredService<Server.SiloNodes>().All;
 
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
@@ -84,8 +82,7 @@ public sealed class LedgerSilo : IAsyncLifetime
     public async ValueTask DisposeAsync()
     {
         await Client.DisposeAsync();
-        await _host.StopAsync(CancellationToken.None);
-        _host.Dispose();
+        await _silo.DisposeAsync();
         _folder.Delete(recursive: true);
     }
 
@@ -93,34 +90,33 @@ public sealed class LedgerSilo : IAsyncLifetime
     internal Task<ConsoleRun> RunAsync(params string[] arguments) =>
         ConsoleRun.OfAsync([.. arguments, "--endpoint", Address, "--timeout", "50"]);
 
+    private static CurrentEpoch CreateEpoch(IServiceProvider services, string keys)
+    {
+        var options = services.GetRequiredService<IOptions<PbftOptions>>().Value;
+        var cluster = LocalKeys.CreateCluster(
+            options,
+            [.. Enumerable.Range(0, options.Replicas).Select(i => TestMembers.NewKey($"{keys}/{i}"))]
+        );
+        return new(cluster, services);
+    }
+
     private async Task InitializeAsync(int ledgerMiB, string keys)
     {
         var authority = TestMembers.Key("authority");
         KeyFile.Save(AuthorityKey, authority);
-        var builder = Host.CreateEmptyApplicationBuilder(new() { ContentRootPath = _folder.FullName });
-        builder.Configuration.AddInMemoryCollection([
-            new("Pbft:LedgerMiB", $"{ledgerMiB}"),
-            new("Pbft:RoleAuthority", $"{authority.ClientId}"),
-            new("Pbft:FaultInjection:Enabled", "true"),
-            new("Pbft:ClientTimeout", $"{SafetyNet.Limit}"),
-            new("Pbft:PrimaryTerm", "01:00:00"),
-        ]);
-        builder.UseOrleans(static silo =>
-            silo.UseOneProcess().AddPbftLocalCluster().AddPbftEndpoints("http://127.0.0.1:0")
+        _silo = await TestSilo.StartWithAsync(
+            silo =>
+            {
+                silo.AddPbftLocalCluster().AddPbftEndpoints(TestSilo.AnyPort);
+                silo.AddService<KeyValueStore>().AddService<RegisterService>();
+                silo.Services.AddSingleton(services => CreateEpoch(services, keys));
+            },
+            $"--Pbft:LedgerMiB={ledgerMiB}",
+            $"--Pbft:RoleAuthority={authority.ClientId}",
+            "--Pbft:FaultInjection:Enabled=true",
+            $"--Pbft:ClientTimeout={SafetyNet.Limit}",
+            "--Pbft:PrimaryTerm=01:00:00"
         );
-        builder.Services.AddSingleton(services =>
-        {
-            var options = services.GetRequiredService<IOptions<PbftOptions>>().Value;
-            var cluster = LocalKeys.CreateCluster(
-                options,
-                [.. Enumerable.Range(0, options.Replicas).Select(i => TestMembers.NewKey($"{keys}/{i}"))]
-            );
-            return new CurrentEpoch(cluster, services);
-        });
-        builder.UseOrleans(static silo => silo.AddService<KeyValueStore>().AddService<RegisterService>());
-        _host = builder.Build();
-        await _host.StartAsync(Cancelled);
-        Address = _host.Services.GetServices<IHostedService>().OfType<EndpointServer>().Single().Urls.First();
         Client = await PbftClient.ConnectAsync(Address, new() { RequestTimeout = SafetyNet.Limit }, Cancelled);
         await File.WriteAllTextAsync(ClusterFile, Client.Cluster.ToJson(), Cancelled);
     }

@@ -1,7 +1,5 @@
 using System.Text.Json;
-using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
 using OrleansPbft.ClientConsole;
 using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Core;
@@ -16,7 +14,7 @@ namespace OrleansPbft.Server.Tests;
 public sealed class BackupTests : IAsyncDisposable
 {
     private readonly MemberFolders _folders = new(LinkedCluster.FreeAddresses(4));
-    private readonly List<IHost> _silos = [];
+    private readonly List<TestSilo> _silos = [];
 
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
@@ -94,28 +92,18 @@ public sealed class BackupTests : IAsyncDisposable
         _folders.Dispose();
     }
 
-    private async Task<IHost> StartAsync(int member, string setting)
-    {
-        var builder = Host.CreateEmptyApplicationBuilder(new() { ContentRootPath = _folders[member] });
-        builder.Configuration.AddCommandLine([setting]);
-        builder.UseOrleans(silo =>
-            silo.UseOneProcess().AddPbftFederationMember(_folders[member]).AddPbftEndpoints("http://127.0.0.1:0")
-        );
-        _silos.Add(builder.Build());
-        await _silos[^1].StartAsync(Cancelled);
-        return _silos[^1];
-    }
+    private async Task StartAsync(int member, string setting) =>
+        _silos.Add(await TestSilo.StartMemberAsync(_folders[member], args: setting));
 
     private async Task StopAllAsync()
     {
-        await Task.WhenAll(_silos.Select(static silo => silo.StopAsync(CancellationToken.None)));
-        _silos.ForEach(static silo => silo.Dispose());
+        await Task.WhenAll(_silos.Select(static silo => silo.DisposeAsync().AsTask()));
         _silos.Clear();
     }
 
     private Task<ConsoleRun> RunAsync(params string[] arguments)
     {
-        var api = _silos[0].Services.GetServices<IHostedService>().OfType<EndpointServer>().Single().Urls.First();
+        var api = _silos[0].Address;
         return ConsoleRun.OfAsync([
             .. arguments,
             .. arguments[0] == "backup" ? ["--endpoint", api] : new[] { "--config", _folders[0] },

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
-using Microsoft.Extensions.Hosting;
 using OrleansPbft.Admin;
 using OrleansPbft.Server.Tests.Support;
 using OrleansPbft.Server.Tests.Transport;
@@ -26,18 +25,13 @@ public sealed class HungDiskTests : IDisposable
         var founded = TestMembers.Found(["a"], addresses: LinkedCluster.FreeAddresses(1));
         var (folder, disk) = (MemberFolder.Make(_folders, founded, "a"), new SimulatedStorage());
         MemberDirectory.Create(disk, TestMembers.Key("a/voting"));
-        var builder = Host.CreateEmptyApplicationBuilder(new() { ContentRootPath = folder });
-        builder.UseOrleans(silo =>
-            silo.UseOneProcess()
-                .AddPbftFederationMember(folder)
-                .AddPbftEndpoints("http://127.0.0.1:0")
-                .AddService<KeyValueStore>()
-        );
-        builder.Services.AddSingleton<Func<string, IJournalStorage>>(_ => disk).AddHealthChecks().AddPbft();
         using var repaired = new ManualResetEventSlim();
-        using var host = builder.Build();
-        await host.StartAsync(Cancelled);
-        var checks = host.Services.GetRequiredService<HealthCheckService>();
+        await using var silo = await TestSilo.StartMemberAsync(folder, builder =>
+        {
+            builder.AddService<KeyValueStore>();
+            builder.Services.AddSingleton<Func<string, IJournalStorage>>(_ => disk).AddHealthChecks().AddPbft();
+        });
+        var checks = silo.Services.GetRequiredService<HealthCheckService>();
         await using var client = await PbftClient.ConnectAsync(
             folder,
             new() { RequestTimeout = SafetyNet.Limit },
@@ -61,7 +55,6 @@ public sealed class HungDiskTests : IDisposable
         repaired.Set();
         await put;
         await WhenAsync(HealthStatus.Healthy);
-        await host.StopAsync(Cancelled);
 
         Task WhenAsync(HealthStatus expected) =>
             TestSilo.Eventually(async () =>

@@ -8,6 +8,7 @@ using Microsoft.Extensions.Logging;
 using OrleansPbft.Client;
 using OrleansPbft.Node;
 using OrleansPbft.Security;
+using OrleansPbft.Server.Tests.Support;
 using OrleansPbft.Server.Tests.Transport;
 using OrleansPbft.Services;
 using OrleansPbft.Tests;
@@ -25,30 +26,24 @@ public sealed class MemberHostTests : IAsyncLifetime
         hasProgram: false
     );
     private readonly CapturedLog _log = new();
-    private IHost _host = null!; // set by InitializeAsync
+    private TestSilo _silo = null!; // set by InitializeAsync
     private bool _isServiceBroken;
 
-    private EpochManager Member => _host.Services.GetRequiredService<MemberHost>().Epochs;
+    private EpochManager Member => _silo.Services.GetRequiredService<MemberHost>().Epochs;
 
     private ClusterFile Next => _founded.Then(TestMembers.NewVotingKey("b", "b/next"));
 
     public async ValueTask InitializeAsync()
     {
         var folder = MemberFolder.Make(_folder, _founded, "a");
-        var builder = Host.CreateEmptyApplicationBuilder(new() { ContentRootPath = folder });
-        builder.Logging.AddProvider(_log);
-        builder.UseOrleans(silo =>
-            silo.UseOneProcess()
-                .AddPbftFederationMember(folder)
-                .AddPbftEndpoints("http://127.0.0.1:0")
+        _silo = await TestSilo.StartMemberAsync(folder, silo =>
+            silo.ConfigureLogging(logging => logging.AddProvider(_log))
                 .AddService(nameof(KeyValueStore), _ =>
                     _isServiceBroken
                         ? throw new InvalidOperationException("Its licence has expired.")
                         : new KeyValueStore()
                 )
         );
-        _host = builder.Build();
-        await _host.StartAsync(TestContext.Current.CancellationToken);
     }
 
     [Fact]
@@ -83,7 +78,7 @@ public sealed class MemberHostTests : IAsyncLifetime
 
         Assert.Contains("Its licence has expired.", Member.TryBuild(larger, identity), StringComparison.Ordinal);
         Assert.Same(running, Member.Replica);
-        Assert.Equal(0, _host.Services.GetRequiredService<ReplicaLinks>().Identity!.Membership.Epoch);
+        Assert.Equal(0, _silo.Services.GetRequiredService<ReplicaLinks>().Identity!.Membership.Epoch);
     }
 
     /// <summary>The strangers even have the address of those who ask.</summary>
@@ -95,7 +90,7 @@ public sealed class MemberHostTests : IAsyncLifetime
         var next = Next;
         Member.Learn(next);
         await _log.LineAsync("of epoch 1");
-        var server = _host.Services.GetServices<IHostedService>().OfType<EndpointServer>().Single().Services;
+        var server = _silo.Server.Services;
         var (limiter, unread) = (server.GetRequiredService<PublicRequestLimiter>(), new TaskCompletionSource());
         Task[] held =
         [
@@ -128,8 +123,7 @@ public sealed class MemberHostTests : IAsyncLifetime
 
     public async ValueTask DisposeAsync()
     {
-        await _host.StopAsync(CancellationToken.None);
-        _host.Dispose();
+        await _silo.DisposeAsync();
         _log.Dispose();
         _folder.Delete(recursive: true);
     }

@@ -2,7 +2,6 @@ using System.Net;
 using System.Net.Sockets;
 using System.Reflection;
 using System.Runtime.CompilerServices;
-using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
@@ -24,7 +23,7 @@ public sealed class MonitoringTests : IAsyncDisposable
 
     private readonly HttpClient _http = new() { Timeout = SafetyNet.Limit };
     private readonly MemberFolders _folders = new(LinkedCluster.FreeAddresses(4));
-    private IHost? _host;
+    private TestSilo? _silo;
 
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
@@ -33,8 +32,8 @@ public sealed class MonitoringTests : IAsyncDisposable
     public async Task It_serves_health_and_metrics_to_anybody_and_nothing_else()
     {
         await StartAsync(AnyPort, static silo => silo.AddPbftLocalCluster().AddPbftEndpoints(AnyPort));
-        var ours = _host!.Services.GetServices<IHostedService>().OfType<EndpointServer>().Single();
-        var store = new KeyValueClient(_host.Services.GetRequiredService<IGrainFactory>().GetPbftClient("caller"));
+        var ours = _silo!.Server;
+        var store = new KeyValueClient(_silo.Services.GetRequiredService<IGrainFactory>().GetPbftClient("caller"));
         await store.PutAsync("secret", "secret"u8.ToArray(), cancellationToken: Cancelled);
         _http.DefaultRequestHeaders.Host = "silo-0.pbft.svc.cluster.local";
         // As Prometheus 3 asks. The names must keep their underscores even so.
@@ -80,7 +79,7 @@ public sealed class MonitoringTests : IAsyncDisposable
     {
         await StartAsync(AnyPort, static silo => silo.AddPbftLocalCluster());
 
-        _host!.Services.GetRequiredService<IHostApplicationLifetime>().StopApplication();
+        _silo!.Services.GetRequiredService<IHostApplicationLifetime>().StopApplication();
 
         using var answer = await _http.GetAsync("/health/ready", Cancelled);
         Assert.Equal(HttpStatusCode.ServiceUnavailable, answer.StatusCode);
@@ -139,27 +138,23 @@ public sealed class MonitoringTests : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        if (_http.BaseAddress is not null)
-            await _host!.StopAsync();
+        if (_silo is not null)
+            await _silo.DisposeAsync();
         _http.Dispose();
-        _host?.Dispose();
         _folders.Dispose();
     }
 
     private async Task StartAsync(string urls, Action<ISiloBuilder> configure)
     {
-        var builder = Host.CreateApplicationBuilder(new HostApplicationBuilderSettings { DisableDefaults = true });
-        builder.Configuration.AddInMemoryCollection([
-            new("Pbft:Monitoring:Urls", urls),
-            new("Pbft:Http:Token", Token),
-            new("Pbft:ClientTimeout", $"{SafetyNet.Limit}"),
-            new("OTEL_SDK_DISABLED", "true"), // this is for the application's own telemetry
-        ]);
-        builder.UseOrleans(silo => configure(silo.UseOneProcess()));
-        _host = builder.Build();
-        await _host.StartAsync(Cancelled);
+        _silo = await TestSilo.StartWithAsync(
+            configure,
+            $"--Pbft:Monitoring:Urls={urls}",
+            $"--Pbft:Http:Token={Token}",
+            $"--Pbft:ClientTimeout={SafetyNet.Limit}",
+            "--OTEL_SDK_DISABLED=true" // this is for the application's own telemetry
+        );
         _http.BaseAddress = new(
-            _host.Services.GetServices<IHostedService>().OfType<MonitoringServer>().Single().Urls.Single()
+            _silo.Services.GetServices<IHostedService>().OfType<MonitoringServer>().Single().Urls.Single()
         );
     }
 

@@ -1,11 +1,11 @@
 using System.Diagnostics;
 using System.Net;
-using System.Net.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using OrleansPbft.Server.Tests.Support;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Server.Tests;
 
@@ -17,7 +17,7 @@ public sealed class RedisTests : IDisposable
         "There is no redis-server here. Install it (Debian: apt-get install redis-server). CI sets PBFT_REQUIRE_REDIS=1 and needs one.";
 
     private readonly MemberFolders _folders = new();
-    private readonly int _port = FreePort();
+    private readonly int _port = TestPorts.Reserve();
 
     [Fact]
     public async Task Four_silos_serve_clients_and_one_may_end()
@@ -67,7 +67,7 @@ public sealed class RedisTests : IDisposable
         {
             silo.UseRedisClustering($"127.0.0.1:{_port}")
                 .Configure<ClusterOptions>(static cluster => cluster.ClusterId = cluster.ServiceId = "pbft")
-                .ConfigureEndpoints(IPAddress.Loopback, FreePort(), FreePort());
+                .ConfigureEndpoints(IPAddress.Loopback, TestPorts.Reserve(), TestPorts.Reserve());
             silo.AddPbftReplica(_folders[replica]);
         });
         return builder.Build();
@@ -85,12 +85,5 @@ public sealed class RedisTests : IDisposable
             Assert.SkipUnless(Environment.GetEnvironmentVariable("PBFT_REQUIRE_REDIS") == "1", Missing);
             throw;
         }
-    }
-
-    private static int FreePort()
-    {
-        using var listener = new TcpListener(IPAddress.Loopback, 0);
-        listener.Start();
-        return ((IPEndPoint)listener.LocalEndpoint).Port;
     }
 }

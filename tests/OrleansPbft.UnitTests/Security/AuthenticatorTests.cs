@@ -142,7 +142,7 @@ public sealed class AuthenticatorTests : IDisposable
     [Fact]
     public void A_read_needs_a_good_mac_or_a_good_signature()
     {
-        var read = _cluster.Client.Client.SignRead(5, [TestCluster.Bytes("get a")]).Envelope.ToArray();
+        var read = _cluster.Client.Client.SignRead(5, [TestKeys.Bytes("get a")]).Envelope.ToArray();
         var replica = _cluster.Replicas[1];
         var known = replica.Signatures.Signatures.Count;
 
@@ -219,7 +219,7 @@ public sealed class AuthenticatorTests : IDisposable
 
     private byte[] Request(long number = 1) =>
         _cluster
-            .Client.Client.SignRequest(TestCluster.OpenSession, number, [TestCluster.Bytes("put a 1")])
+            .Client.Client.SignRequest(TestKeys.OpenSession, number, [TestKeys.Bytes("put a 1")])
             .Envelope.ToArray();
 
     private byte[] Propose(byte[] request) =>

@@ -1,12 +1,12 @@
 using OrleansPbft.Core;
-using static OrleansPbft.Security.Tests.TestCluster;
+using static OrleansPbft.Security.Tests.TestKeys;
 
 namespace OrleansPbft.Security.Tests;
 
 /// <summary>One signature over many replies proves each of them and nothing else (ADR 0003).</summary>
 public sealed class BatchSignatureTests : IDisposable
 {
-    private readonly TestCluster _cluster = new();
+    private readonly TestKeys _cluster = new();
 
     [Theory]
     [InlineData(2)]

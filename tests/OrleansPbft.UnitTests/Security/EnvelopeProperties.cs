@@ -2,7 +2,7 @@ using FsCheck;
 using FsCheck.Fluent;
 using OrleansPbft.Core;
 using OrleansPbft.Tests;
-using static OrleansPbft.Security.Tests.TestCluster;
+using static OrleansPbft.Security.Tests.TestKeys;
 
 namespace OrleansPbft.Security.Tests;
 
@@ -11,7 +11,7 @@ namespace OrleansPbft.Security.Tests;
 /// </summary>
 public sealed class EnvelopeProperties : IDisposable
 {
-    private readonly TestCluster _cluster = new();
+    private readonly TestKeys _cluster = new();
 
     [Fact]
     public void Random_bytes_never_throw_and_are_never_accepted()

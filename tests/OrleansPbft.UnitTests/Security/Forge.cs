@@ -16,7 +16,7 @@ internal static class Forge
     }
 
     public static byte[] ByReplica(
-        TestCluster cluster,
+        TestKeys cluster,
         MessageKind kind,
         byte[] body,
         ReplicaId sender = default,
@@ -36,7 +36,7 @@ internal static class Forge
         );
 
     public static byte[] ByClient(
-        TestCluster cluster,
+        TestKeys cluster,
         byte[] body,
         KeyPair? key = null,
         PublicKey? claimed = null,
@@ -75,11 +75,11 @@ internal static class Forge
 
     public static EnvelopeFrame Frame(byte[] envelope)
     {
-        Assert.Equal(RejectReason.None, EnvelopeFrame.TryRead(envelope, TestCluster.Limits, out var frame));
+        Assert.Equal(RejectReason.None, EnvelopeFrame.TryRead(envelope, TestKeys.Limits, out var frame));
         return frame;
     }
 
-    public static byte[] Proposal(TestCluster cluster, byte[] payload) =>
+    public static byte[] Proposal(TestKeys cluster, byte[] payload) =>
         ByReplica(
             cluster,
             MessageKind.PrePrepare,

@@ -12,7 +12,7 @@ public sealed class KeyTests : IDisposable
     [Fact]
     public void A_public_key_is_rebuilt_from_its_bytes_or_its_text()
     {
-        using var pair = TestCluster.KeyOf(1);
+        using var pair = TestKeys.KeyOf(1);
         var bytes = new byte[PublicKey.Bytes];
         pair.PublicKey.CopyTo(bytes);
 

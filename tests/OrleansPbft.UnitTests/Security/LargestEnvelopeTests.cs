@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using OrleansPbft.Core;
-using static OrleansPbft.Security.Tests.TestCluster;
+using static OrleansPbft.Security.Tests.TestKeys;
 
 namespace OrleansPbft.Security.Tests;
 
@@ -10,7 +10,7 @@ namespace OrleansPbft.Security.Tests;
 /// </summary>
 public sealed class LargestEnvelopeTests : IDisposable
 {
-    private readonly TestCluster _cluster = new();
+    private readonly TestKeys _cluster = new();
 
     [Theory]
     [InlineData(128, 256)]

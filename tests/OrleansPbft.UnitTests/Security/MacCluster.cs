@@ -8,7 +8,7 @@ namespace OrleansPbft.Security.Tests;
 /// </summary>
 internal sealed class MacCluster : IDisposable
 {
-    private readonly TestCluster _keys;
+    private readonly TestKeys _keys;
     private readonly Queue<Sent> _network = [];
     private readonly List<MacNode> _others = [];
 
@@ -31,7 +31,7 @@ internal sealed class MacCluster : IDisposable
         Time.Advance(TimeSpan.FromSeconds(1)); // after this pause, the same messages may be sent again
     }
 
-    public static ProtocolOptions Options => TestCluster.Options;
+    public static ProtocolOptions Options => TestKeys.Options;
 
     public ManualTime Time { get; } = new();
 
@@ -39,7 +39,7 @@ internal sealed class MacCluster : IDisposable
 
     public Membership Membership { get; }
 
-    public TestCluster Keys => _keys;
+    public TestKeys Keys => _keys;
 
     public MacNode[] Replicas { get; }
 

@@ -1,5 +1,5 @@
 using OrleansPbft.Core;
-using static OrleansPbft.Security.Tests.TestCluster;
+using static OrleansPbft.Security.Tests.TestKeys;
 
 namespace OrleansPbft.Security.Tests;
 
@@ -11,7 +11,7 @@ public sealed class MalformedCertificateTests : IDisposable
 {
     private readonly MacCluster _macs = new();
 
-    private TestCluster Cluster => _macs.Keys;
+    private TestKeys Cluster => _macs.Keys;
 
     [Fact]
     public void Any_q_signers_make_a_certificate_and_the_empty_state_needs_none()

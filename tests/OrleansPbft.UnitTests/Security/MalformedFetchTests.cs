@@ -1,5 +1,5 @@
 using OrleansPbft.Core;
-using static OrleansPbft.Security.Tests.TestCluster;
+using static OrleansPbft.Security.Tests.TestKeys;
 
 namespace OrleansPbft.Security.Tests;
 
@@ -10,7 +10,7 @@ public sealed class MalformedFetchTests : IDisposable
 {
     private const long TooHigh = WireLimits.MaxNumber + 1;
 
-    private readonly TestCluster _cluster = new();
+    private readonly TestKeys _cluster = new();
 
     [Theory]
     [InlineData(0, RejectReason.None)]

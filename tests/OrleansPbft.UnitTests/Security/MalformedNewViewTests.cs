@@ -1,6 +1,6 @@
 using OrleansPbft.Core;
 using OrleansPbft.Tests;
-using static OrleansPbft.Security.Tests.TestCluster;
+using static OrleansPbft.Security.Tests.TestKeys;
 
 namespace OrleansPbft.Security.Tests;
 
@@ -11,8 +11,8 @@ public sealed class MalformedNewViewTests : IDisposable
 {
     private const long TooHigh = WireLimits.MaxNumber + 1;
 
-    private readonly TestCluster _cluster = new();
-    private readonly TestCluster _other = new(firstSecret: 11);
+    private readonly TestKeys _cluster = new();
+    private readonly TestKeys _other = new(firstSecret: 11);
 
     [Theory]
     [InlineData(2, 128, RejectReason.None)]

@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using OrleansPbft.Core;
 using OrleansPbft.Tests;
-using static OrleansPbft.Security.Tests.TestCluster;
+using static OrleansPbft.Security.Tests.TestKeys;
 
 namespace OrleansPbft.Security.Tests;
 
@@ -17,7 +17,7 @@ public sealed class MalformedViewChangeTests : IDisposable
         .. "abcdef".Select(static c => Digest.Of([(byte)c])).Order(),
     ];
 
-    private readonly TestCluster _cluster = new();
+    private readonly TestKeys _cluster = new();
 
     [Theory]
     [InlineData(1, 0, RejectReason.None)]

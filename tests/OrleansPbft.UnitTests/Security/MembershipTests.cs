@@ -3,7 +3,7 @@ namespace OrleansPbft.Security.Tests;
 /// <summary>The keys of its replicas define a cluster.</summary>
 public sealed class MembershipTests : IDisposable
 {
-    private readonly TestCluster _cluster = new();
+    private readonly TestKeys _cluster = new();
 
     [Fact]
     public void The_cluster_id_depends_on_the_keys_their_order_and_the_parameters()

@@ -50,7 +50,7 @@ public sealed class OutgoingEnvelopesTests : IDisposable
         outgoing.Send(to, new Suspect(new(0), new(0)));
         outgoing.Send(to, Vote(VotePhase.Commit, 1));
         outgoing.Relay(new(1), _cluster.Keys.Signer(new(2)).Sign(new Suspect(new(0), new(2))));
-        outgoing.Send(to, new FetchedBatch(new(5), TestCluster.Proposal(_cluster.Keys.Request(1)).Batch, new(0)));
+        outgoing.Send(to, new FetchedBatch(new(5), TestKeys.Proposal(_cluster.Keys.Request(1)).Batch, new(0)));
         outgoing.Send(to, Vote(VotePhase.Commit, 2));
         outgoing.Flush();
         _cluster.Deliver();
@@ -68,7 +68,7 @@ public sealed class OutgoingEnvelopesTests : IDisposable
     public void A_leaders_own_replica_gets_its_proposal_as_it_was_made()
     {
         var self = _cluster.Replicas[0];
-        var made = TestCluster.Proposal(_cluster.Keys.Request(1));
+        var made = TestKeys.Proposal(_cluster.Keys.Request(1));
         self.Outgoing.Send(new ClusterSize(4).All, new PrePrepare(made.View, made.Sequence, made.Batch, new(0)));
         _cluster.Deliver();
 
@@ -176,7 +176,7 @@ public sealed class OutgoingEnvelopesTests : IDisposable
     {
         var (replica, request) = (
             _cluster.Replicas[0],
-            _cluster.Client.Client.SignRequest(TestCluster.OpenSession, 1, [new byte[1]]).Envelope.ToArray()
+            _cluster.Client.Client.SignRequest(TestKeys.OpenSession, 1, [new byte[1]]).Envelope.ToArray()
         );
         request[^(4 * EnvelopeEncoding.MacBytes)] ^= 1; // spoils the MAC for replica 0
 

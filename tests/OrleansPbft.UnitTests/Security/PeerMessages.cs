@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using OrleansPbft.Core;
-using static OrleansPbft.Security.Tests.TestCluster;
+using static OrleansPbft.Security.Tests.TestKeys;
 
 namespace OrleansPbft.Security.Tests;
 
@@ -13,14 +13,14 @@ internal static class PeerMessages
     public static readonly Digest StateDigest = Digest.Of("state"u8);
 
     /// <summary>A CHECKPOINT with the envelope that its sender authenticates.</summary>
-    public static Checkpoint Checkpoint(TestCluster cluster, int sender, long sequence = 128, Digest? digest = null)
+    public static Checkpoint Checkpoint(TestKeys cluster, int sender, long sequence = 128, Digest? digest = null)
     {
         var checkpoint = new Checkpoint(new(sequence), digest ?? StateDigest, new(sender));
         return checkpoint with { Envelope = cluster.Signer(checkpoint.Sender).Sign(checkpoint) };
     }
 
     /// <summary>The certificate of a checkpoint, signed by the first q replicas.</summary>
-    public static CheckpointCertificate Certificate(TestCluster cluster, long sequence = 128) =>
+    public static CheckpointCertificate Certificate(TestKeys cluster, long sequence = 128) =>
         sequence == 0
             ? CheckpointCertificate.Genesis
             : new(
@@ -31,7 +31,7 @@ internal static class PeerMessages
     /// <summary>
     /// For view 2, at the stable checkpoint 128. 130 is prepared. 129 and, with two digests, 130 are pre-prepared.
     /// </summary>
-    public static ViewChange ViewChange(TestCluster cluster, ReplicaId sender, long view = 2)
+    public static ViewChange ViewChange(TestKeys cluster, ReplicaId sender, long view = 2)
     {
         var (low, high) = (Digest.Of("a"u8), Digest.Of("b"u8));
         if (low.CompareTo(high) > 0)
@@ -48,7 +48,7 @@ internal static class PeerMessages
     /// <summary>
     /// For view 2, with q VIEW-CHANGEs, each authenticated by its sender, and the decision that follows from them.
     /// </summary>
-    public static NewView NewView(TestCluster cluster, ReplicaId sender)
+    public static NewView NewView(TestKeys cluster, ReplicaId sender)
     {
         ImmutableArray<ViewChange> set =
         [
@@ -58,7 +58,7 @@ internal static class PeerMessages
     }
 
     /// <summary>The same VIEW-CHANGE with the envelope that its sender authenticates.</summary>
-    public static ViewChange Signed(TestCluster cluster, ViewChange one) =>
+    public static ViewChange Signed(TestKeys cluster, ViewChange one) =>
         one with
         {
             Envelope = cluster.Signer(one.Sender).Sign(one),

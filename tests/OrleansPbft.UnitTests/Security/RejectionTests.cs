@@ -1,14 +1,14 @@
 using OrleansPbft.Core;
 using OrleansPbft.Tests;
-using static OrleansPbft.Security.Tests.TestCluster;
+using static OrleansPbft.Security.Tests.TestKeys;
 
 namespace OrleansPbft.Security.Tests;
 
 /// <summary>Every kind of message with every way not to be authentic. Each way has its own reason.</summary>
 public sealed class RejectionTests : IDisposable
 {
-    private readonly TestCluster _cluster = new();
-    private readonly TestCluster _other = new(firstSecret: 11);
+    private readonly TestKeys _cluster = new();
+    private readonly TestKeys _other = new(firstSecret: 11);
 
     public enum Sample
     {
@@ -340,7 +340,7 @@ public sealed class RejectionTests : IDisposable
     private static byte[]? Payload(EnvelopeFrame frame) =>
         EnvelopeFrame.HasPayload(frame.Kind) ? frame.Payload.ToArray() : null;
 
-    private byte[] Make(Sample sample, TestCluster? of = null)
+    private byte[] Make(Sample sample, TestKeys? of = null)
     {
         var cluster = of ?? _cluster;
         var signer = cluster.Signer(R0);

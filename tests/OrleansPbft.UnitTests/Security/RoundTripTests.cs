@@ -1,12 +1,12 @@
 using OrleansPbft.Core;
-using static OrleansPbft.Security.Tests.TestCluster;
+using static OrleansPbft.Security.Tests.TestKeys;
 
 namespace OrleansPbft.Security.Tests;
 
 /// <summary>An authenticated message decodes as the same message, with the sender that the tag proves.</summary>
 public sealed class RoundTripTests : IDisposable
 {
-    private readonly TestCluster _cluster = new();
+    private readonly TestKeys _cluster = new();
 
     [Theory]
     [InlineData(VotePhase.Prepare)]

@@ -378,7 +378,7 @@ public sealed class SessionKeyTests
         var verifier = cluster.Keys.Verifier();
         var announcement = Announce(cluster, sender: 0, key: 0, generation: 1);
         var status = cluster.Sign(0, 1, MacCluster.StatusOf(0));
-        var request = cluster.Client.Client.SignRequest(TestCluster.OpenSession, 1, [new byte[1]]);
+        var request = cluster.Client.Client.SignRequest(TestKeys.OpenSession, 1, [new byte[1]]);
 
         Assert.Equal(RejectReason.UnknownSessionKey, verifier.TryVerify(announcement, new List<Input>()));
         Assert.Equal(RejectReason.UnknownSessionKey, verifier.TryVerify(status, new List<Input>()));

@@ -10,7 +10,7 @@ public sealed class SessionVectorTests : IDisposable
 {
     private static readonly Dictionary<string, string> Values = WireFormatVectorTests.Blocks("mac-values").Single();
 
-    private readonly TestCluster _cluster = new();
+    private readonly TestKeys _cluster = new();
     private readonly SessionKeys _receiver;
     private readonly EnvelopeVerifier _verifier;
 

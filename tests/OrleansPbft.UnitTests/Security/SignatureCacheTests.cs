@@ -1,12 +1,12 @@
 using OrleansPbft.Core;
-using static OrleansPbft.Security.Tests.TestCluster;
+using static OrleansPbft.Security.Tests.TestKeys;
 
 namespace OrleansPbft.Security.Tests;
 
 /// <summary>The cache is bounded, threads share it, and it never remembers a failure.</summary>
 public sealed class SignatureCacheTests : IDisposable
 {
-    private readonly TestCluster _cluster = new();
+    private readonly TestKeys _cluster = new();
 
     [Fact]
     public void A_signature_is_known_only_with_its_hash_and_key()

@@ -7,7 +7,7 @@ public sealed class WireFormatVectorTests : IDisposable
 {
     private static readonly string[] Page = File.ReadAllLines(FindPage());
 
-    private readonly TestCluster _cluster = new();
+    private readonly TestKeys _cluster = new();
 
     public static TheoryData<string> Names => [.. Blocks("vector").Select(vector => vector["name"])];
 

@@ -11,7 +11,7 @@ public sealed class CertificateRecordTests
     [Fact]
     public void A_certificate_with_the_replicas_own_checkpoint_is_read_back_and_signed_when_it_is_sent()
     {
-        using var keys = new Security.Tests.TestCluster();
+        using var keys = new Security.Tests.TestKeys();
         var signed = PeerMessages.Certificate(keys);
         var certificate = new CheckpointCertificate(
             signed.Id,
@@ -138,9 +138,9 @@ public sealed class CertificateRecordTests
         }
     }
 
-    private static TestCluster Run(int batches)
+    private static JournalingCluster Run(int batches)
     {
-        var cluster = new TestCluster().Start();
+        var cluster = new JournalingCluster().Start();
         for (var i = 1; i <= batches; i++)
             cluster.Submit(Make.Put(i, $"key {i % 6}"));
         return cluster;

@@ -192,12 +192,12 @@ public sealed class CrashTests
     private static JournalRecord WithoutState(JournalRecord record) =>
         record.Kind == JournalRecordKind.StableState ? record with { Subject = null } : record;
 
-    private static ProtocolOptions Options => new TestCluster(replicas: 1).Options;
+    private static ProtocolOptions Options => new JournalingCluster(replicas: 1).Options;
 
     /// <summary>The records of a single replica that executes this many requests, large and small.</summary>
     private static JournalRecord[] Records(int requests)
     {
-        var cluster = new TestCluster(replicas: 1).Start();
+        var cluster = new JournalingCluster(replicas: 1).Start();
         cluster.Submit(Make.Ping());
         for (var i = 1; i <= requests; i++)
             cluster.Submit(Make.Put(i, $"key {i % 6}", valueBytes: i * 97 % 900));

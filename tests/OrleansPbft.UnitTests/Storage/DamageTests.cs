@@ -410,7 +410,7 @@ public sealed class DamageTests
     /// <summary>A snapshot, followed by records.</summary>
     private static SimulatedStorage WithSnapshot(out int appended, int requests = 5)
     {
-        var cluster = new TestCluster(replicas: 1).Start();
+        var cluster = new JournalingCluster(replicas: 1).Start();
         cluster.Submit(Make.Ping());
         for (var i = 1; i <= requests; i++)
             cluster.Submit(Make.Put(i, $"key {i % 3}", valueBytes: 60));

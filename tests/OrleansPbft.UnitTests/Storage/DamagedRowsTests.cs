@@ -7,7 +7,7 @@ namespace OrleansPbft.Storage.Tests;
 public sealed class DamagedRowsTests
 {
     private readonly SimulatedStorage _disk = new();
-    private readonly TestCluster _cluster = new TestCluster(replicas: 1).Start();
+    private readonly JournalingCluster _cluster = new JournalingCluster(replicas: 1).Start();
 
     public DamagedRowsTests()
     {

@@ -24,7 +24,7 @@ public sealed class DirectoryStorageTests : IDisposable
     [Fact]
     public void Flushed_records_are_there_when_the_journal_is_opened_again()
     {
-        var cluster = new TestCluster(replicas: 1).Start();
+        var cluster = new JournalingCluster(replicas: 1).Start();
         cluster.Submit(Make.Ping());
         for (var i = 1; i <= 100; i++)
             cluster.Submit(Make.Put(i, $"key {i % 20}", valueBytes: 300));

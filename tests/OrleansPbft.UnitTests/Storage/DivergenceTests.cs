@@ -14,7 +14,7 @@ public sealed class DivergenceTests
         const int Replica = 2;
         var options = Disk.Options();
         var journal = Disk.Open(_storage, options, Replica).Journal;
-        var cluster = new TestCluster
+        var cluster = new JournalingCluster
         {
             OnRecord = (of, record) =>
             {

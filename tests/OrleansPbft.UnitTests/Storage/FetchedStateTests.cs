@@ -150,7 +150,7 @@ public sealed class FetchedStateTests
 
             Assert.InRange(
                 TestMember
-                    .From(0, new TestCluster(replicas: 1).Options, opened.Records, opened.State)
+                    .From(0, new JournalingCluster(replicas: 1).Options, opened.Records, opened.State)
                     .Replica.LastExecuted.Value,
                 confirmed,
                 15
@@ -313,7 +313,7 @@ public sealed class FetchedStateTests
 
     private static JournalRecord[] RecordsOfSolo(int batches)
     {
-        var cluster = new TestCluster(replicas: 1).Start();
+        var cluster = new JournalingCluster(replicas: 1).Start();
         cluster.Submit(Make.Ping());
         for (var i = 1; i < batches; i++)
             cluster.Submit(Make.Put(i, $"key {i % 6}", valueBytes: 100));

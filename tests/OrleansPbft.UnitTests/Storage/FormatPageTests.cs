@@ -19,7 +19,7 @@ public sealed class FormatPageTests
     {
         var storage = new SimulatedStorage();
         var journal = Disk.Open(storage, Disk.Options() with { DrawNonce = Counted(0x1122334455667788) }).Journal;
-        var cluster = new TestCluster(replicas: 1, checkpointInterval: 1, logWindow: 4).Start();
+        var cluster = new JournalingCluster(replicas: 1, checkpointInterval: 1, logWindow: 4).Start();
         cluster.Submit(Make.Ping());
         foreach (var record in cluster.Records[0])
             journal.AppendWithState(record);

@@ -44,7 +44,7 @@ public sealed class FullDiskNameTests
 
     private static JournalRecord Fetched()
     {
-        var cluster = new TestCluster(replicas: 1).Start();
+        var cluster = new JournalingCluster(replicas: 1).Start();
         cluster.Submit(Make.Ping());
         for (var i = 1; i < 24; i++)
             cluster.Submit(Make.Put(i, $"key {i % 6}", valueBytes: 100));

@@ -152,7 +152,7 @@ public sealed class GroupCommitTests
     [Fact]
     public void Snapshots_are_written_in_parallel_with_records()
     {
-        var cluster = new TestCluster(replicas: 1).Start();
+        var cluster = new JournalingCluster(replicas: 1).Start();
         cluster.Submit(Make.Ping());
         for (var i = 1; i <= 200; i++)
             cluster.Submit(Make.Put(i, $"key {i % 50}", valueBytes: 300));

@@ -101,7 +101,7 @@ public sealed class JournaledOutboxTests
     /// <summary>A backup receives a request, and votes for its proposal.</summary>
     private (Replica Backup, PrePrepare Proposal) Vote()
     {
-        var backup = new TestMember(1, new TestCluster(replicas: 4).Options, records: null, new(), Make.Noon);
+        var backup = new TestMember(1, new JournalingCluster(replicas: 4).Options, records: null, new(), Make.Noon);
         backup.Replica.Step(Make.Noon, Input.Of(Make.Ping()), _leaving.Outbox);
         var proposal = Make.PrePrepare(1, Make.Ping());
         backup.Replica.Step(Make.Noon, Make.Signed(proposal).AsInput(), _leaving.Outbox);

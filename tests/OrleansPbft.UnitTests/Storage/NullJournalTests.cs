@@ -17,7 +17,7 @@ public sealed class NullJournalTests
     {
         var kept = new List<SequenceNumber>();
         _journal.OnStateSaved = kept.Add;
-        var solo = new TestCluster(replicas: 1, checkpointInterval: 1, logWindow: 4).Start();
+        var solo = new JournalingCluster(replicas: 1, checkpointInterval: 1, logWindow: 4).Start();
         solo.Submit(Make.Ping());
 
         foreach (var record in solo.Records[0])

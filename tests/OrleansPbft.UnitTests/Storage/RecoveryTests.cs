@@ -64,7 +64,12 @@ public sealed class RecoveryTests
     /// <summary>
     /// 1 if batches were executed again from a state before the window, -1 if nothing leads to the window.
     /// </summary>
-    private static int AssertSame(int self, TestCluster cluster, IReadOnlyList<JournalRecord> read, IStateStorage rows)
+    private static int AssertSame(
+        int self,
+        JournalingCluster cluster,
+        IReadOnlyList<JournalRecord> read,
+        IStateStorage rows
+    )
     {
         var expected = TestMember.From(self, cluster.Options, cluster.Records[self]);
         var actual = TestMember.From(self, cluster.Options, read, rows);

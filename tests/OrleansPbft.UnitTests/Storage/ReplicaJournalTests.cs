@@ -111,7 +111,7 @@ public sealed class ReplicaJournalTests
     [Fact]
     public void The_current_view_is_recovered_after_old_segments_were_deleted()
     {
-        var solo = new TestCluster(replicas: 1).Start();
+        var solo = new JournalingCluster(replicas: 1).Start();
         solo.Submit(Make.Ping());
         for (var i = 1; i < 4; i++)
             solo.Submit(Make.Put(i, "key"));
@@ -149,7 +149,7 @@ public sealed class ReplicaJournalTests
     [Fact]
     public void Views_that_were_given_up_are_recovered_after_old_segments_were_deleted()
     {
-        var solo = new TestCluster(replicas: 1).Start();
+        var solo = new JournalingCluster(replicas: 1).Start();
         solo.Submit(Make.Ping());
         for (var i = 1; i < 4; i++)
             solo.Submit(Make.Put(i, "key"));

@@ -83,7 +83,7 @@ public sealed class SpaceTests
     [Fact]
     public void A_disk_that_fills_up_at_any_byte_loses_no_record()
     {
-        var cluster = new TestCluster(replicas: 1).Start();
+        var cluster = new JournalingCluster(replicas: 1).Start();
         cluster.Submit(Make.Ping());
         for (var i = 1; i <= 20; i++)
             cluster.Submit(Make.Put(i, $"key {i % 6}", valueBytes: i * 97 % 900));
@@ -254,7 +254,7 @@ public sealed class SpaceTests
     [Fact]
     public void Old_files_that_cannot_be_deleted_do_not_stop_voting()
     {
-        var cluster = new TestCluster(replicas: 1).Start();
+        var cluster = new JournalingCluster(replicas: 1).Start();
         cluster.Submit(Make.Ping());
         for (var i = 1; i <= 60; i++)
             cluster.Submit(Make.Put(i, $"key {i % 6}", valueBytes: 300));
@@ -276,7 +276,7 @@ public sealed class SpaceTests
     [Fact]
     public void A_snapshot_that_does_not_fit_on_the_disk_does_not_stop_voting()
     {
-        var cluster = new TestCluster(replicas: 1).Start();
+        var cluster = new JournalingCluster(replicas: 1).Start();
         cluster.Submit(Make.Ping());
         for (var i = 1; i <= 10; i++)
             cluster.Submit(Make.Put(i, $"key {i}"));

@@ -3,7 +3,7 @@ using OrleansPbft.ClientConsole.Tests.Support;
 namespace OrleansPbft.ClientConsole.Tests.Bench;
 
 /// <summary>A benchmark that gets no status of the replicas at its end.</summary>
-public sealed class UnknownStatusTests(TestCluster cluster) : IClassFixture<TestCluster>
+public sealed class UnknownStatusTests(ScriptedSilo cluster) : IClassFixture<ScriptedSilo>
 {
     [Fact]
     public async Task A_benchmark_without_a_final_status_fails_but_reports_its_measurements()

@@ -1,26 +1,31 @@
 using System.Diagnostics;
 using System.Runtime.CompilerServices;
-using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Logging;
-using Orleans.TestingHost;
 using OrleansPbft.Admin;
 using OrleansPbft.Node;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Server.Tests.Support;
 
-/// <summary>A whole cluster in a silo of Orleans' testing host, in this process and without a network.</summary>
+/// <summary>A silo in this process, with a local cluster or with one member of a federation.</summary>
 internal sealed class TestSilo : IAsyncDisposable
 {
-    private static readonly TimeSpan HangsAfter = TimeSpan.FromMinutes(1);
+    /// <summary>Lets the operating system choose a free port.</summary>
+    public const string AnyPort = "http://127.0.0.1:0";
 
-    private readonly InProcessTestCluster _orleans;
+    private readonly IHost _host;
     private readonly List<TestClient> _clients = [];
 
-    private TestSilo(InProcessTestCluster orleans) => _orleans = orleans;
+    private TestSilo(IHost host) => _host = host;
 
-    private IServiceProvider Services => _orleans.Silos[0].ServiceProvider;
+    public IServiceProvider Services => _host.Services;
+
+    /// <summary>The web server of a silo that was started with endpoints.</summary>
+    public EndpointServer Server => Services.GetServices<IHostedService>().OfType<EndpointServer>().Single();
+
+    /// <summary>The address of the HTTP API of a silo that was started with endpoints.</summary>
+    public string Address => Server.Urls.First();
 
     public PbftCluster Cluster => Services.GetRequiredService<PbftCluster>();
 
@@ -38,25 +43,15 @@ internal sealed class TestSilo : IAsyncDisposable
 
     public int Replicas => Cluster.Options.Cluster.Replicas;
 
-    public static async Task<TestSilo> StartAsync(
+    /// <summary>Starts a local cluster of <see cref="RegisterService"/>, without endpoints.</summary>
+    public static Task<TestSilo> StartAsync(
         int replicas = 4,
         Action<PbftOptions>? configure = null,
         Action<IServiceCollection>? services = null,
         string[]? args = null
-    )
-    {
-        var builder = new InProcessTestClusterBuilder(1);
-        builder.Options.InitializeClientOnDeploy = false;
-        builder.ConfigureSiloHost(
-            (_, host) =>
-            {
-                host.Environment.EnvironmentName = Environments.Production;
-                host.Logging.SetMinimumLevel(LogLevel.Warning);
-                host.Configuration.AddCommandLine(args ?? []);
-            }
-        );
-        builder.ConfigureSilo(
-            (_, silo) =>
+    ) =>
+        StartWithAsync(
+            silo =>
             {
                 silo.Services.AddSingleton<IPeers, SilencedPeers>();
                 silo.AddService(RegisterService.ServiceName, static _ => new RegisterService());
@@ -69,17 +64,40 @@ internal sealed class TestSilo : IAsyncDisposable
                     configure?.Invoke(options);
                 });
                 services?.Invoke(silo.Services);
-            }
+            },
+            args ?? []
         );
-        var orleans = builder.Build();
+
+    /// <summary>Starts a member of a federation from its folder, with endpoints.</summary>
+    public static Task<TestSilo> StartMemberAsync(
+        string folder,
+        Action<ISiloBuilder>? configure = null,
+        params string[] args
+    ) =>
+        StartWithAsync(
+            silo =>
+            {
+                silo.AddPbftFederationMember(folder).AddPbftEndpoints(AnyPort);
+                configure?.Invoke(silo);
+            },
+            args
+        );
+
+    /// <summary>Starts a silo that has only what <paramref name="configure"/> adds.</summary>
+    /// <param name="args">Settings, as on a command line.</param>
+    public static async Task<TestSilo> StartWithAsync(Action<ISiloBuilder> configure, params string[] args)
+    {
+        var builder = Host.CreateEmptyApplicationBuilder(new() { Args = args });
+        builder.UseOrleans(silo => configure(silo.UseOneProcess()));
+        var host = builder.Build();
         try
         {
-            await orleans.DeployAsync(TestContext.Current.CancellationToken);
-            return new(orleans);
+            await host.StartAsync(TestContext.Current.CancellationToken);
+            return new(host);
         }
         catch
         {
-            await orleans.DisposeAsync(); // the next start needs the files that it had open
+            await ((IAsyncDisposable)host).DisposeAsync(); // the next start needs the files that this host had open
             throw;
         }
     }
@@ -101,10 +119,7 @@ internal sealed class TestSilo : IAsyncDisposable
         return [.. all];
     }
 
-    /// <summary>
-    /// Waits until a condition holds, and yields the thread between checks. If it never holds, the test fails instead
-    /// of hanging.
-    /// </summary>
+    /// <summary>Waits until a condition holds. If it never holds, the test fails instead of hanging.</summary>
     public static async Task Eventually(
         Func<Task<bool>> condition,
         [CallerArgumentExpression(nameof(condition))] string? expression = null
@@ -113,14 +128,14 @@ internal sealed class TestSilo : IAsyncDisposable
         var hangs = Stopwatch.StartNew();
         while (!await condition())
         {
-            TestContext.Current.CancellationToken.ThrowIfCancellationRequested();
-            if (hangs.Elapsed > HangsAfter)
+            if (hangs.Elapsed > SafetyNet.Limit)
                 Assert.Fail($"It hangs: this never came to hold: {expression}");
-            await Task.Yield();
+            await Task.Delay(1, TestContext.Current.CancellationToken); // a busy loop would take a core from the silo
         }
     }
 
     /// <summary>Waits until these replicas have executed the same, and returns their status.</summary>
+    /// <remarks>A replica reports no digest while it computes a checkpoint, so this also waits for the digests.</remarks>
     public async Task<ReplicaStatusDocument[]> Converge(ReplicaSet replicas)
     {
         ReplicaStatusDocument[] all = [];
@@ -128,7 +143,7 @@ internal sealed class TestSilo : IAsyncDisposable
         {
             all = [.. (await StatusOfAll()).Where(status => replicas.Contains(new(status.Id)))];
             return all.All(status =>
-                status.LastExecuted == all[0].LastExecuted && status is { Pending: 0, InFlight: 0 }
+                status.LastExecuted == all[0].LastExecuted && status is { Pending: 0, InFlight: 0, StateDigest: not "" }
             );
         });
         return all;
@@ -138,7 +153,7 @@ internal sealed class TestSilo : IAsyncDisposable
     {
         foreach (var client in _clients)
             client.Dispose();
-        await _orleans.StopAllSilosAsync(CancellationToken.None);
-        await _orleans.DisposeAsync();
+        await _host.StopAsync(CancellationToken.None);
+        await ((IAsyncDisposable)_host).DisposeAsync();
     }
 }

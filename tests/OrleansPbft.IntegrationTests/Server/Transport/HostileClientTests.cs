@@ -233,14 +233,17 @@ public sealed class HostileClientTests
     }
 
     /// <summary>
-    /// A request that is replayed a thousand times is one request. It is delivered and answered again, but not too
-    /// often, and executed once.
+    /// A request that is replayed a thousand times is one request. The request is executed once, and its client is
+    /// charged for every copy.
     /// </summary>
     [Fact]
     [Trait("Category", "Long")]
     public async Task A_replayed_request_is_executed_once()
     {
         await using var port = await PortUnderTest.StartAsync();
+        var charges = 0;
+        port.Node.OnCharged = client =>
+            client == port.Signer.Client && ++charges == 1000 ? TimeSpan.FromSeconds(1) : TimeSpan.Zero;
         using var socket = await port.ConnectAsync();
         var frame = port.RequestFrame(9);
 
@@ -252,7 +255,7 @@ public sealed class HostileClientTests
             );
         }
 
-        await port.Counted.Reach("requests.held_back", 32);
+        await port.Counted.Reach("throttled", 1);
         Assert.Equal(1, port.Node.Executed);
         await port.AssertServesAsync();
     }

@@ -1,13 +1,15 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// A batch that a replica executed ahead of its window still needs its vote once the window is there. After a crash in
-/// between, the replica forgot that for good.
+/// A replica owes its vote for a batch that committed ahead of its window. The replica sends that vote once its window
+/// has moved, even if it has crashed in between.
 /// </summary>
 public sealed class OwedVoteTests
 {
     private const int Byzantine = 2;
     private const int Lagging = 3;
+
+    private static readonly int[] Correct = [0, 1, Lagging];
 
     /// <summary>
     /// 2 is the faulty replica. It says COMMIT at 9 to 0 and 3 only, and is silent later. 3 hears no CHECKPOINT for a
@@ -25,13 +27,7 @@ public sealed class OwedVoteTests
     {
         var cluster = new ClusterUnderTest();
         cluster.Drop(MessageKind.Commit, sequence: 9, from: Byzantine, to: 1);
-        cluster.Drop(MessageKind.Checkpoint, to: Lagging);
-        cluster.Drop(MessageKind.Status);
-        cluster.Submit(Make.Ping());
-        for (var i = 1; i <= 7; i++)
-            cluster.Submit(Make.Request(i));
-        cluster.Submit(Make.Request(8), to: 0); // the client asks the primary, and f + 1 replicas answer
-        cluster.Settle();
+        OrderBeyondTheLaggingWindow(cluster);
         Assert.Equal((9L, 0L), (cluster[3].Replica.LastExecuted.Value, cluster[3].Replica.StableCheckpoint.Value));
         Assert.Equal((8L, 8L), (cluster[1].Replica.LastExecuted.Value, cluster[1].Replica.StableCheckpoint.Value));
         cluster.Cut.Add(2);
@@ -48,20 +44,98 @@ public sealed class OwedVoteTests
         }
 
         cluster.AllowAll(); // all is healed
-        int[] correct = [0, 1, 3];
-        var works = cluster.Pass(
-            TimeSpan.FromMinutes(30),
-            () => correct.All(i => cluster[i].Replica.LastExecuted.Value == 9),
-            TimeSpan.FromMilliseconds(250)
-        );
-        Assert.True(works, $"nobody asks for anything, and for half an hour: {cluster}");
+        AssertCorrectReplicasReach(cluster, 9);
 
         cluster.Submit(Make.Request(9));
         Assert.True(
-            cluster.Pass(TimeSpan.FromSeconds(30), () => correct.All(i => cluster[i].Replica.LastExecuted.Value == 10)),
+            cluster.Pass(TimeSpan.FromSeconds(30), () => Correct.All(i => cluster[i].Replica.LastExecuted.Value == 10)),
             cluster.ToString()
         );
-        Assert.All(correct, i => Assert.Equal(View.Initial, cluster[i].Replica.View)); // the primary did nothing wrong
+        Assert.All(Correct, i => Assert.Equal(View.Initial, cluster[i].Replica.View)); // the primary did nothing wrong
+    }
+
+    /// <summary>Replica 3 has not executed the batch, and is down for longer than clocks may differ.</summary>
+    /// <param name="away">For how many seconds 3 is down.</param>
+    [Theory]
+    [InlineData(1)] // control
+    [InlineData(60)]
+    public void A_batch_committed_ahead_of_the_window_gets_its_vote_after_a_long_crash(int away)
+    {
+        var cluster = new ClusterUnderTest();
+        cluster.Drop(MessageKind.Commit, sequence: 9, from: Byzantine, to: 1);
+        cluster.Drop(MessageKind.Commit, sequence: 8, to: Lagging);
+        OrderBeyondTheLaggingWindow(cluster);
+        Assert.Equal((7L, 0L), (cluster[3].Replica.LastExecuted.Value, cluster[3].Replica.StableCheckpoint.Value));
+        Assert.Contains(cluster[3].Journal, static r => r.Kind == JournalRecordKind.Committed && r.Sequence.Value == 9);
+        Assert.Equal((8L, 8L), (cluster[1].Replica.LastExecuted.Value, cluster[1].Replica.StableCheckpoint.Value));
+
+        // 3 crashes, and comes back later. Until it has caught up, the votes of 0 do not reach it.
+        cluster.Cut.Add(Lagging);
+        cluster.AllowAll();
+        cluster.DropVotes(from: Byzantine);
+        cluster.Pass(TimeSpan.FromSeconds(away));
+        cluster.Cut.Remove(Lagging);
+        cluster.DropVotes(from: 0, to: Lagging);
+        cluster.Restart(Lagging);
+        Assert.True(
+            cluster.Pass(TimeSpan.FromSeconds(20), () => cluster[3].Replica.LastExecuted.Value == 9),
+            $"{cluster}"
+        );
+
+        // All is healed, except the faulty replica.
+        cluster.Allow(from: 0, to: Lagging);
+        AssertCorrectReplicasReach(cluster, 9);
+    }
+
+    /// <summary>3 hears no CHECKPOINT at first, so 9 and 10 are ahead of its window.</summary>
+    /// <param name="crash">True if 3 dies. Otherwise it is only cut off.</param>
+    /// <param name="seconds">For how long.</param>
+    [Theory]
+    [InlineData(false, 40)]
+    [InlineData(true, 5)]
+    [InlineData(true, 40)]
+    public void A_batch_committed_behind_a_gap_ahead_of_the_window_gets_its_vote_after_a_crash(bool crash, int seconds)
+    {
+        // 1. The Byzantine replica says COMMIT at 9 to 0 and 1 only, and at 10 to 0 and 3 only. So 10 is committed at
+        // 3, but 9 is not.
+        var cluster = new ClusterUnderTest();
+        cluster.Drop(MessageKind.Commit, sequence: 9, from: Byzantine, to: Lagging);
+        cluster.Drop(MessageKind.Commit, sequence: 10, from: Byzantine, to: 1);
+        OrderBeyondTheLaggingWindow(cluster);
+        cluster.Submit(Make.Request(9), to: 0);
+        cluster.Settle();
+        Assert.Equal([10L, 9L, 8L], new[] { 0, 1, 3 }.Select(i => cluster[i].Replica.LastExecuted.Value));
+        Assert.Equal([8L, 8L, 0L], new[] { 0, 1, 3 }.Select(i => cluster[i].Replica.StableCheckpoint.Value));
+        Assert.Contains(cluster[3].Journal, static r =>
+            r.Kind == JournalRecordKind.Committed && r.Sequence.Value == 10
+        );
+
+        // 2. 3 is away for a while. The Byzantine replica says nothing more to 0 and 1.
+        cluster.AllowAll();
+        cluster.Drop(from: Byzantine);
+        cluster.Drop(from: Lagging);
+        cluster.Drop(to: Lagging);
+        cluster.Pass(TimeSpan.FromSeconds(seconds), step: TimeSpan.FromMilliseconds(250));
+        cluster.AllowAll();
+        cluster.Drop(from: Byzantine);
+        cluster.Allow(from: Byzantine, to: Lagging);
+        cluster.Drop(MessageKind.Commit, sequence: 10, from: Byzantine);
+        cluster.Drop(from: 0, to: Lagging);
+        cluster.Drop(from: Lagging, to: 0);
+        if (crash)
+            cluster.Restart(Lagging);
+
+        // 3. It is back, except for the link to 0. 1 and the Byzantine replica bring it to 9, and so to 10.
+        Assert.True(
+            cluster.Pass(TimeSpan.FromSeconds(20), () => cluster[3].Replica.LastExecuted.Value == 10),
+            cluster.ToString()
+        );
+        cluster.Pass(TimeSpan.FromSeconds(2));
+
+        // 4. The Byzantine replica falls silent, and all others hear each other again. 1 needs the COMMIT of 3 at 10.
+        cluster.AllowAll();
+        cluster.Cut.Add(Byzantine);
+        AssertCorrectReplicasReach(cluster, 10);
     }
 
     [Fact]
@@ -83,5 +157,28 @@ public sealed class OwedVoteTests
         restarted.StepAll(new[] { 0, 2, 3 }.Select(peer => new Checkpoint(new(4), atCheckpoint, new(peer))));
 
         Assert.Contains(restarted.Votes, static vote => vote is { Phase: VotePhase.Commit, Sequence.Value: 9 });
+    }
+
+    /// <summary>Orders nine batches. The lagging replica receives no CHECKPOINT, so its window ends at 8.</summary>
+    private static void OrderBeyondTheLaggingWindow(ClusterUnderTest cluster)
+    {
+        cluster.Drop(MessageKind.Checkpoint, to: Lagging);
+        cluster.Drop(MessageKind.Status);
+        cluster.Submit(Make.Ping());
+        for (var i = 1; i <= 7; i++)
+            cluster.Submit(Make.Request(i));
+        cluster.Submit(Make.Request(8), to: 0); // the client asks the primary, and f + 1 replicas answer
+        cluster.Settle();
+    }
+
+    /// <summary>Asserts that the correct replicas execute up to a sequence number without any new request.</summary>
+    private static void AssertCorrectReplicasReach(ClusterUnderTest cluster, long sequence)
+    {
+        var isReached = cluster.Pass(
+            TimeSpan.FromMinutes(30),
+            () => Correct.All(i => cluster[i].Replica.LastExecuted.Value == sequence),
+            TimeSpan.FromMilliseconds(250)
+        );
+        Assert.True(isReached, $"After half an hour without requests: {cluster}");
     }
 }

@@ -107,7 +107,7 @@ public sealed class GivingUpTests
     [Theory]
     [Trait("Category", "Long")]
     [InlineData(4)]
-    [InlineData(7)]
+    [InlineData(7, Traits = ["Category", "Nightly", "Category", "Sweep"])]
     public void Nobody_follows_Byzantine_replicas_that_wait_in_a_later_view(int n)
     {
         var cluster = new ClusterUnderTest(n);

@@ -3,12 +3,13 @@ using OrleansPbft.Simulator.Epochs;
 namespace OrleansPbft.Simulator.Tests;
 
 /// <summary>Whatever honest operators get wrong, nothing acknowledged is lost, and the cluster goes on.</summary>
+[Trait("Category", "Nightly")]
+[Trait("Category", "Sweep")]
 public sealed class SlipSweepTests(ITestOutputHelper output)
 {
     private const int MaxSeeds = 400;
 
     [Fact]
-    [Trait("Category", "Long")]
     public void Values_that_silos_cannot_run_and_wrong_directories_do_no_harm()
     {
         var total = new EpochReport();
@@ -25,8 +26,6 @@ public sealed class SlipSweepTests(ITestOutputHelper output)
     }
 
     [Fact]
-    [Trait("Category", "Nightly")]
-    [Trait("Category", "Sweep")]
     public void Thousands_of_slips_of_every_kind_keep_every_property()
     {
         var (seeds, total) = (NewSeeds.Count("PBFT_SIM_EPOCH_SEEDS", 40) / 4, new EpochReport());

@@ -9,9 +9,9 @@ internal static class ClusterRuns
     /// Two view changes with stable checkpoints before, between and after, batches that were prepared and not
     /// committed, and one replica that fetched its state.
     /// </summary>
-    public static TestCluster ThroughViewChanges(Action<TestCluster>? configure = null)
+    public static JournalingCluster ThroughViewChanges(Action<JournalingCluster>? configure = null)
     {
-        var cluster = new TestCluster();
+        var cluster = new JournalingCluster();
         configure?.Invoke(cluster);
         cluster.Start();
         var number = 0L;

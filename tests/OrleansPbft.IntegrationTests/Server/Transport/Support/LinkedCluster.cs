@@ -1,6 +1,4 @@
 using System.Collections.Immutable;
-using System.Net;
-using System.Net.Sockets;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
@@ -33,24 +31,12 @@ internal sealed class LinkedCluster : IDisposable
 
     public ImmutableArray<ReplicaAddress> Addresses { get; set; }
 
-    public static ImmutableArray<ReplicaAddress> FreeAddresses(int count)
-    {
-        // All at once, so that they differ. If another process takes one first, the test fails. It never passes
-        // wrongly.
-        var listeners = Enumerable.Range(0, count).Select(static _ => new TcpListener(IPAddress.Loopback, 0)).ToArray();
-        foreach (var listener in listeners)
-            listener.Start();
-        ImmutableArray<ReplicaAddress> addresses =
+    public static ImmutableArray<ReplicaAddress> FreeAddresses(int count) =>
         [
-            .. listeners.Select(static listener => new ReplicaAddress(
-                "127.0.0.1",
-                ((IPEndPoint)listener.LocalEndpoint).Port
-            )),
+            .. Enumerable
+                .Range(TestPorts.Reserve(count), count)
+                .Select(static port => new ReplicaAddress("127.0.0.1", port)),
         ];
-        foreach (var listener in listeners)
-            listener.Dispose();
-        return addresses;
-    }
 
     /// <summary>The identity of a silo.</summary>
     /// <param name="replica">Its replica.</param>

@@ -4,9 +4,9 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Security.Tests;
 
 /// <summary>
-/// Four replicas whose secrets are 1, 2, 3 ..., and a client. These are the keys of docs/reference/wire-format.md.
+/// The keys of docs/reference/wire-format.md: four replicas whose secrets are 1, 2, 3 ..., and a client.
 /// </summary>
-internal sealed class TestCluster : IDisposable
+internal sealed class TestKeys : IDisposable
 {
     public const int ClientSecret = 101;
 
@@ -14,7 +14,7 @@ internal sealed class TestCluster : IDisposable
     public static readonly ReplicaId R1 = new(1);
     public static readonly SessionId OpenSession = new(7);
 
-    public TestCluster(int firstSecret = 1)
+    public TestKeys(int firstSecret = 1)
     {
         Keys = [.. Enumerable.Range(firstSecret, 4).Select(KeyOf)];
         ClientKey = KeyOf(ClientSecret);

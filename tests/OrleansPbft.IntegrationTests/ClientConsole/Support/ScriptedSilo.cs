@@ -10,10 +10,10 @@ using OrleansPbft.Server;
 namespace OrleansPbft.ClientConsole.Tests.Support;
 
 /// <summary>
-/// A whole cluster in this process, with the parts of a silo that the console needs: the client port, /v1/cluster,
-/// /v1/status, and faults.
+/// A local cluster behind a stand-in for the HTTP API, whose answers to the console a test can change. The replicas and
+/// the client port are real.
 /// </summary>
-public sealed class TestCluster : IAsyncLifetime
+public sealed class ScriptedSilo : IAsyncLifetime
 {
     private WebApplication? _app;
 

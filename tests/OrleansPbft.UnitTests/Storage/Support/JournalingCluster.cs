@@ -7,11 +7,11 @@ namespace OrleansPbft.Storage.Tests;
 /// n replicas of a key-value store, whose messages have envelopes that a journal can encode. Each record also goes to
 /// <see cref="OnRecord"/>.
 /// </summary>
-internal sealed class TestCluster : InMemoryCluster
+internal sealed class JournalingCluster : InMemoryCluster
 {
     private readonly Outbox _outbox = new();
 
-    public TestCluster(int replicas = 4, int checkpointInterval = 4, int logWindow = 8)
+    public JournalingCluster(int replicas = 4, int checkpointInterval = 4, int logWindow = 8)
         : base(replicas, Make.Noon)
     {
         Options = new()
@@ -38,7 +38,7 @@ internal sealed class TestCluster : InMemoryCluster
     /// <summary>Called when a replica has performed all effects of one step.</summary>
     public Action<int> OnStepped { get; set; } = static _ => { };
 
-    public TestCluster Start()
+    public JournalingCluster Start()
     {
         for (var i = 0; i < Members.Length; i++)
         {

@@ -1,87 +1,23 @@
 using System.Net;
 using System.Net.Http.Headers;
 using System.Text;
-using Microsoft.Playwright;
-using static Microsoft.Playwright.Assertions;
 
-namespace OrleansPbft.EndToEnd.Dashboard;
+namespace OrleansPbft.EndToEnd;
 
 /// <summary>
 /// Who may use the HTTP API: those who know the token. If there is none, anybody on the same machine, except pages of
 /// other sites.
 /// </summary>
-[Collection(nameof(BrowserFixture))]
 [Trait("Category", "Long")]
-public sealed class TokenTests(BrowserFixture browser)
+public sealed class AccessTests(SharedSilos silos)
 {
-    private const string Token = "a-token-for-tests-0123456789";
-    private const string Elsewhere = "--Urls=http://0.0.0.0:0";
-
-    [Fact]
-    public async Task The_page_asks_for_the_token_and_keeps_it_in_its_tab_only()
-    {
-        await using var silo = await SiloProcess.StartAsync(Elsewhere, $"--Pbft:Http:Token={Token}");
-        await using var page = await browser.OpenAsync(silo.AddressFromElsewhere, isLive: false);
-        var token = page.Page.GetByLabel("Token", new() { Exact = true });
-
-        await token.FillAsync("not the silo’s token");
-        await token.PressAsync("Enter");
-        await Expect(page.Page.Locator("#token-reason")).ToHaveTextAsync("This is not the silo's token.");
-        await page.Page.GetByRole(AriaRole.Button, new() { Name = "Cancel" }).ClickAsync();
-        await Expect(page.Banner).ToContainTextAsync("shows nothing without its token");
-        await Expect(page.Page.Locator("#replica-rows tr")).ToHaveCountAsync(0);
-
-        await page.Page.ReloadAsync();
-        await token.FillAsync(Token);
-        await token.PressAsync("Enter");
-        await page.WaitUntilLiveAsync(); // only the stream of events makes it live
-        await page.PutAsync("greeting", "hello");
-        await page.ShowsTraceAsync(await page.AnsweredSequenceAsync());
-        await page.Page.ReloadAsync();
-        await page.WaitUntilLiveAsync();
-        await page.PutAsync("greeting", "after a reload");
-
-        Assert.DoesNotContain(
-            Token,
-            await page.Page.EvaluateAsync<string>(
-                "() => JSON.stringify(localStorage) + document.cookie + location.href"
-            ),
-            StringComparison.Ordinal
-        );
-        await using var other = await browser.OpenAsync(LocalAddressOf(silo), isLive: false);
-        await Expect(other.Page.Locator("#token-dialog")).ToBeVisibleAsync();
-    }
-
-    [Fact]
-    public async Task A_page_of_another_site_changes_nothing()
-    {
-        await using var silo = await SiloProcess.StartAsync("--Pbft:FaultInjection:Enabled=true");
-        await using var page = await browser.OpenAsync(silo.Address);
-        await page.Page.RouteAsync("http://another.example/", static route =>
-            route.FulfillAsync(new() { ContentType = "text/html", Body = "<!doctype html><title>Another</title>" })
-        );
-        await page.Page.GotoAsync("http://another.example/");
-
-        // The requests that a browser allows without asking the silo: a simple POST whose answer the page can not read,
-        // and a form.
-        await page.Page.EvaluateAsync(
-            "address => fetch(address, { method: 'POST', mode: 'no-cors', headers: { 'Content-Type': 'text/plain' }, body: '{\"mode\":\"silent\"}' }).catch(() => {})",
-            $"{silo.Address}v1/replicas/1/fault"
-        );
-        await page.Page.EvaluateAsync(
-            "address => fetch(address, { method: 'POST', mode: 'no-cors' }).catch(() => {})",
-            $"{silo.Address}v1/kv/theirs/increment"
-        );
-
-        var (_, faults) = await silo.SendAsync(HttpMethod.Get, "/v1/faults");
-        Assert.Equal(0, faults.GetProperty("faulty").GetInt32());
-        Assert.Equal(404, (await silo.SendAsync(HttpMethod.Get, "/v1/kv/theirs")).Status);
-    }
+    internal const string Token = "a-token-for-tests-0123456789";
+    internal const string Elsewhere = "--Urls=http://0.0.0.0:0";
 
     [Fact]
     public async Task On_loopback_programs_need_no_token_and_pages_of_other_sites_are_refused()
     {
-        await using var silo = await SiloProcess.StartAsync();
+        var silo = await silos.GetAsync();
 
         Assert.Equal((200, null), await WriteAsync(silo));
         Assert.Equal(
@@ -98,18 +34,18 @@ public sealed class TokenTests(BrowserFixture browser)
         Assert.Equal((403, "cross-site"), await WriteAsync(silo, ("Sec-Fetch-Site", "same-site")));
         Assert.Equal(
             (403, "cross-site"),
-            await AskAsync(silo, LocalAddressOf(silo), "/v1/kv?ordered=true", ("Sec-Fetch-Site", "cross-site"))
+            await AskAsync(silo, silo.LoopbackAddress, "/v1/kv?ordered=true", ("Sec-Fetch-Site", "cross-site"))
         );
         Assert.Equal((421, "wrong-host"), await WriteAsync(silo, ("Host", $"rebound.example:{silo.Address.Port}")));
         Assert.Equal(
             (421, "wrong-host"),
-            await AskAsync(silo, LocalAddressOf(silo), "/v1/status", ("Host", "rebound.example"))
+            await AskAsync(silo, silo.LoopbackAddress, "/v1/status", ("Host", "rebound.example"))
         );
         Assert.Equal(
             (200, null),
             await AskAsync(
                 silo,
-                LocalAddressOf(silo),
+                silo.LoopbackAddress,
                 "/v1/status",
                 ("Host", "localhost"),
                 ("Sec-Fetch-Site", "cross-site")
@@ -119,7 +55,7 @@ public sealed class TokenTests(BrowserFixture browser)
             (403, "cross-site"),
             await AskAsync(
                 silo,
-                LocalAddressOf(silo),
+                silo.LoopbackAddress,
                 "/pbft/v1/client",
                 ("Origin", "http://another.example"),
                 ("Connection", "Upgrade"),
@@ -131,7 +67,7 @@ public sealed class TokenTests(BrowserFixture browser)
     [Fact]
     public async Task Writes_and_reads_from_another_machine_need_the_token()
     {
-        await using var silo = await SiloProcess.StartAsync(Elsewhere, $"--Pbft:Http:Token={Token}");
+        var silo = await silos.GetAsync(Elsewhere, $"--Pbft:Http:Token={Token}");
         var address = silo.AddressFromElsewhere;
 
         Assert.Equal((401, "token-required"), await WriteAsync(silo, address));
@@ -193,8 +129,6 @@ public sealed class TokenTests(BrowserFixture browser)
             silo.Process.Output,
             StringComparison.Ordinal
         );
-        await using var page = await browser.OpenAsync(silo.AddressFromElsewhere, isLive: false);
-        await Expect(page.Banner).ToContainTextAsync("only on its own machine");
     }
 
     /// <summary>
@@ -255,7 +189,7 @@ public sealed class TokenTests(BrowserFixture browser)
     [InlineData("/v1/kv/./b")]
     public async Task A_path_that_can_be_read_in_two_ways_is_refused(string target)
     {
-        await using var silo = await SiloProcess.StartAsync();
+        var silo = await silos.GetAsync();
         using var connection = new System.Net.Sockets.TcpClient();
         await connection.ConnectAsync(IPAddress.Loopback, silo.Address.Port, TestContext.Current.CancellationToken);
         var request =
@@ -309,12 +243,10 @@ public sealed class TokenTests(BrowserFixture browser)
             Assert.DoesNotContain(setting.Split('=')[1], silo.Errors, StringComparison.Ordinal);
     }
 
-    private static Uri LocalAddressOf(SiloProcess silo) => new($"http://127.0.0.1:{silo.Address.Port}/");
-
     private static Task<(int Status, string? Code)> WriteAsync(
         SiloProcess silo,
         params (string Name, string Value)[] headers
-    ) => WriteAsync(silo, LocalAddressOf(silo), headers);
+    ) => WriteAsync(silo, silo.LoopbackAddress, headers);
 
     private static Task<(int Status, string? Code)> WriteAsync(
         SiloProcess silo,

@@ -1,0 +1,27 @@
+namespace OrleansPbft.EndToEnd;
+
+/// <summary>
+/// A silo that only the tests of one class use, one after the other. So a test may count requests or inject faults,
+/// which <see cref="SharedSilos"/> does not allow.
+/// </summary>
+public class SiloFixture : IAsyncLifetime
+{
+    internal SiloProcess Silo { get; private set; } = null!;
+
+    /// <summary>The silo's command line.</summary>
+    protected virtual string[] Settings => [];
+
+    public async ValueTask InitializeAsync() => Silo = await SiloProcess.StartAsync(Settings);
+
+    public ValueTask DisposeAsync()
+    {
+        GC.SuppressFinalize(this);
+        return Silo.DisposeAsync();
+    }
+}
+
+/// <summary>A <see cref="SiloFixture"/> whose replicas can be made faulty on purpose.</summary>
+public sealed class FaultySiloFixture : SiloFixture
+{
+    protected override string[] Settings => ["--Pbft:FaultInjection:Enabled=true"];
+}
