@@ -8,10 +8,11 @@ internal static class StatusCommand
 {
     public static Command Create(CommandContext context)
     {
-        var command = new Command("status", "Show the status of every replica, its events or its phases.")
+        var command = new Command("status", "Show the status of every replica, its events, its phases or its log.")
         {
             EventsCommand.Create(context),
             PhasesCommand.Create(context),
+            LogCommand.Create(context),
         };
         var watch = command.AddFlag("--watch", "Update it until Ctrl-C. Without a terminal, print each change.");
         var interval = command.AddInterval();

@@ -56,11 +56,11 @@ internal sealed class FoundingOptions(Command command)
     /// <exception cref="UsageException">There is no such option, or the options contradict each other.</exception>
     public static ProtocolOptions Apply(ProtocolOptions options, string[]? settings)
     {
-        int[] values = [.. ClusterParameters.ValuesOf(options)];
+        int[] values = [.. AgreedParameters.ValuesOf(options)];
         foreach (var setting in settings ?? [])
         {
             var words = setting.Split('=');
-            var place = ClusterParameters.Names.IndexOf(words[0]);
+            var place = AgreedParameters.Names.IndexOf(words[0]);
             if (
                 words.Length != 2
                 || place < 0
@@ -68,12 +68,12 @@ internal sealed class FoundingOptions(Command command)
             )
             {
                 throw new UsageException(
-                    $"'{setting}' is not an option of a cluster. Write --option LogWindow=512. The options are {string.Join(", ", ClusterParameters.Names)}."
+                    $"'{setting}' is not an option of a cluster. Write --option LogWindow=512. The options are {string.Join(", ", AgreedParameters.Names)}."
                 );
             }
         }
 
-        var changed = ClusterParameters.OptionsOf(options.Cluster, values);
+        var changed = AgreedParameters.OptionsOf(options.Cluster, values);
         return changed.Problems() is { Count: > 0 } problems
             ? throw new UsageException(string.Join(' ', problems))
             : changed;

@@ -54,7 +54,7 @@ internal static class KeyDescription
             .. current.Members.SelectMany(LinesOf).Select(static line => $"  {line}"),
             .. current.Clients.Select(static client => $"  client {client.Name}, key {client.Key.Fingerprint}"),
             .. current.RoleAuthority.Select(static id => $"  role authority {id}"),
-            $"  options {string.Join(", ", ClusterParameters.Names.Zip(ClusterParameters.ValuesOf(current.Options), static (name, value) => $"{name}={value}"))}",
+            $"  options {string.Join(", ", AgreedParameters.Names.Zip(AgreedParameters.ValuesOf(current.Options), static (name, value) => $"{name}={value}"))}",
             .. current
                 .Program.Select(static one => $"  {one.Key} {one.Value}")
                 .DefaultIfEmpty("  program: the one that a quorum of silos starts with"),

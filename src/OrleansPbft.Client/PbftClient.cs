@@ -43,7 +43,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     internal PbftClient(
         ClusterInfo cluster,
         KeyPair keyPair,
-        IClusterTransport transport,
+        IClientTransport transport,
         SignatureVerifier verifier,
         PbftClientOptions? options = null,
         TimeProvider? time = null
@@ -320,7 +320,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         var bundle = Prepare(service, operations, timeout);
         cancellationToken.ThrowIfCancellationRequested();
         var began = _context.Now;
-        var span = CallSpans.Start(SpanNames.Read, bundle.Length);
+        var span = CallSpans.Start(SpanNames.Read, _context, bundle);
         try
         {
             if (await _reads.TryReadAsync(bundle, timeout, cancellationToken) is { } outcome)

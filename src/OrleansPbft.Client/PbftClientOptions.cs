@@ -56,6 +56,9 @@ public sealed record PbftClientOptions
     /// <value>Nobody by default.</value>
     internal IClientObserver? Observer { get; init; }
 
+    /// <summary>True if a client grain runs the client. Its spans then name that grain.</summary>
+    internal bool IsInClientGrain { get; init; }
+
     /// <summary>
     /// Lists everything that is wrong with these options, as sentences for people. Empty if nothing is.
     /// </summary>

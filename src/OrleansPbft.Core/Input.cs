@@ -66,6 +66,9 @@ internal enum InputKind : byte
 
     /// <summary>A HEALTH arrived: for the host only.</summary>
     Health,
+
+    /// <summary>The host has lost the state of the replica's leader, and has appointed a new leader that knows nothing.</summary>
+    LeaderReplaced,
 }
 
 /// <summary>
@@ -162,6 +165,8 @@ internal readonly struct Input
 
     public static Input Gone(ReplicaId peer) => new(InputKind.Gone, null, peer.Index);
 
+    public static Input LeaderReplaced => new(InputKind.LeaderReplaced, null);
+
     /// <param name="forwardedBy">The replica that passed it on; null if its client sent it.</param>
     public static Input Of(Request request, ReplicaId? forwardedBy = null) =>
         new(InputKind.Request, request, 1 + (forwardedBy?.Index ?? -1));
@@ -204,6 +209,7 @@ internal readonly struct Input
             InputKind.Vote => _vote.ToString(),
             InputKind.Tick => "TICK",
             InputKind.Resign => "RESIGN",
+            InputKind.LeaderReplaced => "LEADER-REPLACED",
             InputKind.Gone => $"GONE {Peer}",
             InputKind.StateSaved => $"STATE-SAVED {Saved}",
             InputKind.WallClock => $"WALL-CLOCK {_number}",

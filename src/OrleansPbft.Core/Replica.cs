@@ -203,9 +203,9 @@ internal sealed class Replica : IReplicaState
 
     /// <summary>Continues with what was recovered. The host calls it once, before the first input.</summary>
     /// <param name="scheduler">Schedules the work of all later steps; null to do everything within the steps.</param>
-    public void Start(Instant now, Outbox outbox, IReplicaScheduler? scheduler = null)
+    public void Start(Instant now, EffectBuffer output, IReplicaScheduler? scheduler = null)
     {
-        _context.Outbox = outbox;
+        _context.Output = output;
         _context.Clock.Start(now);
         _pacemaker.Start();
         _synchronizer.Start();
@@ -218,9 +218,9 @@ internal sealed class Replica : IReplicaState
 
     /// <summary>Handles one authenticated input.</summary>
     /// <param name="now">The host's steady clock. If it is earlier than in the last step, the last one counts.</param>
-    public void Step(Instant now, in Input input, Outbox outbox)
+    public void Step(Instant now, in Input input, EffectBuffer output)
     {
-        _context.Outbox = outbox;
+        _context.Output = output;
         _pacemaker.OnWokenLate(_context.Clock.Advance(now));
         if (input.Sender is { } sender && !IsValidSender(sender, input.Kind))
             _context.Ignore(IgnoreReason.UnknownReplica, sender);
@@ -233,6 +233,12 @@ internal sealed class Replica : IReplicaState
     public void Lease(StateSnapshot state) => _donor.LeasedByHost.Add(state);
 
     public void Release(StateSnapshot state) => _donor.LeasedByHost.Remove(state);
+
+    /// <inheritdoc cref="LeaderUpdater.TryAcceptProposals"/>
+    public bool TryAcceptProposals(ReadOnlySpan<Effect> effects) => _leader.TryAcceptProposals(effects);
+
+    /// <summary>The slots of the message log, in the order of their numbers. Read them only between two steps.</summary>
+    public IEnumerable<Slot> Slots => _agreement.Log.SlotsUpTo(_agreement.Log.LastKept);
 
     /// <summary>
     /// Says where this replica stands.
@@ -320,6 +326,10 @@ internal sealed class Replica : IReplicaState
             case InputKind.Resign:
                 _pacemaker.Resign(input.Cause);
                 break;
+            case InputKind.LeaderReplaced:
+                _leader.OnLeaderReplaced();
+                _requests.OnPrimaryChanged(); // hands over all requests that no proposal has
+                break;
             case InputKind.Gone:
                 _pacemaker.OnGone(input.Peer);
                 break;
@@ -405,10 +415,10 @@ internal sealed class Replica : IReplicaState
                 break;
 
             case ReplicaEvent.RetransmissionRequested { Status: var status }:
-                var before = _context.Outbox.Count;
+                var before = _context.Output.Count;
                 _viewChanger.Retransmit(status);
                 _checkpointer.Retransmit(status);
-                _synchronizer.Retransmit(status, sentBefore: _context.Outbox.Count - before);
+                _synchronizer.Retransmit(status, sentBefore: _context.Output.Count - before);
                 break;
             case ReplicaEvent.Stalled:
                 _checkpointer.OnStalled();
@@ -444,6 +454,6 @@ internal sealed class Replica : IReplicaState
         var due = Instant.Never;
         foreach (var component in _components)
             due = Instant.Min(due, component.NextDue);
-        _context.Clock.WakeBy(due, _context.Outbox);
+        _context.Clock.WakeBy(due, _context.Output);
     }
 }

@@ -35,7 +35,7 @@ internal sealed class ReplicaClock(ProtocolOptions options)
     public void OnWoken() => _wakeAt = Instant.Never;
 
     /// <summary>Asks the host for a tick at <paramref name="due"/>, unless an earlier one is coming.</summary>
-    public void WakeBy(Instant due, Outbox outbox)
+    public void WakeBy(Instant due, EffectBuffer output)
     {
         if (due == Instant.Never)
             return;
@@ -43,6 +43,6 @@ internal sealed class ReplicaClock(ProtocolOptions options)
         if (at >= _wakeAt)
             return;
         _wakeAt = at;
-        outbox.Add(Effect.WakeAt(at));
+        output.Add(Effect.WakeAt(at));
     }
 }

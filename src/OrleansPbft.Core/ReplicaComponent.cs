@@ -14,8 +14,8 @@ internal sealed class ReplicaContext(ReplicaId self, ProtocolOptions options, IR
     /// <summary>The events that were raised in this step, and are not routed yet.</summary>
     public Queue<ReplicaEvent> Events { get; } = [];
 
-    /// <summary>The host's outbox for this step.</summary>
-    public Outbox Outbox { get; set; } = new();
+    /// <summary>The host's output for this step.</summary>
+    public EffectBuffer Output { get; set; } = new();
 
     public IReplicaScheduler Scheduler { get; set; } = InlineScheduler.Instance;
 
@@ -26,12 +26,12 @@ internal sealed class ReplicaContext(ReplicaId self, ProtocolOptions options, IR
     public int Accusations { get; private set; }
 
     public void Ignore(IgnoreReason reason, ReplicaId sender) =>
-        Outbox.Add(Effect.Report(ProtocolEventKind.Ignored, default, default, about: sender, amount: (long)reason));
+        Output.Add(Effect.Report(ProtocolEventKind.Ignored, default, default, about: sender, amount: (long)reason));
 
     public void Accuse(Evidence evidence)
     {
         Accusations++;
-        Outbox.Add(Effect.Accuse(evidence));
+        Output.Add(Effect.Accuse(evidence));
     }
 
     /// <summary>Starts a job that reads the rows of <paramref name="snapshot"/>. It may be done when this returns.</summary>
@@ -91,7 +91,7 @@ internal abstract class ReplicaComponent(ReplicaContext context)
     /// </summary>
     public virtual void Poll() { }
 
-    protected void Emit(in Effect effect) => context.Outbox.Add(effect);
+    protected void Emit(in Effect effect) => context.Output.Add(effect);
 
     protected WorkloadScope Measure(WorkloadKind kind) => new(context.Scheduler, kind);
 

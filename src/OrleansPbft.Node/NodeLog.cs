@@ -32,7 +32,7 @@ internal static partial class NodeLog
     [LoggerMessage(3004, LogLevel.Information, "Cleared the injected fault of {Replica}")]
     public static partial void Healed(this ILogger log, ReplicaId replica);
 
-    [LoggerMessage(3005, LogLevel.Information, "One step of {Replica} took {Milliseconds} ms, mostly for {Cause}")]
+    [LoggerMessage(3006, LogLevel.Information, "One step of {Replica} took {Milliseconds} ms, mostly for {Cause}")]
     public static partial void LongStep(this ILogger log, ReplicaId replica, long milliseconds, string cause);
 
     [LoggerMessage(3101, LogLevel.Error, "{Replica} sends nothing: {Reason}")]

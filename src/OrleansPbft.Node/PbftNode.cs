@@ -1,12 +1,12 @@
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// One member of a cluster: its replica, leader and journal, and the change of epochs. Silos, local clusters and the
+/// One member of a cluster: its replica and journal, and the change of epochs. Silos, local clusters and the
 /// simulator all run this class, and give it clock, disk and network (ADR 0058).
 /// </summary>
 /// <remarks>
-/// It has no thread. After each wake-up, and at <see cref="WakeAt"/>, its owner runs <c>if (Step()) Flush();</c> on one
-/// thread. A simulation lets virtual time pass between the two.
+/// The node has no thread and no leader. After each wake-up, and at <see cref="WakeAt"/>, its only owner calls
+/// <see cref="BeginIteration"/>, and runs one iteration of the loop that this returns.
 /// </remarks>
 internal sealed class PbftNode : IDisposable
 {
@@ -18,7 +18,7 @@ internal sealed class PbftNode : IDisposable
 
     /// <summary>Makes a member's node. It has no replica until <see cref="Epochs"/> has opened its directory.</summary>
     /// <param name="wake">Called by any thread when there is new work. It must not wait.</param>
-    public PbftNode(IMemberHost host, HostClock clock, Action wake)
+    public PbftNode(INodeEnvironment host, HostClock clock, Action wake)
     {
         _scheduler = new(clock, wake, host.OnFailed);
         Epochs = new(host, _scheduler);
@@ -34,12 +34,8 @@ internal sealed class PbftNode : IDisposable
     /// <summary>Null in a cluster without epochs.</summary>
     public MemberAgent? Agent { get; }
 
-    /// <summary>While true, replica and leader are not stepped, and what arrives waits.</summary>
-    public bool IsSuspended { get; set; }
-
-    /// <summary>When <see cref="Step"/> is due, even if nothing arrives.</summary>
-    public Instant WakeAt =>
-        Instant.Min(_scheduler?.WakeAt ?? Instant.Never, (IsSuspended ? null : Replica)?.Loop.WakeAt ?? Instant.Never);
+    /// <summary>When the next iteration is due, even if nothing arrives.</summary>
+    public Instant WakeAt => Instant.Min(_scheduler?.WakeAt ?? Instant.Never, Replica?.Loop.WakeAt ?? Instant.Never);
 
     /// <summary>Lets a member follow the cluster from epoch to epoch. Any thread may call it, once.</summary>
     public void FollowEpochs()
@@ -52,12 +48,16 @@ internal sealed class PbftNode : IDisposable
     /// <summary>Keeps the member in its epoch from now on. Its replica goes on. Any thread may call it.</summary>
     public void StopFollowingEpochs() => _scheduler?.Stop();
 
-    /// <inheritdoc cref="ReplicaLoop.Step"/>
-    public bool Step()
+    /// <summary>Continues the change of epochs, and returns the loop of the current replica; null if none runs.</summary>
+    /// <remarks>Epochs change only here, so the last messages of an epoch have been sent before it ends.</remarks>
+    public ReplicaLoop? BeginIteration()
     {
-        _scheduler?.RunDue(); // first, so that the owner has sent the last messages of an epoch before it ends
-        return !IsSuspended && Replica?.Loop.Step() == true;
+        _scheduler?.RunDue();
+        return Replica is { IsDisposed: false } replica ? replica.Loop : null;
     }
+
+    /// <inheritdoc cref="ReplicaLoop.Step"/>
+    public bool Step(LeaderCall leader) => BeginIteration()?.Step(leader) == true;
 
     /// <inheritdoc cref="ReplicaLoop.Flush"/>
     public void Flush() => Replica!.Loop.Flush();

@@ -5,7 +5,7 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Node;
 
-/// <summary>What <see cref="ReplicaHost.Create"/> needs from the process that runs the replica.</summary>
+/// <summary>What a <see cref="ReplicaHost"/> needs from the process that runs the replica.</summary>
 internal sealed record ReplicaResources
 {
     public required HostClock Clock { get; init; }
@@ -30,6 +30,9 @@ internal sealed record ReplicaResources
     public long StateCacheBytes { get; init; }
 
     public bool AllowsFaults { get; init; }
+
+    /// <inheritdoc cref="LoopContext.EnvelopesPerIteration"/>
+    public int EnvelopesPerIteration { get; init; } = LoopContext.DefaultEnvelopesPerIteration;
 
     /// <inheritdoc cref="LoopContext.VerifiesInParallel"/>
     public bool VerifiesInParallel { get; init; }

@@ -15,6 +15,7 @@ namespace OrleansPbft.Node;
 internal sealed class ViewChangeRehearsal : ILoopObserver
 {
     private readonly List<PbftNode> _nodes = [];
+    private readonly List<InlineLeader> _leaders = [];
     private readonly Queue<int> _woken = [];
 
     private ViewChangeRehearsal() { }
@@ -32,7 +33,10 @@ internal sealed class ViewChangeRehearsal : ILoopObserver
         try
         {
             var options = new ProtocolOptions { Cluster = new(keys.Length), MaxBatchDelay = TimeSpan.Zero };
-            return rehearsal.Play(PbftCluster.CreateLocal(options, nameof(Echo), [.. keys], roleAuthority: []), client);
+            return rehearsal.Play(
+                EpochContext.CreateLocal(options, nameof(Echo), [.. keys], roleAuthority: []),
+                client
+            );
         }
         finally
         {
@@ -44,7 +48,7 @@ internal sealed class ViewChangeRehearsal : ILoopObserver
     void ILoopObserver.OnHalted(Exception reason) =>
         throw new InvalidOperationException("A replica halted in the rehearsal of a view change.", reason);
 
-    private ReplicaSnapshot[] Play(PbftCluster cluster, KeyPair clientKey)
+    private ReplicaSnapshot[] Play(EpochContext cluster, KeyPair clientKey)
     {
         var clock = new HostClock(TimeProvider.System);
         foreach (var id in cluster.Hosted)
@@ -56,7 +60,8 @@ internal sealed class ViewChangeRehearsal : ILoopObserver
                 Wake = () => _woken.Enqueue(id.Index),
                 Observe = _ => this,
             };
-            _nodes.Add(new(ReplicaHost.Create(cluster, id, [new Echo()], journal: null, resources)));
+            _nodes.Add(new(new ReplicaHost(cluster, id, [new Echo()], ReplicaStorage.Of(null), resources)));
+            _leaders.Add(new());
         }
 
         var client = new ClientSigner(cluster.Membership.Id, clientKey, cluster.Verifier.Limits);
@@ -74,7 +79,7 @@ internal sealed class ViewChangeRehearsal : ILoopObserver
             node.Replica!.Deliver(new(request.Envelope, IncomingEnvelope.FromClients));
         while (_woken.TryDequeue(out var index))
         {
-            if (_nodes[index].Step())
+            if (_nodes[index].Step(_leaders[index].Order))
                 _nodes[index].Flush();
         }
     }

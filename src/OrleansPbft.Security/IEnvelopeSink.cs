@@ -17,6 +17,14 @@ internal interface IEnvelopeSink
     /// <param name="traceParent">The W3C trace context it belongs to, or null.</param>
     void ToSelf(PrePrepare proposal, string? traceParent) => ToReplica(proposal.Sender, proposal.Envelope, traceParent);
 
+    /// <summary>Sends a new, signed PRE-PREPARE to the backups.</summary>
+    /// <param name="traceParent">The W3C trace context it belongs to, or null.</param>
+    void ToBackups(ReplicaSet backups, PrePrepare proposal, string? traceParent)
+    {
+        foreach (var backup in backups)
+            ToReplica(backup, proposal.Envelope, traceParent);
+    }
+
     /// <summary>Sends an envelope to a client.</summary>
     void ToClient(ClientId to, ReadOnlyMemory<byte> envelope);
 }

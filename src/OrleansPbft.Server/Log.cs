@@ -198,4 +198,25 @@ internal static partial class Log
             + "Give the silo {LimitMiB} MiB of memory, or lower its limits as docs/guides/storage.md describes"
     )]
     public static partial void LittleMemory(this ILogger log, long availableMiB, long neededMiB, long limitMiB);
+
+    [LoggerMessage(
+        1022,
+        LogLevel.Warning,
+        "The leader grain of {Replica} has failed or is slow. The replica starts it afresh, and no request is lost"
+    )]
+    public static partial void LeaderFailed(this ILogger log, ReplicaId replica, Exception failure);
+
+    [LoggerMessage(
+        1023,
+        LogLevel.Error,
+        "The replica grain {GrainKey} does not run, so its replica stands still. The silo keeps trying to start it"
+    )]
+    public static partial void ReplicaGrainFailed(this ILogger log, long grainKey, Exception failure);
+
+    [LoggerMessage(
+        1024,
+        LogLevel.Warning,
+        "A request has not reached the client grain of its connection. The client will send it again"
+    )]
+    public static partial void RelayFailed(this ILogger log, Exception failure);
 }

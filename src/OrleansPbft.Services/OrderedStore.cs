@@ -153,7 +153,7 @@ internal sealed class OrderedStore
                     .Append(mark)
                     .TakeWhile((_, i) => i == 0 || BytesVisited < limit)
             )
-                _table.Make(Row.Removal(row.KeySpan));
+                _table.Apply(Row.Removal(row.KeySpan));
         }
 
         BytesVisited = before;
@@ -183,7 +183,7 @@ internal sealed class OrderedStore
         {
             var change = _undo.Pop();
             MarkBytes -= change is { IsRemoval: true, KeySpan: [HiddenMark, ..] } ? change.Encoded.Length : 0;
-            _table.Make(change);
+            _table.Apply(change);
         }
 
         Revision = savepoint.Revision;
@@ -233,7 +233,7 @@ internal sealed class OrderedStore
 
     private Row? Apply(Row change)
     {
-        var before = _table.Make(change);
+        var before = _table.Apply(change);
         if (before is null && change.IsRemoval)
             return null;
         Revision++;

@@ -23,7 +23,7 @@ internal sealed class FaultyPeer : IDisposable
         _services = services;
         _links = new(Id, services.GetRequiredService<IPeers>());
         Signer = Cluster.SignerOf(Id);
-        Outgoing = new(Signer, Cluster.Options.Cluster, host.SessionKeys, _links);
+        Outgoing = new(Signer, Cluster.Options.Cluster, host.Wire.Sessions, _links);
         var send = attack.Prepare(this);
         _thread = new(() => Repeat(send)) { IsBackground = true };
         _thread.Start();
@@ -33,7 +33,7 @@ internal sealed class FaultyPeer : IDisposable
 
     public ReplicaId Id => Host.Id;
 
-    public PbftCluster Cluster => Host.Cluster!;
+    public EpochContext Cluster => _services.GetRequiredService<CurrentEpoch>().Cluster;
 
     public ReplicaSigner Signer { get; }
 

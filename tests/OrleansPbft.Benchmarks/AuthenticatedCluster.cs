@@ -27,7 +27,7 @@ internal sealed class AuthenticatedCluster : IDisposable
     private readonly EnvelopeTally _tally;
     private readonly SessionKeys _clientSessions;
     private readonly EnvelopeVerifier _clientVerifier;
-    private readonly Outbox _outbox = new();
+    private readonly EffectBuffer _output = new();
     private readonly List<Reply> _replies = [];
     private readonly Node[] _nodes;
     private readonly KeyPair _clientKey = KeyPair.Create();
@@ -121,15 +121,15 @@ internal sealed class AuthenticatedCluster : IDisposable
                 throw new InvalidOperationException($"r{delivery.To} rejected an envelope: {reason}");
             _counts.Verifications += node.Signatures.Signatures.Count - known;
             foreach (var input in _inputs)
-                node.Replica.Step(_now, input, _outbox);
-            Perform(node, _outbox);
+                node.Replica.Step(_now, input, _output);
+            Perform(node, _output);
         }
     }
 
-    private void Perform(Node node, Outbox outbox)
+    private void Perform(Node node, EffectBuffer output)
     {
-        var effects = outbox.Effects.ToArray();
-        outbox.Clear();
+        var effects = output.Effects.ToArray();
+        output.Clear();
         foreach (var effect in effects)
         {
             switch (effect.Kind)
@@ -158,9 +158,9 @@ internal sealed class AuthenticatedCluster : IDisposable
 
     private void Lead(Node node, in LeaderInput input)
     {
-        var outbox = new Outbox();
-        node.Leader.Step(_now, input, outbox);
-        Perform(node, outbox);
+        var output = new EffectBuffer();
+        node.Leader.Step(_now, input, output);
+        Perform(node, output);
     }
 
     private static ReplicaSet DestinationsOf(Node node, in Effect effect)
@@ -215,7 +215,7 @@ internal sealed class AuthenticatedCluster : IDisposable
 
         public Leader Leader { get; }
 
-        public Outbox Start { get; } = new();
+        public EffectBuffer Start { get; } = new();
 
         public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent)
         {

@@ -20,7 +20,7 @@ internal sealed class ExecutionBenchmark
     );
 
     private readonly ProtocolOptions _options = new() { Cluster = new(4) };
-    private readonly Outbox _outbox = new();
+    private readonly EffectBuffer _output = new();
     private readonly Random _random = new(1);
     private readonly ReplicatedState _state;
     private readonly byte[] _value;
@@ -115,8 +115,8 @@ internal sealed class ExecutionBenchmark
 
     private void Execute(Batch batch)
     {
-        _outbox.Clear();
-        _state.Execute(new(++_executed), batch, View.Initial, new(0), _outbox);
+        _output.Clear();
+        _state.Execute(new(++_executed), batch, View.Initial, new(0), _output);
     }
 
     private Batch Batch(IEnumerable<Request> requests)

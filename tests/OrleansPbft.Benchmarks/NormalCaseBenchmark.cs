@@ -10,7 +10,7 @@ namespace OrleansPbft.Benchmarks;
 [MemoryDiagnoser]
 public class NormalCaseBenchmark
 {
-    private readonly Outbox _outbox = new();
+    private readonly EffectBuffer _output = new();
     private Replica _backup = null!;
     private ProtocolOptions _options = null!;
     private SequenceNumber _next;
@@ -72,7 +72,7 @@ public class NormalCaseBenchmark
 
     private void Step(in Input input)
     {
-        _outbox.Clear();
-        _backup.Step(new(_next.Value), input, _outbox);
+        _output.Clear();
+        _backup.Step(new(_next.Value), input, _output);
     }
 }

@@ -44,23 +44,25 @@ public sealed class TelemetryTests
         OtlpSpan[] spans = [];
         await receiver.UntilAsync(all =>
         {
-            trace = all.FirstOrDefault(static span => span.Name == "client")?.Trace ?? "";
+            trace = all.FirstOrDefault(static span => span.Name == "KeyValueStore.Put")?.Trace ?? "";
             spans = [.. all.Where(span => span.Trace == trace)];
-            return spans.Count(static span => span.Name == "reply") == 4
+            return spans.Count(static span => span.Name == "ReplicaGrain reply") == 4
                 ? null
                 : $"all replies of the trace; there are:\n{string.Join('\n', spans.AsEnumerable())}\n{federation.Logs()}";
         });
 
         var client = Assert.Single(spans, static span => span.Parent.Length == 0);
-        Assert.Equal("client", client.Name);
+        Assert.Equal("KeyValueStore.Put", client.Name);
 
         // On a slow machine the client sends again, to all, and a backup may forward the request first.
         string[] parents =
         [
             client.Id,
-            .. spans.Where(span => span.Name == "forward" && span.Parent == client.Id).Select(static span => span.Id),
+            .. spans
+                .Where(span => span.Name == "ReplicaGrain forward" && span.Parent == client.Id)
+                .Select(static span => span.Id),
         ];
-        var order = Assert.Single(spans, span => span.Name == "order" && parents.Contains(span.Parent));
+        var order = Assert.Single(spans, span => span.Name == "ReplicaGrain order" && parents.Contains(span.Parent));
         Assert.Equal("0", order.Replica);
         Assert.Equal(client.Attributes["pbft.sequence"], order.Attributes["pbft.sequence"]);
         foreach (var phase in new[] { "pre-prepare", "commit", "execute", "reply" })
@@ -74,7 +76,7 @@ public sealed class TelemetryTests
 
         string[] PhaseOf(OtlpSpan order, string phase)
         {
-            var all = spans.Where(span => span.Name == phase && span.Parent == order.Id).ToArray();
+            var all = spans.Where(span => span.Name == $"ReplicaGrain {phase}" && span.Parent == order.Id).ToArray();
             Assert.All(all, span => Assert.Equal(order.Attributes["pbft.digest"], span.Attributes["pbft.digest"]));
             return [.. all.Select(static span => span.Replica).Order(StringComparer.Ordinal)];
         }
@@ -102,16 +104,21 @@ public sealed class TelemetryTests
         OtlpSpan[] request = [];
         await receiver.UntilAsync(all =>
         {
-            var trace = all.FirstOrDefault(static span => span.Name == "client")?.Trace;
+            var trace = all.FirstOrDefault(static span => span.Name == "KeyValueStore.Put")?.Trace;
             request = [.. all.Where(span => span.Trace == trace)];
-            changes = [.. all.Where(static span => span.Name == "view-change" && span.Attributes["pbft.view"] == "1")];
+            changes =
+            [
+                .. all.Where(static span =>
+                    span.Name == "ReplicaGrain view-change" && span.Attributes["pbft.view"] == "1"
+                ),
+            ];
             var isWhole =
-                request.Any(static span => span.Name == "forward" && span.Attributes["pbft.peer"] == "0")
+                request.Any(static span => span.Name == "ReplicaGrain forward" && span.Attributes["pbft.peer"] == "0")
                 // Each silo exports at its own time.
                 && request
-                    .Where(static span => span.Name == "order")
+                    .Where(static span => span.Name == "ReplicaGrain order")
                     .All(order => request.Any(span => span.Id == order.Parent));
-            return request.Any(static span => span.Name == "client") && isWhole && changes.Length == 3
+            return request.Any(static span => span.Name == "KeyValueStore.Put") && isWhole && changes.Length == 3
                 ? null
                 : $"the client's spans, those it was passed on in, and three of the view change; there are:\n{string.Join('\n', all.AsEnumerable())}\n{federation.Logs()}";
         });
@@ -123,14 +130,16 @@ public sealed class TelemetryTests
         Assert.Contains(changes, change => change.Links.Contains(request[0].Trace));
         // Silence comes first, unless a replica is held up.
         Assert.Contains(changes, static change => change.Attributes["pbft.cause"] is "PrimarySilent" or "NoProgress");
-        Assert.Contains(request, static span => span.Name == "forward" && span.Attributes["pbft.peer"] == "0");
-        Assert.All(request.Where(static span => span.Name == "order"), static span =>
+        Assert.Contains(request, static span =>
+            span.Name == "ReplicaGrain forward" && span.Attributes["pbft.peer"] == "0"
+        );
+        Assert.All(request.Where(static span => span.Name == "ReplicaGrain order"), static span =>
             Assert.NotEqual("0", span.Replica)
         );
         var byId = request.ToDictionary(static span => span.Id);
-        foreach (var order in request.Where(static span => span.Name == "order"))
+        foreach (var order in request.Where(static span => span.Name == "ReplicaGrain order"))
         {
-            Assert.Contains(byId[order.Parent].Name, new[] { "client", "forward" });
+            Assert.Contains(byId[order.Parent].Name, new[] { "KeyValueStore.Put", "ReplicaGrain forward" });
         }
     }
 
@@ -160,14 +169,14 @@ public sealed class TelemetryTests
             spans = [.. all.Where(static span => span.Trace == Trace)];
             // The span that ends last.
             var isWhole =
-                spans.Count(static span => span.Name == "reply") == 4
+                spans.Count(static span => span.Name == "ReplicaGrain reply") == 4
                 && spans.Any(static span => span.Parent == "b7ad6b7169203331");
             return isWhole
                 ? null
                 : $"all replies of the trace, and its client; there are:\n{string.Join('\n', all.AsEnumerable())}";
         });
 
-        var client = Assert.Single(spans, static span => span.Name == "client");
+        var client = Assert.Single(spans, static span => span.Name == "ClientGrain KeyValueStore.Put");
         var call = Assert.Single(spans, span => span.Id == client.Parent);
         Assert.Equal(("PUT /v1/kv/{key}", "b7ad6b7169203331"), (call.Name, call.Parent));
         Assert.All(spans, static span =>
@@ -179,7 +188,7 @@ public sealed class TelemetryTests
         Assert.Equal(
             AllReplicas,
             spans
-                .Where(static span => span.Name == "reply")
+                .Where(static span => span.Name == "ReplicaGrain reply")
                 .Select(static span => span.Replica)
                 .Distinct()
                 .Order(StringComparer.Ordinal)

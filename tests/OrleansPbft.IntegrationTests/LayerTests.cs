@@ -20,11 +20,14 @@ public sealed partial class LayerTests
         ["Core"] = (
             "",
             "Primitives | . Agreement Checkpoints Clients Encoding Execution Messages Ordering Pacemaker Quorums "
-                + "Requests Rows Scheduling State Synchronization"
+                + "Requests Scheduling State Synchronization"
         ),
         ["Security"] = ("Core", "Files | . | Keys | Signatures | SessionKeys | Envelopes"),
         ["Services"] = ("Core Security", ". | KeyValue | Clients | Ledger | Configuration"),
-        ["Client"] = ("Core Security Services", ". Connections Grains Ledger Requests Telemetry | Configuration"),
+        ["Client"] = (
+            "Core Security Services",
+            "Sockets | . Connections Grains Ledger Requests Telemetry | Configuration"
+        ),
         ["ReplicatedGrains"] = (
             Client,
             ". Calls Classes CompilerServices Execution Serialization Storage Streams | Testing"

@@ -82,7 +82,7 @@ public sealed class EpochTests : IAsyncDisposable
         await DeployAsync(Found(service: "Grains", hasProgram: false));
         await Task.WhenAll(_logs.Values.Select(static log => log.LineAsync("of epoch 1"))); // which names the program
         await UpgradeAsync("a");
-        var program = Get<MemberHost>("a").Program;
+        var program = Get<SiloEnvironment>("a").Program;
         foreach (var member in Founders[1..])
             NextProgram.Save(FolderOf(member), program); // as 'cluster upgrade check' does
         await Get<IGrainFactory>("b").GetGrain<IKettle>("kitchen").Fill(1);
@@ -171,11 +171,8 @@ public sealed class EpochTests : IAsyncDisposable
         return (await SubmitAsync(Propose.Of(Current, record, changes, [], Key($"{member}/admin")))).Open!;
     }
 
-    private async Task<MemberRecord> SubmitAsync(ConfigurationCommand command)
-    {
-        await using var client = SiloClient.Create(SiloOf("b").ServiceProvider);
-        return await new ConfigurationClient(client, () => Current).SubmitAsync(command, Cancelled);
-    }
+    private Task<MemberRecord> SubmitAsync(ConfigurationCommand command) =>
+        Get<SiloClients>("b").Configuration.SubmitAsync(command, Cancelled);
 
     private string FolderOf(string member) => Path.Combine(_folders.FullName, member);
 

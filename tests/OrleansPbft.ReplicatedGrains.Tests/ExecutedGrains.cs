@@ -60,17 +60,17 @@ internal sealed class ExecutedGrains
             [.. operations.Select(static operation => ServiceAddress.Add(operation, 0, 2))],
             new byte[1]
         );
-        var outbox = new Outbox();
+        var output = new EffectBuffer();
         Assert.True(
             _state.Execute(
                 _state.LastExecuted.Next,
                 BatchEncoding.Encode(new(1), [request]),
                 View.Initial,
                 new(0),
-                outbox
+                output
             )
         );
-        Assert.True(OperationResults.TryRead(outbox.Effects[0].ReplyMessage.Results, out var results));
+        Assert.True(OperationResults.TryRead(output.Effects[0].ReplyMessage.Results, out var results));
         return results;
     }
 }

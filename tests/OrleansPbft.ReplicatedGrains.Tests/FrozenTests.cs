@@ -290,14 +290,13 @@ public sealed class FrozenTests : IDisposable, IGrainServiceObserver
             new(GrainCall.Service, _ => new ReplicatedGrainService(new(Grains, provider)) { Observer = this }),
             new(nameof(KeyValueStore), static _ => new KeyValueStore()),
         ];
-        var cluster = PbftCluster.CreateMember(
+        var cluster = EpochContext.CreateMember(
             file,
             member: "",
             file.Current.Options,
-            isOneOrleansCluster: false,
             votingKey: null,
             "It is a test."
         );
-        return new AddedServices(provider, own).Create(cluster, provider);
+        return new AddedServices(provider, own).Create(cluster);
     }
 }

@@ -89,7 +89,7 @@ public sealed class HostTests
             options.Protocol = options.Protocol with { CheckpointInterval = 8, LogWindow = 16 }
         );
         var client = silo.Services.GetRequiredService<GrainClient>();
-        var history = silo.Services.GetRequiredService<ProtocolHistory>();
+        var history = silo.Services.GetRequiredService<Server.CurrentEpoch>().Value.History;
 
         var sequence = 0L;
         while (sequence < 8)

@@ -139,7 +139,7 @@ public sealed class OutboxTests
 
         var signature = MemberKeys
             .InputOf(id, answer)
-            .Sign(silo.Services.GetRequiredService<Node.PbftCluster>().KeyOf(new(1)));
+            .Sign(silo.Services.GetRequiredService<Server.CurrentEpoch>().Cluster.KeyOf(new(1)));
         var refusal = await Assert.ThrowsAsync<PbftOperationException>(() =>
             silo
                 .Services.GetRequiredService<GrainClient>()

@@ -30,7 +30,7 @@ public sealed class SilosTests : IDisposable
         await HostTests.EventuallyAsync(kettle.HasBoiled);
 
         static bool Hosts(InProcessSiloHandle silo, int replica) =>
-            silo.ServiceProvider.GetRequiredService<PbftCluster>().Hosted.Contains(new(replica));
+            silo.ServiceProvider.GetRequiredService<Server.CurrentEpoch>().Cluster.Hosted.Contains(new(replica));
     }
 
     [Fact]

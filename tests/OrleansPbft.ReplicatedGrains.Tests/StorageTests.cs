@@ -160,11 +160,11 @@ public sealed class StorageTests : IDisposable
     /// <summary>Executes calls as one batch, a second after the last. Without a reply there are no results.</summary>
     private string[] Execute(params GrainCall[] calls)
     {
-        var (now, outbox) = (new Instant(_now += Second), new Outbox());
+        var (now, output) = (new Instant(_now += Second), new EffectBuffer());
         var id = new RequestId(new(1), SessionId.Create(now.Plus(TimeSpan.FromMinutes(1)), 0), 1);
         var batch = BatchEncoding.Encode(now, [new(id, Encode(calls), default)]);
-        var isExecuted = _state.Execute(_state.LastExecuted.Next, batch, View.Initial, default, outbox);
-        Assert.Equal(isExecuted ? 1 : 0, outbox.Count);
+        var isExecuted = _state.Execute(_state.LastExecuted.Next, batch, View.Initial, default, output);
+        Assert.Equal(isExecuted ? 1 : 0, output.Count);
         return isExecuted ? Decode(_state.Answer(batch.Requests[0], View.Initial, default)!.Results) : [];
     }
 

@@ -58,7 +58,6 @@ public sealed class TesterTests
         using var factory = LoggerFactory.Create(logging => logging.AddProvider(log));
         var services = new ServiceCollection().AddSingleton(new Fees(1)).BuildServiceProvider();
         var monitor = new GrainMonitor(
-            services,
             new(TimeProvider.System, NullLogger<Server.FailureLog>.Instance),
             factory.CreateLogger<GrainMonitor>()
         );

@@ -225,10 +225,7 @@ public sealed class TransactionTests
             if (how == "names a nested call")
                 await GrainFactory.GetGrain<ITill>("b").WithCallId("a").Add(1);
             if (how == "uses a client")
-                await services
-                    .GetRequiredKeyedService<Server.SiloClient>(GrainCall.Service)
-                    .GetGrain<IKettle>("kitchen")
-                    .Fill(2);
+                await services.GetRequiredService<GrainClient>().Client.GetGrain<IKettle>("kitchen").Fill(2);
             var call = services.GetRequiredService<IGrainFactory>().GetGrain<IKettle>("kitchen").Fill(2);
             try
             {

@@ -20,7 +20,7 @@ internal sealed class CheckedObserver : Observer
     private readonly RealTimeChecker _realTime = new();
     private readonly DoubleVoteChecker _doubleVotes;
     private readonly ViewChangeVotesChecker _accounts;
-    private readonly ViewSynchronizationChecker _company;
+    private readonly ViewSynchronizationChecker _viewSynchronization;
     private readonly ReplyChecker _replies;
     private readonly LinearizabilityChecker _linearizability;
     private readonly VirtualTime _time;
@@ -57,7 +57,7 @@ internal sealed class CheckedObserver : Observer
         _linearizability = new(report);
         _doubleVotes = new(report);
         _accounts = new(report);
-        _company = new(plan.Options.Cluster, IsHonest);
+        _viewSynchronization = new(plan.Options.Cluster, IsHonest);
         Storage = new(plan.Options, report);
         Shadows = new(plan.Options, cluster, _accounts, Storage, report);
         for (var i = 0; i < plan.Options.Cluster.Replicas; i++)
@@ -105,7 +105,7 @@ internal sealed class CheckedObserver : Observer
     public override void OnEffect(SimulatedReplica replica, in Effect effect)
     {
         if (effect.Kind == EffectKind.Persist && IsHonest(replica.Id))
-            _company.Writes(replica.Id, effect.Record);
+            _viewSynchronization.Writes(replica.Id, effect.Record);
         switch (effect.Kind)
         {
             case EffectKind.Report:

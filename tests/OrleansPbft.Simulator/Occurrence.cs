@@ -183,6 +183,15 @@ internal enum Occurrence
     /// <summary>A crash lost effects that had not been made durable.</summary>
     CrashLostUnflushed,
 
+    /// <summary>A leader lost its state, as a grain does that is deactivated.</summary>
+    LeadersReplaced,
+
+    /// <summary>A round went to a second leader of the same replica, and the first leader kept its state.</summary>
+    LeadersDoubled,
+
+    /// <summary>A leader took a round, but its answer did not reach the replica.</summary>
+    LeaderAnswersLost,
+
     /// <summary>A slow replica sent a message late.</summary>
     ActedSlow,
 

@@ -173,6 +173,9 @@ internal static class PlanGenerator
                         (loop, i) =>
                             loop with
                             {
+                                LeaderMishapsPerMille = new Prng(seed ^ 0x1EAD_E250).Pick(0, 0, 30, 200),
+                                LeaderMishapsUntil = safetyPhase,
+                                LeaderSeed = seed + (ulong)i,
                                 Pauses =
                                 [
                                     .. numbered

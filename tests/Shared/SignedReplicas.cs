@@ -28,10 +28,7 @@ internal sealed class SignedReplicas : IDisposable
             MaxBatchBytes = 8192,
         };
         Cluster = new(
-            new Membership(
-                [.. _keys.Select(static key => key.PublicKey)],
-                ClusterParameters.DigestOf(Service, Options)
-            ),
+            new Membership([.. _keys.Select(static key => key.PublicKey)], AgreedParameters.DigestOf(Service, Options)),
             Options,
             Service
         );

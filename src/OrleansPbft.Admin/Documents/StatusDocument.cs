@@ -250,4 +250,5 @@ public sealed record ReplicaStatusDocument
 )]
 [JsonSerializable(typeof(StatusDocument))]
 [JsonSerializable(typeof(ReplicaStatusDocument))]
+[JsonSerializable(typeof(MessageLogDocument))]
 internal sealed partial class StatusJson : JsonSerializerContext;

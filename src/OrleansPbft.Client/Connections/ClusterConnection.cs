@@ -36,7 +36,7 @@ public sealed class ClusterConnection : IAsyncDisposable
         _time = time;
         _follower = new(
             cluster,
-            (follower, epoch) => new WebSocketClusterTransport(endpoint, epoch, options, time) { Follower = follower },
+            (follower, epoch) => new WebSocketClientTransport(endpoint, epoch, options, time) { Follower = follower },
             verifier ?? new(new()),
             time
         )
@@ -89,7 +89,7 @@ public sealed class ClusterConnection : IAsyncDisposable
     internal EpochFollower Follower => _follower;
 
     /// <summary>The transport that the clients share.</summary>
-    internal IClusterTransport Transport => _follower.Current.Transport;
+    internal IClientTransport Transport => _follower.Current.Transport;
 
     /// <summary>Asks a silo which cluster it serves, and prepares a connection to that cluster.</summary>
     /// <exception cref="PbftConnectionException">

@@ -4,7 +4,7 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Client;
 
 /// <summary>The transport to the replicas of one epoch, and the mailboxes for their replies.</summary>
-internal sealed record EpochRoute(ClusterInfo Cluster, IClusterTransport Transport, ClientMailboxes Mailboxes);
+internal sealed record EpochRoute(ClusterInfo Cluster, IClientTransport Transport, ClientMailboxes Mailboxes);
 
 /// <summary>Fetches certificates from somebody who need not be trusted.</summary>
 /// <returns>At most a page of them. None if the other side knows no more, or does not answer.</returns>
@@ -15,7 +15,7 @@ internal delegate Task<EpochCertificate[]> EpochSource(long from, CancellationTo
 /// </summary>
 internal sealed class EpochFollower : IAsyncDisposable
 {
-    private readonly Func<EpochFollower, ClusterInfo, IClusterTransport> _connect;
+    private readonly Func<EpochFollower, ClusterInfo, IClientTransport> _connect;
     private readonly SignatureVerifier _verifier;
     private readonly TimeProvider? _time;
     private readonly Lock _gate = new(); // guards everything below, and is held while listeners switch
@@ -26,7 +26,7 @@ internal sealed class EpochFollower : IAsyncDisposable
 
     public EpochFollower(
         ClusterInfo cluster,
-        Func<EpochFollower, ClusterInfo, IClusterTransport> connect,
+        Func<EpochFollower, ClusterInfo, IClientTransport> connect,
         SignatureVerifier verifier,
         TimeProvider? time
     )

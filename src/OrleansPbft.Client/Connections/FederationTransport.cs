@@ -10,9 +10,9 @@ namespace OrleansPbft.Client;
 /// It counts as connected while f + 1 replicas are, because fewer cannot give an accepted answer. A client counts as
 /// not listed when a quorum says so.
 /// </remarks>
-internal sealed class FederationTransport : IClusterTransport, IAsyncDisposable
+internal sealed class FederationTransport : IClientTransport, IAsyncDisposable
 {
-    private readonly ImmutableArray<WebSocketClusterTransport> _replicas;
+    private readonly ImmutableArray<WebSocketClientTransport> _replicas;
     private readonly X509Certificate2 _certificate;
     private readonly int _weakQuorum;
     private volatile bool _isClosed;
@@ -31,7 +31,7 @@ internal sealed class FederationTransport : IClusterTransport, IAsyncDisposable
         [
             .. cluster.Configuration!.Members.Select(
                 (member, i) =>
-                    new WebSocketClusterTransport(new(i), member.Address, cluster, _certificate, options, time)
+                    new WebSocketClientTransport(new(i), member.Address, cluster, _certificate, options, time)
                     {
                         Follower = follower,
                     }

@@ -25,7 +25,7 @@ internal sealed class ClientContext
 
     public PbftClientOptions Options { get; }
 
-    public IClusterTransport Transport { get; }
+    public IClientTransport Transport { get; }
 
     /// <summary>Shared by all clients with the same key.</summary>
     public ClientMailbox Mailbox { get; }

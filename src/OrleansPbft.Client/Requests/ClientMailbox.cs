@@ -28,7 +28,7 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
     public ClientMailbox(
         ClusterInfo cluster,
         KeyPair keyPair,
-        IClusterTransport transport,
+        IClientTransport transport,
         SignatureVerifier verifier,
         SessionKeys sessions
     )

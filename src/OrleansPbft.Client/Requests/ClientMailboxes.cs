@@ -8,7 +8,7 @@ namespace OrleansPbft.Client;
 /// </summary>
 internal sealed class ClientMailboxes(
     ClusterInfo cluster,
-    IClusterTransport transport,
+    IClientTransport transport,
     SignatureVerifier verifier,
     TimeProvider? time
 ) : IEnvelopeSink

@@ -87,7 +87,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             operations,
             submitted,
             timeout,
-            CallSpans.Start(SpanNames.Client, operations.Length, parent)
+            CallSpans.Start(SpanNames.Client, _context, operations, parent)
         );
         OpenRequest? authenticateHere;
         lock (_gate)
@@ -479,7 +479,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         if (call.HasEnded)
             return call.Task!;
         call.Cancellation.Unregister(); // Dispose would wait for a callback, which may wait for the lock
-        _spans.OnFailed(call, cause, _context.Now);
+        _spans.OnFailed(call, cause, _context);
         call.TrySetException(cause);
         Withdraw(call);
         return call.Task!;

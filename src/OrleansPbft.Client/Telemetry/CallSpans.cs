@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using OrleansPbft.Core;
 using OrleansPbft.Security;
 
 namespace OrleansPbft.Client;
@@ -14,7 +15,12 @@ internal sealed class CallSpans
 
     /// <summary>Begins the span of a call: in the caller's trace if that is recorded, or in a new one if the call is
     /// sampled. Otherwise returns null.</summary>
-    public static Activity? Start(string name, int operations, Activity? parent = null)
+    public static Activity? Start(
+        string name,
+        ClientContext client,
+        ReadOnlyMemory<byte>[] operations,
+        Activity? parent = null
+    )
     {
         if (!PbftTelemetry.Source.HasListeners())
             return null;
@@ -22,9 +28,7 @@ internal sealed class CallSpans
         var isRecorded = (context.TraceFlags & ActivityTraceFlags.Recorded) != 0;
         if (!isRecorded && TraceSampling.Ratio is not null && !TraceSampling.TryBegin(out context))
             return null;
-        return Spans
-            .Begin(PbftTelemetry.Source, name, ActivityKind.Client, context)
-            ?.SetTag(PbftTelemetry.Operations, operations);
+        return Describe(Spans.Begin(PbftTelemetry.Source, name, ActivityKind.Client, context), client, operations);
     }
 
     public static void OnRetransmitted(OpenRequest request, ReplicaSet to)
@@ -59,8 +63,9 @@ internal sealed class CallSpans
     /// <summary>
     /// Ends the span of a call that failed. If it has none it gets one now, so that traces show all errors.
     /// </summary>
-    public void OnFailed(PendingCall call, Exception cause, Instant now)
+    public void OnFailed(PendingCall call, Exception cause, ClientContext client)
     {
+        var now = client.Now;
         ClientMetrics.OnFailed(cause);
         var span = call.Activity;
         if (span is null && PbftTelemetry.Source.HasListeners() && _failures.TryTake(now.Microseconds))
@@ -72,7 +77,7 @@ internal sealed class CallSpans
                 TraceSampling.Always(),
                 DateTimeOffset.UtcNow - now.Since(call.Submitted)
             );
-            span?.SetTag(PbftTelemetry.Operations, call.Operations.Length);
+            Describe(span, client, call.Operations);
         }
 
         if (span is not null)
@@ -80,5 +85,24 @@ internal sealed class CallSpans
                 span.SetStatus(ActivityStatusCode.Error, cause.Message)
                     .SetTag(PbftTelemetry.ErrorType, cause.GetType().FullName)
             );
+    }
+
+    /// <summary>Names a call's span after its first operation. The name has no key, which may be personal data.</summary>
+    private static Activity? Describe(Activity? span, ClientContext client, ReadOnlyMemory<byte>[] operations)
+    {
+        if (span is null)
+            return null;
+        var operation = operations[0].Span;
+        var services = client.Info.Services;
+        var service = services[ServiceAddress.Take(ref operation, services.Count)];
+        span.DisplayName = service switch
+        {
+            GrainCall.Service when GrainCall.NameIn(operation, withKey: false) is { } call => call,
+            nameof(KeyValueStore) when KeyValueOperation.NameOf(operation) is { } method => $"{service}.{method}",
+            _ => service,
+        };
+        if (client.Options.IsInClientGrain)
+            span.InGrain(GrainNames.Client);
+        return span.SetTag(PbftTelemetry.Operations, operations.Length);
     }
 }

@@ -26,6 +26,9 @@ internal static class PbftTelemetry
     /// </summary>
     public const string Replica = "pbft.replica";
 
+    /// <summary>The grain that did the work of a span: one of <see cref="GrainNames"/>.</summary>
+    public const string Grain = "pbft.grain";
+
     /// <summary>Another replica that a span, an event or a measurement is about.</summary>
     public const string Peer = "pbft.peer";
 

@@ -5,8 +5,10 @@ internal static class SpanNames
 {
     public const string Client = "client";
     public const string Read = "read";
+    public const string Relay = "relay";
     public const string Forward = "forward";
     public const string Order = "order";
+    public const string Broadcast = "broadcast";
     public const string PrePrepare = "pre-prepare";
     public const string Prepare = "prepare";
     public const string Commit = "commit";
@@ -16,4 +18,12 @@ internal static class SpanNames
     public const string Checkpoint = "checkpoint";
     public const string StateTransfer = "state-transfer";
     public const string Recovery = "recovery";
+}
+
+/// <summary>The grains that spans are named after.</summary>
+internal static class GrainNames
+{
+    public const string Client = "ClientGrain";
+    public const string Leader = "LeaderGrain";
+    public const string Replica = "ReplicaGrain";
 }

@@ -42,6 +42,14 @@ internal static class Spans
         Activity.Current = current; // Stop has changed it to the span's parent
     }
 
+    /// <summary>Names the grain that did the work of a span, as in "ReplicaGrain prepare".</summary>
+    /// <param name="grain">One of <see cref="GrainNames"/>.</param>
+    public static Activity InGrain(this Activity span, string grain)
+    {
+        span.DisplayName = $"{grain} {span.DisplayName}";
+        return span.SetTag(PbftTelemetry.Grain, grain);
+    }
+
     /// <summary>The W3C trace context to send along with a message; null if the span is not recorded.</summary>
     public static string? TraceParentOf(Activity? span) => span is { Recorded: true } ? span.Id : null;
 

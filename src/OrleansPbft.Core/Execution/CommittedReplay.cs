@@ -16,7 +16,7 @@ internal sealed class CommittedReplay
     // Proposed in any view, and not executed yet.
     private readonly Dictionary<SequenceNumber, List<Batch>> _batches = [];
     private readonly Dictionary<SequenceNumber, Digest> _committed = [];
-    private readonly Outbox _discarded = new(); // nobody needs the replies: the sessions keep the results
+    private readonly EffectBuffer _discarded = new(); // nobody needs the replies: the sessions keep the results
 
     /// <summary>Restores the newest saved state.</summary>
     /// <exception cref="ArgumentException">These services and options cannot have that state.</exception>

@@ -5,7 +5,7 @@ namespace OrleansPbft.Core;
 /// </summary>
 internal sealed class Executor(ReplicaContext context, ReplicatedState state) : ReplicaComponent(context)
 {
-    private readonly Outbox _discarded = new(); // takes the replies while this replica may send none
+    private readonly EffectBuffer _discarded = new(); // takes the replies while this replica may send none
     private (CheckpointBuilder Builder, Job<StateSnapshot?> Job)? _checkpoint;
 
     public SequenceNumber LastExecuted => state.LastExecuted;
@@ -87,7 +87,7 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state) : 
             batch,
             LastActiveView,
             Self,
-            CanReply ? Context.Outbox : _discarded,
+            CanReply ? Context.Output : _discarded,
             Context.Scheduler
         );
         _discarded.Clear();

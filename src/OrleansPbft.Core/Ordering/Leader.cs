@@ -49,11 +49,11 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     /// <summary>True once it proposes nothing beyond the next checkpoint.</summary>
     public bool IsClosed { get; private set; }
 
-    /// <summary>Takes one input, and adds what must be done to <paramref name="outbox"/>, in order.</summary>
-    public void Step(Instant now, in LeaderInput input, Outbox outbox)
+    /// <summary>Takes one input, and adds what must be done to <paramref name="output"/>, in order.</summary>
+    public void Step(Instant now, in LeaderInput input, EffectBuffer output)
     {
         Take(now, input);
-        Poll(now, outbox);
+        Poll(now, output);
     }
 
     /// <summary>Takes one input of several that came together. <see cref="Poll"/> must follow the last.</summary>
@@ -85,17 +85,17 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     }
 
     /// <summary>Proposes what is due.</summary>
-    public void Poll(Instant now, Outbox outbox)
+    public void Poll(Instant now, EffectBuffer output)
     {
         Advance(now);
 
         // These batches would execute no request, so they are empty. They do not wait for room in the pipeline, and so
         // the queued requests wait for one round of votes instead of up to K / Pipeline.
         while (_leads && Queued > 0 && _next <= _defersUntil && _next <= _stableCheckpoint.Plus(_options.LogWindow))
-            Propose([], outbox);
-        while (IsTimeToPropose(outbox))
+            Propose([], output);
+        while (IsTimeToPropose(output))
         {
-            Propose(TakeBatch(), outbox);
+            Propose(TakeBatch(), output);
             Invariant.RequireAtMost(_outstanding.Count, _options.Pipeline, "the pipeline is within its limit");
         }
 
@@ -130,7 +130,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
             return;
         if (update.View != _view || update.IsPrimary != _leads)
         {
-            // Updates can overtake each other, and nothing may be proposed twice in a view.
+            // Within a view the next number never goes back, so that nothing is proposed twice.
             if (update.View != _view || update.NextSequence > _next)
                 _next = update.NextSequence;
             if (update.View != _view)
@@ -198,7 +198,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     /// <remarks>
     /// It is never time while <see cref="ProtocolOptions.Pipeline"/> proposals are outstanding, or beyond the window.
     /// </remarks>
-    private bool IsTimeToPropose(Outbox outbox)
+    private bool IsTimeToPropose(EffectBuffer output)
     {
         if (!_leads || _outstanding.Count >= _options.Pipeline || _window.Room == 0)
             return false;
@@ -207,14 +207,14 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
         if (IsClosed)
             return (_next.Value - 1) % _options.CheckpointInterval != 0; // empty batches, if no requests wait
         if (Queued == 0)
-            return _next <= _requestedCheckpoint && IsDue(_mayPadAt, outbox); // empty batches lead there
+            return _next <= _requestedCheckpoint && IsDue(_mayPadAt, output); // empty batches lead there
 
         _queue.ComputeShares(_now, areShared: _load.IsBusy);
         if (_queue.Ready == 0 && _outstanding.Count == 0)
         {
             // Only throttled clients wait. If nobody else asks for a while, they go on, or the backups would suspect us.
             var idleSince = Instant.Max(_executedAt, _viewBeganAt);
-            if (!IsDue(Instant.Min(_queue.PausedUntil, idleSince.Plus(_options.RequestTimeout / 4)), outbox))
+            if (!IsDue(Instant.Min(_queue.PausedUntil, idleSince.Plus(_options.RequestTimeout / 4)), output))
                 return false;
             _queue.ResumeAll();
             return true;
@@ -228,7 +228,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
         var since = _queue.ReadySince;
         var hold = _lastTook < _options.MaxBatchDelay ? _lastTook : _options.MaxBatchDelay;
         if (Math.Max(_queue.Ready, _expected) >= RequestQueue.BatchCost && _queue.Ready < _sessions.Size)
-            return IsDue(BurstEnds(hold), outbox);
+            return IsDue(BurstEnds(hold), output);
         if (_outstanding.Count == 0)
         {
             if (_queue.Ready >= _expected)
@@ -243,7 +243,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
             return false; // these requests go along with others', or when nothing is in flight
         }
 
-        return IsDue(since.Plus(hold), outbox);
+        return IsDue(since.Plus(hold), output);
     }
 
     /// <summary>
@@ -266,14 +266,14 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
         return Instant.Min(pause, burst.Began.Plus(_options.MaxBatchDelay));
     }
 
-    private bool IsDue(Instant due, Outbox outbox)
+    private bool IsDue(Instant due, EffectBuffer output)
     {
         if (due <= _now)
             return true;
         if (due < _wakeAt)
         {
             _wakeAt = due;
-            outbox.Add(Effect.WakeAt(due));
+            output.Add(Effect.WakeAt(due));
         }
 
         return false;
@@ -283,7 +283,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     /// Proposes the next batch. The proposal is made durable first, then sent to every replica, our own
     /// included.
     /// </summary>
-    private void Propose(ImmutableArray<Request> content, Outbox outbox)
+    private void Propose(ImmutableArray<Request> content, EffectBuffer output)
     {
         Invariant.Require(_leads, "only the primary of an active view proposes");
         Invariant.RequireAbove(_next, _lastProposed, "no sequence number is proposed twice in a view");
@@ -301,9 +301,9 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
         _outstanding.Enqueue((proposal, _window.Add(batch.Encoding.Length, _now)));
 
         var (sequence, requests) = (proposal.Sequence, batch.Requests.Length);
-        outbox.Add(Effect.Report(ProtocolEventKind.Proposed, _view, sequence, batch.Digest, self, requests, batch));
-        outbox.Add(Effect.Persist(JournalRecordKind.PrePrepared, _view, sequence, batch.Digest, proposal));
-        outbox.Add(Effect.Broadcast(proposal));
+        output.Add(Effect.Report(ProtocolEventKind.Proposed, _view, sequence, batch.Digest, self, requests, batch));
+        output.Add(Effect.Persist(JournalRecordKind.PrePrepared, _view, sequence, batch.Digest, proposal));
+        output.Add(Effect.Broadcast(proposal));
     }
 
     private ImmutableArray<Request> TakeBatch()

@@ -7,7 +7,7 @@ namespace OrleansPbft.Core;
 /// <param name="IsPrimary">
 /// True if the leader leads: this replica is the primary of the view, and the view is active.
 /// </param>
-/// <param name="NextSequence">The first sequence number that was free to propose when the view became active.</param>
+/// <param name="NextSequence">The first sequence number that was free to propose when the view became active, or when the leader was replaced.</param>
 internal sealed record LeaderUpdate(
     View View,
     bool IsPrimary,

@@ -4,6 +4,7 @@ namespace OrleansPbft.Core;
 internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState state) : ReplicaComponent(context)
 {
     private SequenceNumber _firstFree; // the leader proposes from here on
+    private SequenceNumber _nextUnused; // follows the last proposal that was accepted from any leader of this view
 
     // It cannot know what it proposed while its state was wrong, so it no longer leads that view.
     private View? _divergedIn;
@@ -17,12 +18,41 @@ internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState stat
     /// <summary>
     /// Has the leader continue after what it proposed before a restart, so that no number is proposed twice.
     /// </summary>
-    public void Start() => _firstFree = SequenceNumber.Max(Replica.HighestOpen, Replica.LastExecuted).Next;
+    public void Start() =>
+        _nextUnused = _firstFree = SequenceNumber.Max(Replica.HighestOpen, Replica.LastExecuted).Next;
 
     public void OnViewEntered() =>
-        _firstFree = SequenceNumber.Max(Replica.LastNewView!.Decision.Last, LowWatermark).Next;
+        _nextUnused = _firstFree = SequenceNumber.Max(Replica.LastNewView!.Decision.Last, LowWatermark).Next;
 
     public void OnStateDiverged() => _divergedIn = Replica.View;
+
+    /// <summary>Has a new leader continue after the last accepted proposal of its predecessor.</summary>
+    public void OnLeaderReplaced() => (_firstFree, _sent) = (_nextUnused, null);
+
+    /// <summary>
+    /// Accepts the proposals among a leader's effects if they are for the view that this replica leads, and have the
+    /// next unused sequence numbers. Otherwise it accepts none, and the host must perform none of the effects.
+    /// </summary>
+    /// <remarks>
+    /// A leader that has lost its state, or a second leader, proposes at numbers that are taken. Signing such a
+    /// proposal would make a correct primary equivocate. The replica exists only once, and after a restart its journal
+    /// says which numbers are taken. So this check alone ensures one proposal for each view and sequence number.
+    /// </remarks>
+    public bool TryAcceptProposals(ReadOnlySpan<Effect> effects)
+    {
+        var next = _nextUnused;
+        foreach (ref readonly var effect in effects)
+        {
+            if (effect is not { Kind: EffectKind.Broadcast, Message: PrePrepare proposal })
+                continue;
+            if (!Leads || proposal.View != Replica.View || proposal.Sequence != next)
+                return false;
+            next = next.Next;
+        }
+
+        _nextUnused = next;
+        return true;
+    }
 
     public void OnExecuted(ReplicaEvent.BatchExecuted executed)
     {

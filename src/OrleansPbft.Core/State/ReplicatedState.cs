@@ -280,9 +280,9 @@ internal sealed class ReplicatedState
     /// </summary>
     /// <returns>False if the state is lost. The batch then counts as not executed, but its replies are valid.</returns>
     /// <remarks>If the batch ends a checkpoint interval, this also computes the checkpoint.</remarks>
-    internal bool Execute(SequenceNumber sequence, Batch batch, View view, ReplicaId self, Outbox outbox)
+    internal bool Execute(SequenceNumber sequence, Batch batch, View view, ReplicaId self, EffectBuffer output)
     {
-        var isExecuted = Execute(sequence, batch, view, self, outbox, InlineScheduler.Instance);
+        var isExecuted = Execute(sequence, batch, view, self, output, InlineScheduler.Instance);
         return isExecuted && (!IsCheckpointDue || TryCompleteCheckpoint(SealCheckpoint().TryBuild(Checkpoint.Rows)));
     }
 
@@ -305,14 +305,14 @@ internal sealed class ReplicatedState
         return true;
     }
 
-    /// <inheritdoc cref="Execute(SequenceNumber, Batch, View, ReplicaId, Outbox)"/>
+    /// <inheritdoc cref="Execute(SequenceNumber, Batch, View, ReplicaId, EffectBuffer)"/>
     /// <remarks>The caller computes the checkpoint: see <see cref="IsCheckpointDue"/>.</remarks>
     internal bool Execute(
         SequenceNumber sequence,
         Batch batch,
         View view,
         ReplicaId self,
-        Outbox outbox,
+        EffectBuffer output,
         IReplicaScheduler scheduler
     )
     {
@@ -330,7 +330,7 @@ internal sealed class ReplicatedState
             RequireState(); // another thread may have found damage just now
             if (!batch.Requests.IsEmpty)
             {
-                ExecuteRequests(batch, view, self, outbox, scheduler);
+                ExecuteRequests(batch, view, self, output, scheduler);
                 foreach (var service in _services)
                     service.EndBatch();
                 Commit();
@@ -377,7 +377,13 @@ internal sealed class ReplicatedState
         return results;
     }
 
-    private void ExecuteRequests(Batch batch, View view, ReplicaId self, Outbox outbox, IReplicaScheduler scheduler)
+    private void ExecuteRequests(
+        Batch batch,
+        View view,
+        ReplicaId self,
+        EffectBuffer output,
+        IReplicaScheduler scheduler
+    )
     {
         using var culture = CommonCulture.Enter();
 
@@ -396,7 +402,7 @@ internal sealed class ReplicatedState
             if (
                 Execute(batch, request, context with { Client = request.Id.Client }, view, self, scheduler) is { } reply
             )
-                outbox.Add(Effect.Answer(reply));
+                output.Add(Effect.Answer(reply));
             else
                 _deferred.Add(request.Id);
             context = context with { Position = context.Position + request.Operations.Length };

@@ -170,7 +170,7 @@ internal sealed class Session(StateTable table, SessionId id, ClientId client, i
     private void Keep(long number, CachedReply? reply)
     {
         var key = KeyOf(number);
-        var replaced = table.Make(reply is null ? Row.Removal(key) : new(key, number, Encode(reply)));
+        var replaced = table.Apply(reply is null ? Row.Removal(key) : new(key, number, Encode(reply)));
         ResultBytes += (reply?.Results?.Length ?? 0) - ResultBytesOf(replaced);
         if (reply?.Results is null)
             WorkDone += Work.OfScannedRow + (ResultBytesOf(replaced) / Work.RowBytesPerUnit);

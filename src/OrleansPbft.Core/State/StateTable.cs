@@ -29,7 +29,7 @@ public sealed class StateTable
     /// <summary>Starts empty.</summary>
     public StateTable() { }
 
-    internal StateTable(TableBuffer committed) => Become(committed);
+    internal StateTable(TableBuffer committed) => Rebase(committed);
 
     /// <summary>
     /// The part of the state that is not in entries, such as counters. At most <see cref="MaxHeaderBytes"/> bytes.
@@ -79,7 +79,7 @@ public sealed class StateTable
     public void Set(StateEntry entry)
     {
         ArgumentNullException.ThrowIfNull(entry);
-        Make(new(entry.Key.AsSpan(), entry.Version, entry.Value.AsSpan()));
+        Apply(new(entry.Key.AsSpan(), entry.Version, entry.Value.AsSpan()));
     }
 
     /// <summary>Sets an entry without a version; key and value are copied.</summary>
@@ -87,11 +87,11 @@ public sealed class StateTable
     public void Set(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         StateEntry.RequireFit(key, value);
-        Make(new(key, version: 0, value));
+        Apply(new(key, version: 0, value));
     }
 
     /// <summary>Removes the entry at <paramref name="key"/>. Returns false if there is none.</summary>
-    public bool Remove(ReadOnlySpan<byte> key) => Get(key) is not null && Make(Row.Removal(key)) is not null;
+    public bool Remove(ReadOnlySpan<byte> key) => Get(key) is not null && Apply(Row.Removal(key)) is not null;
 
     /// <summary>The entry at <paramref name="key"/>, or null.</summary>
     public StateEntry? Find(ReadOnlySpan<byte> key) => Get(key) is { } entry ? StateEntry.Of(entry) : null;
@@ -119,7 +119,7 @@ public sealed class StateTable
         );
 
     /// <summary>Sets or removes a row, and returns what was at its key before.</summary>
-    internal Row? Make(Row change)
+    internal Row? Apply(Row change)
     {
         var committed = _committed?.Get(change.KeySpan);
         var before =
@@ -156,7 +156,7 @@ public sealed class StateTable
     {
         if (!Header.SequenceEqual(buffer.Header.AsSpan()) || ChangesTo(buffer).Count > 0)
             return false;
-        Become(buffer);
+        Rebase(buffer);
         return true;
     }
 
@@ -171,7 +171,7 @@ public sealed class StateTable
         }
 
         buffer.Header = _header;
-        Become(buffer);
+        Rebase(buffer);
         if (_empty.IsFull || _emptyTrimmedAt != buffer.LastCheckpoint)
             _empty = _empty.RemoveShort(out _).Evict(out _);
         _emptyTrimmedAt = buffer.LastCheckpoint;
@@ -221,13 +221,13 @@ public sealed class StateTable
         // The service has filled a new table.
         var result = new StateTable(buffer);
         foreach (var row in buffer.Count == 0 ? [] : result.Scan(KeyRange.All))
-            result.Make(Row.Removal(row.KeySpan));
+            result.Apply(Row.Removal(row.KeySpan));
         foreach (var row in LongCount == 0 ? [] : Fork().Scan(KeyRange.All))
-            result.Make(row);
+            result.Apply(row);
         return result._changes;
     }
 
-    private void Become(TableBuffer committed)
+    private void Rebase(TableBuffer committed)
     {
         _changes.Clear();
         (_committed, _header, LongCount, Size) = (committed, committed.Header, committed.Count, committed.Size);

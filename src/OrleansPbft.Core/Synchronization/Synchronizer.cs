@@ -109,7 +109,7 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
     /// <param name="sentBefore">How many messages the other components have sent it, for the report.</param>
     public void Retransmit(Status peer, int sentBefore)
     {
-        var before = Context.Outbox.Count - sentBefore;
+        var before = Context.Output.Count - sentBefore;
         var isAhead =
             peer.View > Replica.View
             || peer.LastExecuted > Replica.LastExecuted
@@ -123,7 +123,7 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
             && LowWatermark < peer.StableCheckpoint.Plus(2L * Options.LogWindow);
         if (keepsOurVotes)
             ResendVotes(peer.Sender, peer.LastExecuted);
-        var sent = Context.Outbox.Count - before;
+        var sent = Context.Output.Count - before;
         if (sent > 0)
             Report(ProtocolEventKind.Resent, peer.LastExecuted, about: peer.Sender, amount: sent);
     }

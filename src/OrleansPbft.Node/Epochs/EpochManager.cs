@@ -13,7 +13,7 @@ namespace OrleansPbft.Node;
 /// restart. It runs on the node's thread. Other threads may use its properties, <see cref="Learn"/> and
 /// <see cref="PrepareVotingKey"/>.
 /// </remarks>
-internal sealed class EpochManager(IMemberHost host, NodeScheduler scheduler) : IDisposable
+internal sealed class EpochManager(INodeEnvironment host, NodeScheduler scheduler) : IDisposable
 {
     /// <summary>How often it polls for work that does not wake it.</summary>
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
@@ -34,13 +34,13 @@ internal sealed class EpochManager(IMemberHost host, NodeScheduler scheduler) : 
     private (long Epoch, int Working) _reportedWait;
     private long _reportedUnsupported;
 
-    public IMemberHost Host => host;
+    public INodeEnvironment Host => host;
 
     /// <summary>The replica of the current epoch; null while there is none.</summary>
     public ReplicaHost? Replica => _replica;
 
     /// <summary>The epoch that the member has entered.</summary>
-    public PbftCluster Cluster { get; private set; } = null!; // set by Start
+    public EpochContext Cluster { get; private set; } = null!; // set by Start
 
     /// <summary>What the member's voting key allows it in that epoch.</summary>
     public MemberStanding Standing { get; private set; }
@@ -192,7 +192,7 @@ internal sealed class EpochManager(IMemberHost host, NodeScheduler scheduler) : 
             && last.DescribeDifference(current.Program) is not null;
     }
 
-    private ReplicaHost CreateReplica(PbftCluster cluster)
+    private ReplicaHost CreateReplica(EpochContext cluster)
     {
         var (storage, id) = (_directory!.Journal, cluster.Hosted[0]);
         var recovered = JournalAccessException.Guard(storage.Name, () =>
@@ -208,7 +208,7 @@ internal sealed class EpochManager(IMemberHost host, NodeScheduler scheduler) : 
         });
         _ofReplica.Journal = recovered.Journal;
         var replica = host.CreateReplica(cluster, recovered);
-        replica.OnEnded = Wake;
+        replica.Monitor.OnEnded = Wake;
         return replica;
     }
 
@@ -228,7 +228,7 @@ internal sealed class EpochManager(IMemberHost host, NodeScheduler scheduler) : 
     {
         if (FormatVersions.FindUnsupported(configuration.Options) is { } unsupported)
             return unsupported;
-        var problems = ClusterParameters.Merge(host.Options, configuration.Options).Problems();
+        var problems = AgreedParameters.Merge(host.Options, configuration.Options).Problems();
         return problems.Count == 0
             ? null
             : $"Its own settings do not fit the agreed options. {string.Join(' ', problems)} Change them, and restart it.";
@@ -262,7 +262,7 @@ internal sealed class EpochManager(IMemberHost host, NodeScheduler scheduler) : 
         var (current, replica) = (_directory!.Cluster, _replica);
 
         // After a restart it first executes its journal, which may lead to the state that the next epoch needs.
-        if (replica is { HasStepped: false, Halted: null })
+        if (replica is { Monitor.HasStepped: false, Halted: null })
             return;
         if (replica?.Loop.End is var (final, stable))
             Learn(current.With(ConfigurationService.Certify(current.Current, stable, final, _ofReplica.VotingKey!)));

@@ -5,12 +5,12 @@ namespace OrleansPbft.Node;
 /// A peer with an open link is in this member's epoch, and is not asked. Neither is one whose link has only just closed,
 /// as all do during a handover. Each peer is asked by itself, so none delays another.
 /// </remarks>
-internal sealed class EpochWatcher(IMemberHost host, EpochManager epochs, NodeScheduler scheduler)
+internal sealed class EpochWatcher(INodeEnvironment host, EpochManager epochs, NodeScheduler scheduler)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
     private readonly HashSet<string> _asked = []; // the members that have not answered yet
-    private (PbftCluster? Cluster, ReplicaSet Unlinked) _lastTick;
+    private (EpochContext? Cluster, ReplicaSet Unlinked) _lastTick;
 
     public async Task RunAsync()
     {
@@ -36,7 +36,7 @@ internal sealed class EpochWatcher(IMemberHost host, EpochManager epochs, NodeSc
         _lastTick = (cluster, unlinked);
     }
 
-    private async Task AskAsync(PbftCluster cluster, ReplicaId peer, string name)
+    private async Task AskAsync(EpochContext cluster, ReplicaId peer, string name)
     {
         try
         {

@@ -10,7 +10,7 @@ namespace OrleansPbft.Node;
 /// <summary>
 /// Submits the commands that need no administrator: which program this silo has, and that it is ready for a proposal.
 /// </summary>
-internal sealed class MemberAgent(IMemberHost host, EpochManager epochs, NodeScheduler scheduler)
+internal sealed class MemberAgent(INodeEnvironment host, EpochManager epochs, NodeScheduler scheduler)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(2);
@@ -68,7 +68,7 @@ internal sealed class MemberAgent(IMemberHost host, EpochManager epochs, NodeSch
         }
     }
 
-    private async Task ReportAsync(PbftCluster cluster)
+    private async Task ReportAsync(EpochContext cluster)
     {
         var current = cluster.Configuration!;
         if (epochs.Standing == MemberStanding.Removed)
@@ -142,7 +142,7 @@ internal sealed class MemberAgent(IMemberHost host, EpochManager epochs, NodeSch
     /// <summary>
     /// A removed member may be the only one with the certificate, until a quorum of the new members has it.
     /// </summary>
-    private async Task ReportSafeToStopAsync(PbftCluster cluster)
+    private async Task ReportSafeToStopAsync(EpochContext cluster)
     {
         if (_isSafeToStop || await epochs.CountWorkingAsync(cluster.File!) < cluster.Options.Cluster.Quorum)
             return;

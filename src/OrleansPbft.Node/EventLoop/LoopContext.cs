@@ -6,6 +6,8 @@ namespace OrleansPbft.Node;
 /// <summary>The clock, disk and network of a replica's loop. Only here do a silo and a simulation differ.</summary>
 internal sealed record LoopContext
 {
+    public const int DefaultEnvelopesPerIteration = 256;
+
     public required ReplicaId Replica { get; init; }
 
     public required ProtocolOptions Options { get; init; }
@@ -36,7 +38,7 @@ internal sealed record LoopContext
     public FaultSwitch? Faults { get; init; }
 
     /// <summary>The most envelopes of one iteration, and the most batches. One flush serves them all.</summary>
-    public int EnvelopesPerIteration { get; init; } = 256;
+    public int EnvelopesPerIteration { get; init; } = DefaultEnvelopesPerIteration;
 
     /// <summary>True if <see cref="Verifier"/> may be called on several threads at once.</summary>
     public bool VerifiesInParallel { get; init; }

@@ -18,7 +18,7 @@ internal readonly record struct IterationCost(TimeSpan Duration, WorkloadKind Ca
             WorkloadKind.Checkpoint => "sealing or storing a checkpoint",
             WorkloadKind.StateTransfer => "verifying or restoring the fetched state",
             WorkloadKind.Sending => "authenticating and sending messages",
-            _ => "handling time-outs, proposing and appending to the journal",
+            _ => "handling time-outs, waiting for the leader and appending to the journal",
         };
 }
 

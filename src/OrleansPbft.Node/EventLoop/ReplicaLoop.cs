@@ -6,25 +6,25 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// The one loop around a <see cref="Replica"/> and its <see cref="Core.Leader"/>. An iteration runs to completion: it
-/// verifies what has arrived, steps both, makes their records durable with one flush, and only then sends.
+/// The one loop around a <see cref="Replica"/>. An iteration verifies what has arrived, steps the replica, asks the
+/// leader for proposals, makes all records durable with one flush, and only then sends.
 /// </summary>
 /// <remarks>
-/// It has no thread. Its owner calls <see cref="Step"/> after <see cref="LoopContext.Wake"/> and at
-/// <see cref="WakeAt"/>: a silo on the node's thread, a simulation in virtual time (ADR 0058). Those members,
-/// <see cref="Flush"/> and <see cref="Stop"/> are for that thread. All others are thread-safe, and never wait for the disk.
+/// The loop has no thread. After <see cref="LoopContext.Wake"/> and at <see cref="WakeAt"/>, its owner calls
+/// <see cref="StepReplica"/>, <see cref="Accept"/>, <see cref="Append"/> and <see cref="Flush"/>, in this order (ADR
+/// 0058). Those members and <see cref="Stop"/> are only for the owner. All others are thread-safe, and never wait for the disk.
 /// </remarks>
 internal sealed class ReplicaLoop
 {
-    /// <summary>How far the wall clock may drift from the steady clock before the machines are told again.</summary>
+    /// <summary>How far the wall clock may drift from the steady clock before the replica is told again.</summary>
     private const long WallClockSlackMicroseconds = 10_000;
 
     private readonly Replica _replica;
     private readonly LoopContext _context;
     private readonly HostClock _clock;
     private readonly ILoopObserver _observer;
-    private readonly JournaledOutbox _outbox;
-    private readonly JournaledOutbox.Performer _perform;
+    private readonly JournaledEffects _output;
+    private readonly JournaledEffects.Performer _perform;
     private readonly EffectSender _sender;
     private readonly LoopScheduler _scheduler;
     private readonly ConcurrentQueue<Input> _ofHost = new();
@@ -33,20 +33,24 @@ internal sealed class ReplicaLoop
     private volatile string? _halted;
     private volatile string? _diskFullReason;
     private volatile bool _needsFlush;
-    private volatile bool _isClosing;
     private volatile EpochEnd? _end;
     private bool _hasMore = true; // the last iteration has left work, or there was none yet
-    private long? _wallAhead; // as the machines were last told; null before the start
+    private bool _hasStepped; // in this iteration
+    private long? _wallAhead; // as the replica was last told; null before the start
     private Instant _flushBegan;
     private Instant _retryFlushAt;
     private Instant _replicaWakeAt = Instant.Never;
-    private Instant _leaderWakeAt = Instant.Never;
 
     public ReplicaLoop(Replica replica, LoopContext context)
     {
-        (_replica, _context, _clock, _observer) = (replica, context, context.Clock, context.Observer);
-        (_outbox, _perform, _sender) = (new(context.Journal), Perform, new(context));
-        Leader = new(context.Replica, context.Options);
+        _replica = replica;
+        _context = context;
+        _clock = context.Clock;
+        _observer = context.Observer;
+        _output = new(context.Journal);
+        _perform = Perform;
+        _sender = new(context);
+        Leader = new(replica, context);
         Shares = new(context.Options.Cluster, context.Clock);
         Inbox = new(context.Replica, context.Options, context.Verifier.Limits, Shares);
         _scheduler = new(context, Inbox, Shares);
@@ -56,13 +60,13 @@ internal sealed class ReplicaLoop
     /// <summary>How long to wait before a full disk is tried again.</summary>
     public static TimeSpan RetryFullDiskAfter { get; } = TimeSpan.FromSeconds(1);
 
-    public Leader Leader { get; }
+    public LeaderSupervisor Leader { get; }
 
     public Inbox Inbox { get; }
 
     public TimeShares Shares { get; }
 
-    /// <summary>Held while the machines are stepped. Whoever else reads one must hold it too.</summary>
+    /// <summary>Held while the replica is stepped. Whoever else reads the replica must hold it too.</summary>
     public Lock Stepping { get; } = new();
 
     /// <summary>Why it stopped for good; null while it works.</summary>
@@ -86,14 +90,14 @@ internal sealed class ReplicaLoop
     /// </remarks>
     public EpochEnd? End => _end;
 
-    /// <summary>When <see cref="Step"/> is due, even if nothing arrives.</summary>
+    /// <summary>When the next iteration is due, even if nothing arrives.</summary>
     public Instant WakeAt =>
         NeedsFlush ? _retryFlushAt
         : _halted is not null || IsPaused ? Instant.Never
         : _hasMore || _sender.Waiting > 0 ? _clock.Now
         : NextTimer;
 
-    private Instant NextTimer => Instant.Min(Inbox.ThrottledUntil, Instant.Min(_replicaWakeAt, _leaderWakeAt));
+    private Instant NextTimer => Instant.Min(Inbox.ThrottledUntil, Instant.Min(_replicaWakeAt, Leader.WakeAt));
 
     /// <summary>An injected crash: the loop stands still like a stopped process, and continues where it stopped.</summary>
     private bool IsPaused => _context.Faults?.Current is { IsPaused: true };
@@ -131,28 +135,68 @@ internal sealed class ReplicaLoop
     /// <summary>Has the leader propose up to the next checkpoint, and nothing after it.</summary>
     public void CloseLeader()
     {
-        _isClosing = true;
+        Leader.Close();
         Post(Input.Tick);
     }
 
-    /// <summary>Runs an iteration, as far as it can without the disk.</summary>
+    /// <summary>Begins an iteration: steps the replica with what has arrived, and with the time-outs that are due.</summary>
+    /// <returns>A round for the leader, whose answer goes to <see cref="Accept"/>; null if the leader has no work.</returns>
+    public LeaderRound? StepReplica()
+    {
+        _hasStepped = false;
+        if (_halted is not null || _needsFlush || IsPaused || !_sender.HasRoom)
+            return null;
+        try
+        {
+            _hasStepped = TryStepInputs();
+            return _hasStepped ? GatherLeaderRound() : null;
+        }
+        catch (Exception failure)
+        {
+            Halt(failure); // after a failed step, this replica is no longer correct
+            return null;
+        }
+    }
+
+    /// <summary>Adds the leader's effects to the iteration, if the replica accepts their proposals.</summary>
+    /// <param name="answer">Null if the leader has failed. The replica then appoints a new leader.</param>
+    /// <remarks>
+    /// The replica has taken no input since the round, so it is still in the round's view. The leader's records follow
+    /// the replica's in one journal, so no proposal leaves before the record of its view is durable.
+    /// </remarks>
+    public void Accept(LeaderAnswer? answer)
+    {
+        try
+        {
+            lock (Stepping)
+            {
+                var effects = Leader.Accept(answer);
+                foreach (ref readonly var effect in effects)
+                    _output.Buffer.Add(effect);
+                if (!effects.IsEmpty)
+                    _observer.OnStepped(_clock.Now, default, effects);
+            }
+        }
+        catch (Exception failure)
+        {
+            Halt(failure);
+        }
+    }
+
+    /// <summary>Appends the iteration's records to the journal. If nothing needs a flush, it sends at once.</summary>
     /// <returns>True if the caller must call <see cref="Flush"/> next. Nothing of the iteration has left then.</returns>
-    public bool Step()
+    public bool Append()
     {
         if (_halted is not null)
             return false;
         if (_needsFlush)
             return _clock.Now >= _retryFlushAt;
-        if (IsPaused)
+        if (!_hasStepped && (IsPaused || _sender.Waiting == 0))
             return false;
-
         try
         {
-            var hasStepped = _sender.HasRoom && StepMachines();
-            if (_halted is not null || (!hasStepped && _sender.Waiting == 0))
-                return false;
-            var needsFlush = _outbox.Append();
-            if (hasStepped)
+            var needsFlush = _output.Append();
+            if (_hasStepped)
                 _scheduler.SwitchTo(default);
             if (needsFlush)
             {
@@ -164,10 +208,27 @@ internal sealed class ReplicaLoop
         }
         catch (Exception failure)
         {
-            Halt(failure); // a step, a signature or the disk failed: this replica is no longer correct
+            Halt(failure); // a signature or the disk failed
         }
 
         return false;
+    }
+
+    /// <summary>Runs an iteration up to its flush, with a leader on the calling thread. A leader that throws halts the replica.</summary>
+    /// <inheritdoc cref="Append" path="/returns"/>
+    public bool Step(LeaderCall leader)
+    {
+        try
+        {
+            if (StepReplica() is { } round)
+                Accept(leader(round));
+        }
+        catch (Exception failure)
+        {
+            Halt(failure);
+        }
+
+        return Append();
     }
 
     /// <summary>Makes the iteration's records durable, and sends. If the disk is full, a later step asks again.</summary>
@@ -175,7 +236,7 @@ internal sealed class ReplicaLoop
     {
         try
         {
-            _outbox.Flush();
+            _output.Flush();
             _needsFlush = false;
             _observer.OnFlushed(_flushBegan, _clock.Now);
             SetDiskFull(null);
@@ -214,8 +275,8 @@ internal sealed class ReplicaLoop
     /// <summary>Asks for an iteration at this time at the latest. Only on the loop's thread.</summary>
     public void WakeBy(Instant at) => _replicaWakeAt = Instant.Min(_replicaWakeAt, at);
 
-    /// <summary>Steps the replica with what waits, and then the leader. Returns false if there was nothing to do.</summary>
-    private bool StepMachines()
+    /// <summary>Steps the replica with what waits. Returns false if there was nothing to do.</summary>
+    private bool TryStepInputs()
     {
         var began = _clock.Now;
         var isDue = _hasMore || _scheduler.HasEndedJobs || began >= NextTimer;
@@ -227,16 +288,18 @@ internal sealed class ReplicaLoop
             if (_wallAhead is null)
             {
                 _context.Sessions?.Announce();
-                _replica.Start(began, _outbox.Outbox, _scheduler);
-                _observer.OnStepped(began, default, _outbox.Outbox.Effects);
+                _replica.Start(began, _output.Buffer, _scheduler);
+                _observer.OnStepped(began, default, _output.Buffer.Effects);
             }
 
             _scheduler.BeginIteration();
+            if (Leader.TryReplace(began))
+                StepInput(new(Input.LeaderReplaced, null, _clock.Now));
             TellWallClock();
             if (_scheduler.CollectJobs())
-                StepReplica(new(Input.Tick, null, _clock.Now));
+                StepInput(new(Input.Tick, null, _clock.Now));
             for (var left = _ofHost.Count; left > 0 && _ofHost.TryDequeue(out var input); left--)
-                StepReplica(new(input, null, _clock.Now));
+                StepInput(new(input, null, _clock.Now));
             _hasMore = !TryStepAllEnvelopes();
             StepSignedRequests();
 
@@ -244,11 +307,10 @@ internal sealed class ReplicaLoop
             if (_clock.Now >= _replicaWakeAt)
             {
                 _replicaWakeAt = Instant.Never;
-                StepReplica(new(Input.Tick, null, _clock.Now));
+                StepInput(new(Input.Tick, null, _clock.Now));
             }
 
             _hasMore |= _scheduler.HasRequeued;
-            StepLeader();
             return true;
         }
     }
@@ -330,73 +392,56 @@ internal sealed class ReplicaLoop
         var bill = new EnvelopeBill(envelope.Bytes.Length);
         foreach (var input in inputs)
         {
-            var before = _outbox.Outbox.Count;
+            var before = _output.Buffer.Count;
             if (payer.Kind == AccountKind.PeerMessages && input.Kind is InputKind.FetchBatch or InputKind.FetchChunks)
                 _scheduler.Requeue(new(default, envelope.Origin, envelope.TraceParent, input.PeerMessage));
             else if (fault?.Accepts(input) != false)
-                StepReplica(new(input, envelope.TraceParent, _clock.Now, envelope.Origin));
-            bill.Add(input, payer, _outbox.Outbox.Effects[before..]);
+                StepInput(new(input, envelope.TraceParent, _clock.Now, envelope.Origin));
+            bill.Add(input, payer, _output.Buffer.Effects[before..]);
         }
 
         _scheduler.Charge(payer, bill);
     }
 
-    private void StepReplica(in Arrival arrival)
+    private void StepInput(in Arrival arrival)
     {
-        var (outbox, before) = (_outbox.Outbox, _outbox.Outbox.Count);
+        var (output, before) = (_output.Buffer, _output.Buffer.Count);
         var isForwarded = arrival.Input.Kind == InputKind.Request && arrival.Origin != IncomingEnvelope.FromClients;
         _observer.OnStepping(arrival);
         if (isForwarded)
-            _replica.Step(arrival.At, Input.Of(arrival.Input.Request, new(arrival.Origin)), outbox);
+            _replica.Step(arrival.At, Input.Of(arrival.Input.Request, new(arrival.Origin)), output);
         else
-            _replica.Step(arrival.At, arrival.Input, outbox);
-        _observer.OnStepped(arrival.At, arrival, outbox.Effects[before..]);
+            _replica.Step(arrival.At, arrival.Input, output);
+        _observer.OnStepped(arrival.At, arrival, output.Effects[before..]);
     }
 
-    /// <summary>Gives the leader all that the replica has said in this iteration, and only then lets it propose.</summary>
-    /// <remarks>
-    /// So load makes its own batches. The leader's records follow the replica's in one journal, and no proposal leaves
-    /// before the record of its view is durable.
-    /// </remarks>
-    private void StepLeader()
+    /// <summary>Gathers all that the replica has told its leader in this iteration, so that load makes larger batches.</summary>
+    private LeaderRound? GatherLeaderRound()
     {
-        var (outbox, before, now) = (_outbox.Outbox, _outbox.Outbox.Count, _clock.Now);
-        if (_isClosing)
-            Leader.Take(now, LeaderInput.Close);
-        if (now >= _leaderWakeAt)
-        {
-            _leaderWakeAt = Instant.Never;
-            Leader.Take(now, LeaderInput.Tick);
-        }
-
-        foreach (ref readonly var effect in outbox.Effects)
+        var now = _clock.Now;
+        foreach (ref readonly var effect in _output.Buffer.Effects)
         {
             if (effect.Kind == EffectKind.WakeAt)
                 WakeBy(effect.At);
             else if (effect.Kind == EffectKind.Order)
                 Order(now, effect.Request!); // every Order has a request
             else if (effect.Kind == EffectKind.InformLeader)
-                Leader.Take(now, LeaderInput.Of(effect.LeaderUpdate));
+                Leader.Add(LeaderInput.Of(effect.LeaderUpdate));
         }
 
         foreach (var client in _scheduler.Overdrawn)
-            Leader.Take(now, LeaderInput.Throttle(client, Shares.Clients.ThrottledUntil(client)));
-        Leader.Poll(now, outbox);
-        if (outbox.Count == before)
-            return;
-        foreach (ref readonly var effect in outbox.Effects[before..])
-            _leaderWakeAt = effect.Kind == EffectKind.WakeAt ? effect.At : _leaderWakeAt;
-        _observer.OnStepped(now, default, outbox.Effects[before..]);
+            Leader.Add(LeaderInput.Throttle(client, Shares.Clients.ThrottledUntil(client)));
+        return Leader.TakeRound(now, wallTime: new(now.Microseconds + _wallAhead!.Value));
     }
 
     private void Order(Instant now, Request request)
     {
-        Leader.Take(now, LeaderInput.Of(request));
+        Leader.Add(LeaderInput.Of(request));
         if (Shares.Clients.ThrottledUntil(request.Id.Client) > now)
             _scheduler.Overdrawn.Add(request.Id.Client); // perhaps under the previous primary
     }
 
-    /// <summary>Tells the machines what the wall clock shows: at the start, and when it has drifted.</summary>
+    /// <summary>Tells the replica what the wall clock shows: at the start, and when it has drifted.</summary>
     private void TellWallClock()
     {
         var now = _clock.Now;
@@ -413,16 +458,15 @@ internal sealed class ReplicaLoop
 
         _wallAhead = ahead;
         var wallTime = new Instant(now.Microseconds + ahead);
-        StepReplica(new(Input.WallClock(wallTime), null, now));
-        Leader.Take(now, LeaderInput.WallClock(wallTime));
+        StepInput(new(Input.WallClock(wallTime), null, now));
     }
 
     private void Send()
     {
         var now = _clock.Now;
-        var effects = _outbox.Outbox.Count;
+        var effects = _output.Buffer.Count;
         _scheduler.BeginSending();
-        _outbox.Perform(now, _perform);
+        _output.Perform(now, _perform);
         _end =
             _replica.FinalState is { } state && _replica.Stable.Sequence == state.Sequence
                 ? new(state, _replica.Stable)

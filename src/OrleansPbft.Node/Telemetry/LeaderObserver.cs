@@ -30,7 +30,7 @@ internal sealed class LeaderObserver(ReplicaId replica)
     /// The trace of the first recorded request has the phases of the batch. The traces of the others only have an
     /// "order" span, which links to that trace.
     /// </remarks>
-    public string? OnProposed(PrePrepare proposed, Instant now)
+    public string? OnProposed(PrePrepare proposed, Instant now, string grain = GrainNames.Leader)
     {
         if (_waiting.Count == 0)
             return null;
@@ -41,21 +41,14 @@ internal sealed class LeaderObserver(ReplicaId replica)
         {
             if (!_waiting.TryTake(request.Id, out var trace) || written > MaxOthers || (written > 0 && first is null))
                 continue;
-            var phase = new SlotPhase(
-                trace.Context,
-                proposed.View.Number,
-                proposed.Sequence.Value,
-                DigestStart.Of(proposed.Digest),
-                proposed.Batch.Requests.Length,
-                trace.Arrived.Microseconds,
-                now.Microseconds
-            );
+            var phase = PhaseOf(proposed, trace.Context, trace.Arrived, now);
             var span = SlotSpans.Write(
                 replica,
                 SpanNames.Order,
                 trace.TraceParent is null ? ActivityKind.Internal : ActivityKind.Server,
                 phase,
-                links
+                links,
+                grain
             );
             if (written == 0 && span is not null)
                 (first, links) = (span, [new(span.Context)]);
@@ -64,4 +57,24 @@ internal sealed class LeaderObserver(ReplicaId replica)
 
         return Spans.TraceParentOf(first);
     }
+
+    /// <summary>Writes the span in which the leader grain has sent a proposal, if the proposal is traced.</summary>
+    public static void OnBroadcast(PrePrepare proposal, string? traceParent, Instant began, Instant ended)
+    {
+        if (!Spans.TryRead(traceParent, out var order))
+            return;
+        var phase = PhaseOf(proposal, order, began, ended);
+        SlotSpans.Write(proposal.Sender, SpanNames.Broadcast, ActivityKind.Producer, phase, grain: GrainNames.Leader);
+    }
+
+    private static SlotPhase PhaseOf(PrePrepare proposal, ActivityContext trace, Instant began, Instant ended) =>
+        new(
+            trace,
+            proposal.View.Number,
+            proposal.Sequence.Value,
+            DigestStart.Of(proposal.Digest),
+            proposal.Batch.Requests.Length,
+            began.Microseconds,
+            ended.Microseconds
+        );
 }

@@ -137,7 +137,7 @@ internal sealed class ReplicaObserver : ILoopObserver
                 _leader.OnBackup();
                 break;
             case EffectKind.Broadcast when !effect.IsVote && effect.Message is PrePrepare proposal:
-                return _leader.OnProposed(proposal, now);
+                return _leader.OnProposed(proposal, now, OrderingGrain);
             case EffectKind.Accuse:
                 OnAccused(effect.Evidence, now);
                 break;
@@ -167,6 +167,9 @@ internal sealed class ReplicaObserver : ILoopObserver
 
     /// <summary>The replica's grains; null if it has none.</summary>
     public ICallRecorder? Calls { get; init; }
+
+    /// <summary>The grain that runs the leader, for the names of spans.</summary>
+    public string OrderingGrain { get; init; } = GrainNames.Leader;
 
     public void OnPerformed() => _executions.Clear();
 
@@ -317,7 +320,7 @@ internal sealed class ReplicaObserver : ILoopObserver
         );
         if (span is null)
             return trace.TraceParent;
-        span.SetTag(PbftTelemetry.Replica, _id.Index);
+        span.InGrain(GrainNames.Replica).SetTag(PbftTelemetry.Replica, _id.Index);
         span.SetTag(PbftTelemetry.Peer, to.Index);
         Spans.End(span, now.ToDateTimeOffset());
         return Spans.TraceParentOf(span) ?? trace.TraceParent;

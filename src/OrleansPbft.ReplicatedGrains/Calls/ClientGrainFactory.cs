@@ -8,14 +8,14 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>Makes references whose calls a client signs and sends to the replicas.</summary>
 internal sealed class ClientGrainFactory(IPbftClient client) : GrainFactoryBase
 {
-    private static readonly ConditionalWeakTable<IPbftClient, ObserverHost> Hosts = [];
+    private static readonly ConditionalWeakTable<IPbftClient, ObserverDispatcher> Hosts = [];
 
     private readonly GrainClient _client = new(client);
 
     /// <summary>Where observers report what they have missed.</summary>
     public ILogger? Log { get; init; }
 
-    private ObserverHost Observers => Hosts.GetValue(client.Signer, signer => new(signer, Log));
+    private ObserverDispatcher Observers => Hosts.GetValue(client.Signer, signer => new(signer, Log));
 
     /// <summary>True if the client's key may change between two calls.</summary>
     public bool HasTransientKey => client.HasTransientKey;
@@ -30,7 +30,7 @@ internal sealed class ClientGrainFactory(IPbftClient client) : GrainFactoryBase
         GrainMethod method,
         object?[] arguments,
         string? callId,
-        ObserverHost? observers,
+        ObserverDispatcher? observers,
         IFailureSource? tester = null
     )
     {

@@ -85,7 +85,7 @@ internal sealed class TestReplica : IGrainServiceObserver
                     throw new InvalidDataException(
                         $"It has the format {service}, and this version reads {_service.Name}."
                     );
-                table.Make(entry);
+                table.Apply(entry);
                 revision = Math.Max(revision, entry.Version);
             }
             catch (InvalidDataException bad)

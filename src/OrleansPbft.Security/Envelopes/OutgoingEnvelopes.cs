@@ -83,8 +83,11 @@ internal sealed class OutgoingEnvelopes(
         var envelope = signer.Sign(message);
         if (message is PrePrepare own && to.Contains(own.Sender))
         {
-            sink.ToSelf(new(own.View, own.Sequence, own.Batch, own.Sender, envelope), traceParent);
-            withoutSession = withoutSession.Without(own.Sender);
+            var proposal = new PrePrepare(own.View, own.Sequence, own.Batch, own.Sender, envelope);
+            sink.ToSelf(proposal, traceParent);
+            Flush(); // earlier messages leave first
+            sink.ToBackups(withoutSession.Without(own.Sender), proposal, traceParent);
+            return;
         }
 
         SendSigned(withoutSession, envelope, traceParent);

@@ -10,7 +10,9 @@ namespace OrleansPbft.Server;
 [StatelessWorker]
 [Reentrant]
 [RequiresReplica]
-internal sealed class GatewayGrain(CurrentEpoch epochs, GatewayMailboxes mailboxes) : Grain, IGatewayGrain
+internal sealed class GatewayGrain(CurrentEpoch epochs, GrainRoutes routes, GatewayMailboxes mailboxes)
+    : Grain,
+        IGatewayGrain
 {
     public Task<string> Describe() => Task.FromResult(epochs.Cluster.Info.ToJson());
 
@@ -21,8 +23,8 @@ internal sealed class GatewayGrain(CurrentEpoch epochs, GatewayMailboxes mailbox
         var epoch = epochs.Value;
         foreach (var replica in new ReplicaSet(to))
         {
-            if (epoch.Cluster.Callable.Contains(replica))
-                epoch.Replicas.Deliver(replica, new(envelope, Envelope.FromClients, traceParent));
+            if (epoch.Callable.Contains(replica))
+                routes.Of(epoch).Deliver(replica, new(envelope, Envelope.FromClients, traceParent));
         }
 
         return Task.CompletedTask;

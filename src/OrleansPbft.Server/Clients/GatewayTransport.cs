@@ -12,7 +12,7 @@ internal sealed class GatewayTransport(
     ReplicaSet all,
     TimeProvider time,
     EpochFollower? follower = null
-) : IClusterTransport
+) : IClientTransport
 {
     // A silo answers a poll within 100 ms, also if it has no replies. One that is far away or busy is
     // given more time.

@@ -1,29 +1,28 @@
+using System.Threading.Channels;
 using OrleansPbft.Client;
 
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// Connects one client with the replicas of this process: by grain calls, and through the router for replies. It
-/// verifies replies in order, but not on the threads that bring them.
-/// </summary>
-internal sealed class GrainTransport(ReplicaGrains replicas, ReplyRouter replies)
-    : IClusterTransport,
-        IReplySink,
-        IThreadPoolWorkItem
+/// <summary>Sends the requests of one client grain to the replica grains, and their replies to that grain's mailbox.</summary>
+/// <param name="stopped">
+/// Closes the transport when the silo's replicas have stopped. Otherwise Orleans would wait for the time-outs of all
+/// pending calls before it stops.
+/// </param>
+internal sealed class GrainTransport(
+    ReplicaRouter replicas,
+    ReplyRouter replies,
+    ChannelWriter<ArrivedReply> mailbox,
+    CancellationToken stopped
+) : IClientTransport, IReplySink, IReplyReceiver
 {
-    // If more replies than this wait, new ones are dropped, and the client asks again.
-    private const int MaxReplies = 16_384;
+    public const string Stopping = "This silo is stopping. Ask another silo.";
 
-    private readonly Lock _gate = new();
-    private Queue<Envelope> _received = []; // guarded by _gate
-    private Queue<Envelope> _verifying = []; // used only by the one thread that runs Execute
-    private bool _scheduled; // guarded by _gate
     private ClientId _client; // set once, together with _receiver
     private volatile GuardedReceiver? _receiver;
 
-    public TransportState State => TransportState.Connected;
+    public TransportState State => stopped.IsCancellationRequested ? TransportState.Closed : TransportState.Connected;
 
-    public string? Problem => null;
+    public string? Problem => stopped.IsCancellationRequested ? Stopping : null;
 
     public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, string? traceParent)
     {
@@ -40,42 +39,12 @@ internal sealed class GrainTransport(ReplicaGrains replicas, ReplyRouter replies
         _client = client;
         _receiver = new GuardedReceiver(receiver);
         replies.Register(client, this);
-        return new Attachment(this);
+        return new Attachment(this, stopped.Register(_receiver.OnClosed));
     }
 
-    void IReplySink.Send(ReplicaId from, in Envelope reply)
-    {
-        lock (_gate)
-        {
-            if (_received.Count >= MaxReplies)
-                return;
-            _received.Enqueue(reply);
-            if (_scheduled)
-                return;
-            _scheduled = true;
-        }
+    void IReplySink.Send(ReplicaId from, in Envelope envelope) => mailbox.TryWrite(new(this, from, envelope.Bytes));
 
-        ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: true);
-    }
-
-    void IThreadPoolWorkItem.Execute()
-    {
-        lock (_gate)
-        {
-            if (_received.Count == 0)
-            {
-                _scheduled = false;
-                return;
-            }
-
-            (_received, _verifying) = (_verifying, _received);
-        }
-
-        while (_verifying.TryDequeue(out var reply))
-            _receiver?.OnEnvelope(reply.Bytes);
-        // Looks for more later, so that other work gets a turn.
-        ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: true);
-    }
+    void IReplyReceiver.Send(ReplicaId from, ReadOnlyMemory<byte> envelope) => _receiver?.OnEnvelope(envelope);
 
     private void Detach()
     {
@@ -83,8 +52,12 @@ internal sealed class GrainTransport(ReplicaGrains replicas, ReplyRouter replies
         replies.Unregister(_client, this);
     }
 
-    private sealed class Attachment(GrainTransport transport) : IDisposable
+    private sealed class Attachment(GrainTransport transport, CancellationTokenRegistration closing) : IDisposable
     {
-        public void Dispose() => transport.Detach();
+        public void Dispose()
+        {
+            closing.Unregister();
+            transport.Detach();
+        }
     }
 }

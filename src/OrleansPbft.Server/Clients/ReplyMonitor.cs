@@ -20,7 +20,7 @@ internal sealed class ReplyMonitor(CurrentEpoch epochs, ILogger<ReplyMonitor> lo
         var cluster = epochs.Cluster;
         if (
             EnvelopeFrame.TryRead(envelope, cluster.Verifier.Limits, out var frame) != RejectReason.None
-            || !cluster.Callable.Contains(frame.Replica)
+            || !cluster.Options.Cluster.Contains(frame.Replica)
         )
             return;
         Read(frame);

@@ -20,6 +20,7 @@ internal struct DocumentSurrogate
 internal sealed class DocumentConverter
     : IConverter<ReplicaStatusDocument, DocumentSurrogate>,
         IConverter<FaultDocument, DocumentSurrogate>,
+        IConverter<MessageLogDocument, DocumentSurrogate>,
         IConverter<TraceDocument, DocumentSurrogate>
 {
     public DocumentSurrogate ConvertToSurrogate(in ReplicaStatusDocument value) =>
@@ -30,6 +31,13 @@ internal sealed class DocumentConverter
 
     public DocumentSurrogate ConvertToSurrogate(in TraceDocument value) =>
         new() { Json = JsonSerializer.SerializeToUtf8Bytes(value, TraceJson.Default.TraceDocument) };
+
+    public DocumentSurrogate ConvertToSurrogate(in MessageLogDocument value) =>
+        new() { Json = JsonSerializer.SerializeToUtf8Bytes(value, StatusJson.Default.MessageLogDocument) };
+
+    MessageLogDocument IConverter<MessageLogDocument, DocumentSurrogate>.ConvertFromSurrogate(
+        in DocumentSurrogate surrogate
+    ) => JsonSerializer.Deserialize(surrogate.Json, StatusJson.Default.MessageLogDocument)!;
 
     TraceDocument IConverter<TraceDocument, DocumentSurrogate>.ConvertFromSurrogate(in DocumentSurrogate surrogate) =>
         JsonSerializer.Deserialize(surrogate.Json, TraceJson.Default.TraceDocument)!;
@@ -47,6 +55,9 @@ internal sealed class StatusCopier : ShallowCopier<ReplicaStatusDocument>;
 
 [RegisterCopier]
 internal sealed class TraceCopier : ShallowCopier<TraceDocument>;
+
+[RegisterCopier]
+internal sealed class MessageLogCopier : ShallowCopier<MessageLogDocument>;
 
 [RegisterCopier]
 internal sealed class FaultCopier : ShallowCopier<FaultDocument>;

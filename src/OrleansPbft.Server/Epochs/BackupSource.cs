@@ -26,7 +26,7 @@ internal sealed class BackupSource(
     CurrentEpoch epochs,
     SiloNodes nodes,
     ReplicaFolder folder,
-    IServiceProvider services,
+    SiloClients clients,
     TimeProvider time,
     ILogger<BackupSource> log
 )
@@ -50,9 +50,11 @@ internal sealed class BackupSource(
         var wanted = await RequestCheckpointAsync(cancellationToken);
         if (wanted is { } sequence)
             await ReachCheckpointAsync(sequence, cancellationToken);
-        if (nodes.Own is not { } replica || replica.LeaseStableState() is not { State: var state } lease)
+        if (
+            epochs.Value is not { Cluster: var cluster, Replica: { IsDisposed: false } replica }
+            || replica.LeaseStableState() is not { State: var state } lease
+        )
             return null;
-        var cluster = replica.Cluster!;
         var certified = CertifiedState.Of(
             cluster.Configuration!,
             lease.Certificate,
@@ -91,10 +93,7 @@ internal sealed class BackupSource(
     {
         try
         {
-            var client = new ConfigurationClient(services.GetRequiredService<SiloClient>(), () =>
-                epochs.Cluster.Configuration!
-            );
-            return await client.RequestCheckpointAsync(folder.Member, cancellationToken);
+            return await clients.Configuration.RequestCheckpointAsync(folder.Member, cancellationToken);
         }
         catch (PbftException failure)
         {

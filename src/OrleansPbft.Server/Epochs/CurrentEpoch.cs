@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.Options;
 using OrleansPbft.Client;
@@ -5,34 +6,33 @@ using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
-/// <summary>What a silo makes anew for each epoch, besides its replica.</summary>
+/// <summary>What a silo makes anew for each epoch.</summary>
 [SuppressMessage(
     "Design",
     "CA1001:Types that own disposable fields should be disposable",
     Justification = "The token source has neither a timer nor a wait handle, so there is nothing to release."
 )]
-internal sealed class SiloEpoch(PbftCluster cluster, IServiceProvider services)
+internal sealed class SiloEpoch(EpochContext cluster, ClusterKind kind, PbftOptions options, TimeProvider time)
 {
     private readonly CancellationTokenSource _ended = new();
 
-    // Both on first use, because Orleans asks for the cluster before it has the services that these need.
+    // Made on first use, because it is large.
     private readonly Lazy<ProtocolHistory> _history = new(() =>
-        new(
-            cluster.Options,
-            cluster.Hosted,
-            services.GetRequiredService<IOptions<PbftOptions>>().Value.Telemetry.Recorder,
-            services.GetRequiredService<TimeProvider>()
-        )
-    );
-    private readonly Lazy<ReplicaGrains> _replicas = new(() =>
-        ActivatorUtilities.CreateInstance<ReplicaGrains>(services, cluster)
+        new(cluster.Options, cluster.Hosted, options.Telemetry.Recorder, time)
     );
 
-    public PbftCluster Cluster => cluster;
+    public EpochContext Cluster => cluster;
 
     public ProtocolHistory History => _history.Value;
 
-    public ReplicaGrains Replicas => _replicas.Value;
+    /// <inheritdoc cref="ClusterKind.CallableIn"/>
+    public ImmutableArray<ReplicaId> Callable { get; } = kind.CallableIn(cluster);
+
+    /// <summary>The replicas on other silos of the same Orleans cluster.</summary>
+    public ImmutableArray<ReplicaId> OnOtherSilos { get; } = [.. kind.CallableIn(cluster).Except(cluster.Hosted)];
+
+    /// <summary>A member's replica in this epoch; null if the member runs none, and in a local cluster.</summary>
+    public ReplicaHost? Replica { get; set; }
 
     /// <summary>Is cancelled when another one has replaced it.</summary>
     public CancellationToken Ended => _ended.Token;
@@ -42,19 +42,24 @@ internal sealed class SiloEpoch(PbftCluster cluster, IServiceProvider services)
 }
 
 /// <summary>
-/// Has the epoch that this silo is in. The container's <see cref="PbftCluster"/> and <see cref="ProtocolHistory"/> are
-/// those of the moment, so whatever lives longer than a request asks here. Thread-safe.
+/// Has the epoch that this silo is in. Epochs change while the silo runs, so whatever lives longer than a request
+/// keeps this object, and not its values. Thread-safe.
 /// </summary>
-internal sealed class CurrentEpoch(PbftCluster first, IServiceProvider services)
+internal sealed class CurrentEpoch(
+    EpochContext first,
+    ClusterKind kind,
+    IOptions<PbftOptions> options,
+    TimeProvider time
+)
 {
-    private volatile SiloEpoch _value = new(first, services);
+    private volatile SiloEpoch _value = new(first, kind, options.Value, time);
 
     /// <summary>Is raised when another epoch has become the current one.</summary>
     public event Action? Changed;
 
     public SiloEpoch Value => _value;
 
-    public PbftCluster Cluster => _value.Cluster;
+    public EpochContext Cluster => _value.Cluster;
 
     /// <summary>Moves a client of this silo into each new epoch.</summary>
     /// <returns>The action that unsubscribes it.</returns>
@@ -66,6 +71,9 @@ internal sealed class CurrentEpoch(PbftCluster first, IServiceProvider services)
 
         void Enter() => follower.Enter(Cluster.Info);
     }
+
+    /// <summary>Makes an epoch that may become the current one.</summary>
+    public SiloEpoch Prepare(EpochContext cluster) => new(cluster, kind, options.Value, time);
 
     /// <summary>Replaces the epoch. One caller at a time.</summary>
     public void Set(SiloEpoch next)

@@ -1,3 +1,4 @@
+using System.Security.Cryptography.X509Certificates;
 using OrleansPbft.Admin;
 using OrleansPbft.Client;
 using OrleansPbft.Node;
@@ -5,31 +6,20 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Asks the other members: over HTTPS in a federation, and by grain calls in an Orleans cluster.</summary>
+/// <summary>How a member's silo reaches the other members. An Orleans cluster and a federation each have a subclass.</summary>
 /// <remarks>Each call leaves the node's thread at once, because handshakes and signatures take milliseconds.</remarks>
-internal sealed class MemberNetwork(
-    CurrentEpoch epochs,
-    ReplicaFolder folder,
-    IServiceProvider services,
-    IHostApplicationLifetime lifetime,
-    TimeProvider time
-) : IMemberNetwork
+internal abstract class MemberNetwork(SiloClients clients, IHostApplicationLifetime lifetime) : IMemberNetwork
 {
-    private static readonly TimeSpan GrainTimeout = TimeSpan.FromSeconds(1);
-
-    private readonly ReplicaLinks? _links = services.GetService<ReplicaLinks>();
     private readonly CancellationToken _stopping = lifetime.ApplicationStopping;
-    private readonly Lazy<ConfigurationClient> _client = new(() =>
-        new(services.GetRequiredService<SiloClient>(), () => epochs.Cluster.Configuration!)
-    );
 
-    public ReplicaSet? Linked => _links?.Identity is null ? null : _links.Linked;
+    public virtual ReplicaSet? Linked => null;
 
-    public Task<ClusterFile> FollowAsync(PbftCluster known, ReplicaId peer)
+    /// <inheritdoc cref="INodeEnvironment.DeclareLostCommand"/>
+    public abstract string DeclareLostCommand { get; }
+
+    public Task<ClusterFile> FollowAsync(EpochContext known, ReplicaId peer)
     {
-        var source = _links is null
-            ? OfSilo(known, peer)
-            : EpochSources.OfMember(known.Configuration!.Members[peer.Index].Address, folder.Certificate);
+        var source = EpochSourceOf(known, peer);
         return Task.Run(() => EpochSources.FollowAsync(known.File!, [source], _stopping));
     }
 
@@ -38,38 +28,29 @@ internal sealed class MemberNetwork(
         {
             try
             {
-                var status = _links is null
-                    ? await ActivatorUtilities.CreateInstance<ClusterStatus>(services).ReadAsync(_stopping)
-                    : await FederationStatus.FetchAsync(file.Current, folder.Identity, _stopping);
-                return [.. status.Replicas];
+                return [.. (await FetchStatusAsync(file, _stopping)).Replicas];
             }
             catch (PbftConnectionException)
             {
-                return []; // none answers
+                return []; // no member answers
             }
         });
 
     public Task SubmitAsync(ConfigurationCommand command) =>
-        Task.Run(() => _client.Value.SubmitAsync(command, _stopping));
+        Task.Run(() => clients.Configuration.SubmitAsync(command, _stopping));
 
-    public Task<Proposal[]> ReadProposalsAsync() => Task.Run(() => _client.Value.ReadProposalsAsync(_stopping));
+    public Task<Proposal[]> ReadProposalsAsync() => Task.Run(() => clients.Configuration.ReadProposalsAsync(_stopping));
 
-    private EpochSource OfSilo(PbftCluster cluster, ReplicaId replica) =>
-        async (from, cancelled) =>
-        {
-            var silos = services.GetRequiredService<IClusterMembershipService>();
-            if (ReplicaPlacement.TryFind(replica, cluster, silos) is null)
-                return [];
-            var page = await services
-                .GetRequiredService<IGrainFactory>()
-                .AskAsync<byte[]>(
-                    cluster,
-                    replica,
-                    async grain => await grain.GetEpochs(from),
-                    GrainTimeout,
-                    time,
-                    cancelled
-                );
-            return page is null ? [] : EpochCertificate.DecodePage(page);
-        };
+    /// <summary>Builds the connections of a proposed epoch, and opens none. By default Orleans has all connections.</summary>
+    public virtual void TryConnections(EpochContext cluster, ReplicaHost replica, X509Certificate2 certificate) { }
+
+    /// <summary>Connects the replica of a new epoch with its peers, or disconnects a member that runs no replica.</summary>
+    public virtual void Enter(EpochContext cluster, ReplicaHost? replica) { }
+
+    /// <inheritdoc cref="INodeProvider.DrainAsync"/>
+    public virtual Task DrainAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    protected abstract EpochSource EpochSourceOf(EpochContext cluster, ReplicaId peer);
+
+    protected abstract Task<StatusDocument> FetchStatusAsync(ClusterFile file, CancellationToken cancellationToken);
 }

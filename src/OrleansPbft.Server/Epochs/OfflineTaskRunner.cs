@@ -30,14 +30,14 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
                 return Import(task.Import, directory, storage);
             var recovery = new StateRecovery(task.Sources, storage);
             var file = RequireServices(recovery.Cluster);
-            var program = new ApplicationProgram(provider, services.CreateApplication(ClusterOf(file), provider));
+            var program = services.ProgramOf(services.CreateApplication(ClusterOf(file)));
             var settings = program.Identify().ToSettings();
             var state = recovery.Run(configuration =>
                 configuration.DescribeDifference(settings) is { } difference
                     ? throw new InvalidDataException(
                         $"The calls of epoch {configuration.Epoch} ran under another program than this one: {difference}. Use that build."
                     )
-                    : services.Create(ClusterOf(file.UpTo(configuration.Epoch)), provider)
+                    : services.Create(ClusterOf(file.UpTo(configuration.Epoch)))
             );
             if (!task.IsRecovery)
                 return new(settings, [], [.. program.FindLosses(state), .. FindRefusals(file, state)]);
@@ -60,7 +60,7 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
             draft.Id,
             storage.Create(),
             ReplicatedState.DefaultCacheBytes,
-            services.Create(ClusterOf(draft), provider)
+            services.Create(ClusterOf(draft))
         );
         var progress = Path.Combine(directory, OfflineTask.ProgressFile);
         var (state, report) = new StateImport(empty, provider, share =>
@@ -96,18 +96,11 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
             file.Id,
             state.Storage,
             ReplicatedState.DefaultCacheBytes,
-            services.Create(ClusterOf(file), provider)
+            services.Create(ClusterOf(file))
         ).Restore(state)
             ? []
             : ["Its services cannot restore the state. A service must keep its Name, and read what it has stored."];
 
-    private static PbftCluster ClusterOf(ClusterFile file) =>
-        PbftCluster.CreateMember(
-            file,
-            member: "",
-            file.Current.Options,
-            isOneOrleansCluster: false,
-            votingKey: null,
-            "It works offline."
-        );
+    private static EpochContext ClusterOf(ClusterFile file) =>
+        EpochContext.CreateMember(file, member: "", file.Current.Options, votingKey: null, "It works offline.");
 }

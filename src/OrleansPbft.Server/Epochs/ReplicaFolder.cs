@@ -173,7 +173,7 @@ internal sealed class ReplicaFolder : IMemberFolder
         sources.Insert(place, defaults);
         sources.Insert(place + 1, settings);
 
-        var values = ClusterParameters.ValuesOf(File.Current.Options);
+        var values = AgreedParameters.ValuesOf(File.Current.Options);
         var authorityKey = KeyOf(nameof(PbftOptions.RoleAuthority));
         Dictionary<string, string?> shared = new(StringComparer.OrdinalIgnoreCase)
         {
@@ -182,7 +182,7 @@ internal sealed class ReplicaFolder : IMemberFolder
             [authorityKey] = RoleAuthorityList.Format(File.Current.RoleAuthority.AsSpan()),
         };
         for (var i = 0; i < values.Length; i++)
-            shared.Add(KeyOf(ClusterParameters.Names[i]), Text(values[i]));
+            shared.Add(KeyOf(AgreedParameters.Names[i]), Text(values[i]));
         var providers = ((IConfigurationRoot)configuration).Providers.ToArray();
         foreach (var provider in providers)
         {

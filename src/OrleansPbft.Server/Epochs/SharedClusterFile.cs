@@ -8,15 +8,14 @@ namespace OrleansPbft.Server;
 /// that has missed a change of members or identity keys cannot ask them for it. The file proves itself, like any other
 /// copy.
 /// </summary>
-internal sealed class SharedClusterFile(
-    string path,
-    IServiceProvider services,
-    TimeProvider time,
-    ILogger<SharedClusterFile> log
-) : PeriodicService(TimeSpan.FromMilliseconds(250), time)
+internal sealed class SharedClusterFile(string path, TimeProvider time, ILogger<SharedClusterFile> log)
+    : PeriodicService(TimeSpan.FromMilliseconds(250), time)
 {
     private (DateTime Written, long Epoch) _seen;
     private string? _problem;
+
+    /// <summary>The member that is kept in step with the file. Its host sets this before the silo starts.</summary>
+    public EpochManager? Epochs { get; set; }
 
     /// <summary>
     /// Returns whichever knows more, the shared file or this one. It brings the shared one up to date.
@@ -44,10 +43,9 @@ internal sealed class SharedClusterFile(
     // Not on the node's thread, because a shared file system may hang.
     protected override ValueTask OnTickAsync(CancellationToken stop)
     {
-        var epochs = services.GetRequiredService<MemberHost>().Epochs;
         try
         {
-            epochs.Learn(Exchange(epochs.Newest));
+            Epochs?.Learn(Exchange(Epochs.Newest));
         }
         catch (InvalidDataException forked)
         {

@@ -148,7 +148,7 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
         }
 
         KeyValueStore.RequireEntry(line.Entry.KeySpan, line.Entry.Value.Span);
-        if (table.Store.State.Make(line.Entry) is not null)
+        if (table.Store.State.Apply(line.Entry) is not null)
             throw new InvalidDataException(
                 $"An earlier line has the same key, {Encoding.UTF8.GetString(line.Entry.KeySpan)}."
             );

@@ -1,3 +1,4 @@
+using OrleansPbft.Admin;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Server;
@@ -7,10 +8,25 @@ namespace OrleansPbft.Server;
 /// </summary>
 internal sealed class FederationPeers(ReplicaLinks links, ReplyRouter replies) : IPeers
 {
-    public bool UsesSockets => true;
-
     public void Send(ReplicaId from, ReplicaId to, in Envelope envelope) =>
         links.Send(to, envelope.Bytes, envelope.TraceParent);
+
+    public void Broadcast(SignedProposal proposal)
+    {
+        foreach (var backup in proposal.Backups)
+            Send(proposal.Primary, backup, proposal.Envelope);
+    }
+
+    public ReplicaHealthDocument AddLinkProblems(ReplicaHealthDocument health)
+    {
+        var problems = links
+            .GetStatus()
+            .ToDictionary(static link => link.Peer, static link => link.Refusal ?? link.Problem);
+        return health with
+        {
+            Peers = [.. health.Peers.Select(peer => peer with { LinkProblem = problems.GetValueOrDefault(peer.Id) })],
+        };
+    }
 
     public void Reply(ReplicaId from, ClientId to, in Envelope envelope) => replies.Route(to, from, envelope);
 

@@ -1,45 +1,109 @@
-using System.Collections.Immutable;
+using System.Threading.Channels;
 using Orleans.Concurrency;
 using OrleansPbft.Client;
 using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Signs and sends requests for other grains, and collects f + 1 equal replies.</summary>
+/// <summary>Sends requests to the replica grains, and collects their replies.</summary>
 /// <remarks>
-/// The work is done by a <see cref="PbftClient"/>, and <see cref="Core.ClientSession"/> counts the replies. Each silo
-/// has its own activation, so no call depends on another silo. A new activation is a new client.
+/// <para>For the HTTP API and for other grains, this grain is the PBFT client. It signs each request, and returns a
+/// result when f + 1 replicas agree on it. <see cref="Core.ClientSession"/> has the rules for counting and retransmitting.</para>
+/// <para>For an outside client such as the console, it relays the requests of one connection and passes the replies
+/// on. That client counts the replies itself, because otherwise one faulty silo could deceive it.</para>
+/// <para>Each activation opens sessions of its own, so a second activation never reuses the number of a request.</para>
 /// </remarks>
+/// <param name="cluster">The transport to the replicas.</param>
 [Reentrant]
-[StatelessWorker(1)]
+[StatelessWorker(1, removeIdleWorkers: false)] // always on the caller's silo, so that no call depends on another silo
 [RequiresReplica]
-internal sealed class ClientGrain(SiloClient client) : Grain, IClientGrain
+internal sealed class ClientGrain(IClientConnector cluster) : Grain, IClientGrain, IAsyncDisposable
 {
-    public Task<BundleOutcome> Submit(
-        string? service,
-        ImmutableArray<ReadOnlyMemory<byte>> operations,
-        string? traceParent
-    )
+    /// <summary>If more replies than this wait, new replies are dropped, and the client asks again.</summary>
+    private const int MaxWaitingReplies = 16_384;
+
+    // Replies arrive here and not as calls. Orleans holds calls back while a deactivation waits for a pending Submit,
+    // which would then never get its replies.
+    private readonly Channel<ArrivedReply> _mailbox = Channel.CreateBounded<ArrivedReply>(
+        new BoundedChannelOptions(MaxWaitingReplies) { SingleReader = true, AllowSynchronousContinuations = true }
+    );
+
+    // The sessions, with the pending requests and their replies so far. Callers from other processes get only the first.
+    private ConnectedClient? _withOwnKey;
+    private ConnectedClient? _withSiloKey;
+
+    public override Task OnActivateAsync(CancellationToken cancellationToken)
     {
-        using var caller = Spans.Adopt(traceParent); // the client reads it before it returns
-        return Of(service).SubmitAsync(operations, CancellationToken.None);
+        CollectRepliesAsync().Ignore(); // receivers do not throw
+        return Task.CompletedTask;
     }
 
-    public Task<BundleOutcome> Query(
-        string? service,
-        ImmutableArray<ReadOnlyMemory<byte>> operations,
-        string? traceParent
-    )
+    public Task<BundleOutcome> Submit(ClientCall call)
     {
-        using var caller = Spans.Adopt(traceParent);
-        return Of(service).QueryAsync(operations, CancellationToken.None);
+        using var caller = Spans.Adopt(call.TraceParent); // the client reads the caller's span before it returns
+        return ClientFor(call).SubmitAsync(call.Operations, call.Cancellation);
     }
 
-    public Task Wait(string? service, ReadOnlyMemory<byte> operation) =>
-        Of(service).WaitAsync(operation, CancellationToken.None);
+    public Task<BundleOutcome> Query(ClientCall call)
+    {
+        using var caller = Spans.Adopt(call.TraceParent);
+        return ClientFor(call).QueryAsync(call.Operations, call.Cancellation);
+    }
 
-    public async Task<string> GetReceipt(long ledgerIndex) =>
-        (await client.GetReceiptAsync(ledgerIndex, CancellationToken.None)).ToString();
+    public Task Wait(ClientCall call) => ClientFor(call).WaitAsync(call.Operations.Single(), call.Cancellation);
 
-    private IPbftClient Of(string? service) => service is null ? client : client.For(service);
+    public async Task<string> GetReceipt(ClientCall call, long ledgerIndex) =>
+        (await ClientFor(call).GetReceiptAsync(ledgerIndex, call.Cancellation)).ToString();
+
+    public Task Relay(InProcess<RelayedRequest> request)
+    {
+        var (connection, replica, envelope) = request.Value;
+        using var span = connection.BeginSpan(envelope.TraceParent);
+        connection.CollectRepliesIn(_mailbox.Writer);
+        connection.Replicas.Deliver(
+            replica,
+            envelope with
+            {
+                TraceParent = Spans.TraceParentOf(span) ?? envelope.TraceParent,
+            }
+        );
+        return Task.CompletedTask;
+    }
+
+    public Task Close()
+    {
+        DeactivateOnIdle();
+        return Task.CompletedTask;
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        _mailbox.Writer.TryComplete();
+        await (_withOwnKey?.DisposeAsync() ?? default);
+        await (_withSiloKey?.DisposeAsync() ?? default);
+    }
+
+    /// <summary>
+    /// Takes the replies from the mailbox, in this grain's turns. A session verifies and counts each reply, and the
+    /// (f + 1)th equal reply completes its <see cref="Submit"/>. A connection sends each reply to its client.
+    /// </summary>
+    private async Task CollectRepliesAsync()
+    {
+        var replies = _mailbox.Reader;
+        while (await replies.WaitToReadAsync())
+        {
+            for (var left = replies.Count; left > 0 && replies.TryRead(out var reply); left--)
+                reply.Receiver.Send(reply.From, reply.Envelope);
+            if (replies.Count > 0)
+                await Task.Yield(); // a flood of replies must not hold up new calls
+        }
+    }
+
+    private IPbftClient ClientFor(ClientCall call)
+    {
+        var connected = call.SiloKey?.Value is { } siloKey
+            ? _withSiloKey ??= cluster.Connect(siloKey, _mailbox.Writer)
+            : _withOwnKey ??= cluster.Connect(key: null, _mailbox.Writer);
+        return call.Service is null ? connected.Client : connected.Client.For(call.Service);
+    }
 }

@@ -1,29 +1,25 @@
 using System.Collections.Immutable;
+using Orleans.Concurrency;
 
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// A client of the cluster inside a silo, with a key pair and a session of its own. Its grain key is the session's
-/// name, which can be any text. Each silo has its own client for a name.
+/// The way into the cluster for one session or one connection. Its grain key is the session's name, which can be any
+/// text. Each silo has its own activation for a name.
 /// </summary>
 /// <remarks>
-/// For grains and other callers in the silo. <see cref="PbftClientGrainExtensions.GetPbftClient"/> wraps it in an
-/// <see cref="IPbftClient"/>. Several callers can use it at the same time. The window of the session limits how many
-/// requests are in flight.
+/// <see cref="PbftClientGrainExtensions.GetPbftClient"/> wraps the grain in an <see cref="IPbftClient"/>. Several
+/// callers can use the grain at the same time.
 /// </remarks>
 [Alias("OrleansPbft.IClientGrain")]
 internal interface IClientGrain : IGrainWithStringKey
 {
-    /// <summary>Has a bundle of operations ordered and executed, one after another with nothing in between.</summary>
-    /// <param name="service">The name of one of the cluster's services; null for the first.</param>
-    /// <param name="operations">
-    /// 1 to B operations, together at most MaxRequestBytes long. Do not change them afterwards.
-    /// </param>
-    /// <param name="traceParent">The W3C trace context of the caller's span; null for none.</param>
+    /// <summary>Has operations ordered and executed, one after another with nothing in between.</summary>
+    /// <returns>The results on which f + 1 replicas agree.</returns>
     /// <exception cref="PbftException">There is no such answer; the type says why.</exception>
     /// <exception cref="ArgumentException">There are no operations, too many, or they are too long.</exception>
     [Alias("Submit")]
-    Task<BundleOutcome> Submit(string? service, ImmutableArray<ReadOnlyMemory<byte>> operations, string? traceParent);
+    Task<BundleOutcome> Submit(ClientCall call);
 
     /// <summary>
     /// Answers read-only operations from one state of the service. They are ordered only if a read without ordering is
@@ -31,15 +27,49 @@ internal interface IClientGrain : IGrainWithStringKey
     /// </summary>
     /// <inheritdoc cref="Submit"/>
     [Alias("Query")]
-    Task<BundleOutcome> Query(string? service, ImmutableArray<ReadOnlyMemory<byte>> operations, string? traceParent);
+    Task<BundleOutcome> Query(ClientCall call);
 
-    /// <summary>Waits for the answer to a read that waits for a change, for 10 s at most.</summary>
+    /// <summary>Waits for the answer to a read that waits for a change, for 10 s at most. The call has one operation.</summary>
     [Alias("Wait")]
-    Task Wait(string? service, ReadOnlyMemory<byte> operation);
+    Task Wait(ClientCall call);
 
-    /// <summary>Gets the text of a receipt.</summary>
-    /// <exception cref="PbftException">There is none; the type says why.</exception>
+    /// <summary>Gets the text of a receipt. The call has no operations.</summary>
+    /// <exception cref="PbftException">There is no receipt; the type says why.</exception>
     /// <exception cref="NotSupportedException">The cluster keeps no ledger.</exception>
     [Alias("GetReceipt")]
-    Task<string> GetReceipt(long ledgerIndex);
+    Task<string> GetReceipt(ClientCall call, long ledgerIndex);
+
+    /// <summary>Sends a request that an outside client has signed, and collects the replies for that client's connection.</summary>
+    [Alias("Relay")]
+    Task Relay(InProcess<RelayedRequest> request);
+
+    /// <summary>Deactivates the grain, because its connection has ended.</summary>
+    [OneWay]
+    [Alias("Close")]
+    Task Close();
 }
+
+/// <summary>What a caller asks of a client grain.</summary>
+/// <param name="Service">The name of one of the cluster's services; null for the first.</param>
+/// <param name="Operations">
+/// At most <c>MaxOperationsPerRequest</c> operations, within <c>MaxRequestBytes</c>. Do not change them afterwards.
+/// </param>
+/// <param name="TraceParent">The W3C trace context of the caller's span; null for none.</param>
+/// <param name="SiloKey">The silo's lasting key, if that is to sign the request; null for the activation's own key.</param>
+[GenerateSerializer]
+[Immutable]
+[Alias("OrleansPbft.ClientCall")]
+internal sealed record ClientCall(
+    string? Service,
+    ImmutableArray<ReadOnlyMemory<byte>> Operations,
+    string? TraceParent = null,
+    InProcess<KeyPair>? SiloKey = null
+)
+{
+    /// <summary>Withdraws the call. This works only within one silo.</summary>
+    [field: NonSerialized]
+    public CancellationToken Cancellation { get; init; }
+}
+
+/// <summary>An authenticated envelope of an outside client, for one replica.</summary>
+internal sealed record RelayedRequest(RelayedConnection Connection, ReplicaId To, Envelope Envelope);

@@ -1,19 +1,28 @@
 using Orleans.Concurrency;
+using OrleansPbft.Core;
+using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// The ordering role of one replica. Its grain key is the replica's id.
-/// </summary>
+/// <summary>The leader of one replica. It has the same grain key as that replica, and only that replica calls it.</summary>
 [Alias("OrleansPbft.ILeaderGrain")]
 internal interface ILeaderGrain : IGrainWithIntegerKey
 {
-    /// <summary>Activates the grain, so that its leader runs.</summary>
-    [OneWay]
-    [Alias("Wake")]
-    Task Wake();
+    /// <summary>Takes new requests and the replica's progress, and proposes the batches that are due.</summary>
+    /// <returns>The proposals, which the replica must check, journal and sign, and the leader's other effects.</returns>
+    [Alias("Order")]
+    Task<InProcess<LeaderAnswer>> Order(InProcess<LeaderRound> round);
 
-    /// <summary>Gets the status of this leader.</summary>
-    [Alias("GetStatus")]
-    Task<LeaderStatus> GetStatus();
+    /// <summary>Sends a proposal to the backups. If this call is lost, the primary retransmits the proposal.</summary>
+    [OneWay]
+    [Alias("Broadcast")]
+    Task Broadcast(InProcess<SignedProposal> proposal);
+}
+
+/// <summary>A PRE-PREPARE that the primary has made durable and signed.</summary>
+internal sealed record SignedProposal(PrePrepare Message, ReplicaSet Backups, string? TraceParent)
+{
+    public ReplicaId Primary => Message.Sender;
+
+    public Envelope Envelope => new(Message.Envelope, Primary.Index, TraceParent);
 }

@@ -5,15 +5,14 @@ using OrleansPbft.Admin;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// One replica of the cluster. Its grain key is the replica's id.
+/// One replica of the cluster. Its grain key is the replica's id in the first epoch, and stays with its member.
 /// </summary>
 [Alias("OrleansPbft.IReplicaGrain")]
 internal interface IReplicaGrain : IGrainWithIntegerKey
 {
-    /// <summary>Activates the grain, so that its replica runs.</summary>
-    [OneWay]
-    [Alias("Wake")]
-    Task Wake();
+    /// <summary>Makes the activation run its replica, unless it does so already.</summary>
+    [Alias("Start")]
+    Task Start();
 
     /// <summary>Delivers an envelope of a peer or a client. Never waits, never fails.</summary>
     /// <param name="envelope">
@@ -40,6 +39,16 @@ internal interface IReplicaGrain : IGrainWithIntegerKey
     /// <summary>Gets the status of this replica.</summary>
     [Alias("GetStatus")]
     Task<ReplicaStatusDocument> GetStatus();
+
+    /// <summary>Gets the number of the view that this replica is in, or changes to.</summary>
+    /// <exception cref="InvalidOperationException">The silo runs no replica now. The message says why.</exception>
+    [Alias("GetView")]
+    Task<long> GetView();
+
+    /// <summary>Gets a copy of this replica's message log: for each slot its view, digest, phase and votes.</summary>
+    /// <exception cref="InvalidOperationException">The silo runs no replica now. The message says why.</exception>
+    [Alias("GetLog")]
+    Task<MessageLogDocument> GetLog();
 
     /// <summary>
     /// Gets the certificates that this replica's silo has from an epoch on, as <c>GET /v1/epochs</c> does.

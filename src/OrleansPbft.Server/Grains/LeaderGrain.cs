@@ -1,40 +1,50 @@
 using Orleans.GrainDirectory;
 using Orleans.Placement;
+using OrleansPbft.Core;
+using OrleansPbft.Node;
 using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Orders requests into batches and broadcasts them as PRE-PREPAREs, while its replica is the primary.</summary>
+/// <summary>
+/// While its replica is the primary, queues the clients' requests, orders them into batches, and broadcasts each batch
+/// as a PRE-PREPARE. <see cref="Leader"/> has the rules for batching.
+/// </summary>
 /// <remarks>
-/// The work is done by <see cref="Core.Leader"/>, which runs while this grain is active. It shares the loop of its
-/// replica, so requests reach it without a grain call.
+/// The grain has neither a key nor a journal, and may lose its state at any time. Its replica signs only a proposal
+/// with the next unused sequence number, and refills the queue of a new activation. So a second activation cannot make
+/// the primary equivocate (ADR 0058). A federation activates no leader grain, and orders on the replica's thread.
 /// </remarks>
 [KeepAlive]
 [Immovable]
 [MemberSiloPlacement]
 [GrainDirectory(ReplicaDirectory.Name)]
 [RequiresReplica]
-internal sealed class LeaderGrain(SiloNodes nodes) : Grain, ILeaderGrain, IDisposable
+internal sealed class LeaderGrain(IPeers peers, HostClock clock) : Grain, ILeaderGrain
 {
-    private IDisposable? _attachment;
+    /// <summary>The queue of requests, the next sequence number, and the proposals that are not executed yet.</summary>
+    private AppointedLeader? _leader;
 
-    private NodeThread? Thread => nodes.Find(this.GetPrimaryKeyLong());
-
-    public override Task OnActivateAsync(CancellationToken cancellationToken) => Wake();
-
-    public Task Wake()
+    public Task<InProcess<LeaderAnswer>> Order(InProcess<LeaderRound> round)
     {
-        _attachment ??= Thread?.Attach(NodeRole.Leader);
-        return Task.CompletedTask;
+        var (appointment, now, inputs) = round.Value;
+
+        // A new appointment voids the old queue: the replica has entered another epoch, or has lost an answer.
+        if (_leader?.Appointment != appointment)
+            _leader = new(appointment);
+
+        // All requests are queued before any is proposed, so that requests that arrived together share a batch.
+        foreach (var input in inputs)
+            _leader.Take(now, input);
+        return Task.FromResult(new InProcess<LeaderAnswer>(_leader.ProposeBatches(now)));
     }
 
-    // Not on this turn: see ReplicaGrain.
-    public Task<LeaderStatus> GetStatus() =>
-        Thread?.Node?.Replica is { } host
-            ? Task.Run(() =>
-                host.InspectLeader(leader => new LeaderStatus(host.Id.Index, leader.Queued, leader.Outstanding))
-            )
-            : throw new InvalidOperationException("This silo runs no such leader.");
-
-    public void Dispose() => Interlocked.Exchange(ref _attachment, null)?.Dispose();
+    public Task Broadcast(InProcess<SignedProposal> proposal)
+    {
+        var (signed, began) = (proposal.Value, clock.Now);
+        foreach (var backup in signed.Backups)
+            peers.Send(signed.Primary, backup, signed.Envelope);
+        LeaderObserver.OnBroadcast(signed.Message, signed.TraceParent, began, clock.Now);
+        return Task.CompletedTask;
+    }
 }

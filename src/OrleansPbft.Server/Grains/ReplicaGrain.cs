@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Orleans.Concurrency;
 using Orleans.GrainDirectory;
 using Orleans.Placement;
 using OrleansPbft.Admin;
@@ -7,49 +8,111 @@ using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
 
-/// <summary>One replica: it keeps the state of each view and the message log, votes, executes and replies.</summary>
+/// <summary>
+/// One replica: it keeps the state of its view and the message log, votes on the primary's proposals, executes the
+/// committed batches and replies to the clients. <see cref="Core.Agreement"/> has the rules of the three phases.
+/// </summary>
 /// <remarks>
-/// The work is done by <see cref="Core.Replica"/>, and the three phases are in <see cref="Core.Agreement"/>. The grain
-/// feeds it envelopes, except in a federation, whose links deliver them directly. It runs while the grain is active, but
-/// outlives the activation on the thread of its node, so that a second one cannot vote a second time (ADR 0058).
+/// <para><see cref="Deliver"/> puts messages into a bounded inbox, and <see cref="RunAsync"/> works through them.</para>
+/// <para>An activation is no lock, because Orleans can run two at once. So the activation owns its replica through a
+/// <see cref="NodeLease"/>, and the next activation continues with the same log and votes (ADR 0058).</para>
 /// </remarks>
+/// <param name="federationThread">In a federation, runs the iterations and reads the links, without grain calls.</param>
+[Reentrant] // messages must not wait for a query
 [KeepAlive]
 [Immovable]
 [MemberSiloPlacement]
 [GrainDirectory(ReplicaDirectory.Name)]
 [RequiresReplica]
-internal sealed class ReplicaGrain(SiloNodes nodes, CurrentEpoch epochs, MemberHost? member = null)
-    : Grain,
-        IReplicaGrain,
-        IDisposable
+internal sealed class ReplicaGrain(
+    SiloNodes nodes,
+    CurrentEpoch epochs,
+    GrainRoutes routes,
+    IGrainFactory grains,
+    ILogger<ReplicaGrain> log,
+    NodeThread? federationThread = null
+) : Grain, IReplicaGrain, IDisposable
 {
-    private IDisposable? _attachment;
-    private long? _key;
+    /// <summary>The replica does nothing else while it waits for its leader, so it soon replaces a leader that hangs.</summary>
+    private static readonly TimeSpan LeaderTimeout = TimeSpan.FromSeconds(1);
 
-    private long Key => _key ??= this.GetPrimaryKeyLong();
+    private HostedNode _node = null!; // set on activation
+    private NodeLease? _lease;
+    private ILeaderGrain? _leader;
+    private bool _isLeaderFailing;
 
-    /// <summary>Null while this silo runs no replica.</summary>
-    private ReplicaHost? Replica => nodes.Find(Key)?.Node?.Replica;
+    private long Key => this.GetPrimaryKeyLong();
+
+    /// <summary>The view, the message log and the replicated state of this epoch; null while the member runs no replica.</summary>
+    private ReplicaHost? Replica => _node.Replica;
 
     private ReplicaHost RunningReplica =>
         Replica ?? throw new InvalidOperationException($"This silo runs no replica now. {epochs.Cluster.Inactive}");
 
     public override Task OnActivateAsync(CancellationToken cancellationToken)
     {
-        // Otherwise callers would remember this activation, and it would drop all that they send.
-        var cluster = epochs.Cluster;
-        if (cluster.ReplicaOf(Key) is { } replica && !cluster.Hosted.Contains(replica))
-            throw new InvalidOperationException($"There is no replica {replica.Index} in this process.");
-        return Wake();
+        // Callers would remember an activation on the wrong silo, and it would drop all that they send.
+        _node = nodes.Find(Key) ?? throw new InvalidOperationException($"There is no replica {Key} in this process.");
+        return Start();
     }
 
-    public Task Wake()
+    public Task Start()
     {
-        _attachment ??= nodes.Find(Key)?.Attach(NodeRole.Replica);
+        if (_lease is null or { IsRevoked: true })
+            _lease = _node.Lease(federationThread is null ? RunAsync : federationThread.RunAsync);
         return Task.CompletedTask;
     }
 
-    public void Dispose() => Interlocked.Exchange(ref _attachment, null)?.Dispose();
+    /// <summary>Ends the loop after its current iteration. The silo then activates the grain again.</summary>
+    public void Dispose() => _lease?.Revoke();
+
+    /// <summary>Runs the replica, one iteration at a time, for as long as this activation holds the lease.</summary>
+    /// <remarks>
+    /// The loop runs on the thread pool, beside the grain's turns. So a disk that hangs blocks neither
+    /// <see cref="Deliver"/> nor <see cref="GetStatus"/>, and replicated code never sees Orleans' scheduler.
+    /// </remarks>
+    private async Task RunAsync(PbftNode node, NodeLease lease)
+    {
+        using var work = new WorkSignal(nodes.Clock);
+        lease.WakeWith(work.Set);
+        while (!lease.IsRevoked)
+        {
+            if (node.BeginIteration() is { } loop)
+            {
+                // Verify what has arrived, enter it in the message log, vote, and execute what is committed.
+                var round = loop.StepReplica();
+
+                // At the primary, have the leader order the new requests, and check its proposals.
+                if (round is not null)
+                    loop.Accept(await OrderAsync(round, lease));
+
+                // Make the votes and proposals durable, and only then send them and the replies.
+                if (loop.Append())
+                    loop.Flush();
+            }
+
+            await work.WaitAsync(until: node.WakeAt);
+        }
+    }
+
+    /// <summary>Calls the leader grain. Returns null if the call fails, which makes the replica appoint a new leader.</summary>
+    private async Task<LeaderAnswer?> OrderAsync(LeaderRound round, NodeLease lease)
+    {
+        try
+        {
+            _leader ??= grains.GetGrain<ILeaderGrain>(_node.GrainKey);
+            var answer = await _leader.Order(new(round)).WaitAsync(LeaderTimeout, lease.Revoked);
+            _isLeaderFailing = false;
+            return answer.Value;
+        }
+        catch (Exception failure) // the application's call filters can throw anything
+        {
+            if (!_isLeaderFailing && !lease.IsRevoked)
+                log.LeaderFailed(round.Appointment.Replica, failure);
+            _isLeaderFailing = true;
+            return null;
+        }
+    }
 
     public Task Deliver(Envelope envelope)
     {
@@ -61,12 +124,12 @@ internal sealed class ReplicaGrain(SiloNodes nodes, CurrentEpoch epochs, MemberH
     {
         // The sender may be in another epoch. The replica refuses its envelopes then.
         var (epoch, sender) = (epochs.Value, new ReplicaId(silo));
-        if (Replica is not { } replica || !replica.Cluster!.Options.Cluster.Contains(sender))
+        if (Replica is not { } replica || !epoch.Cluster.Options.Cluster.Contains(sender))
             return Task.FromResult(true);
         foreach (ref readonly var envelope in envelopes.AsSpan())
         {
             if (envelope.Origin == Envelope.FromClients)
-                epoch.Replicas.ListenAt(sender, envelope);
+                routes.Of(epoch).ListenAt(sender, envelope);
             replica.Deliver(envelope.ToIncoming());
         }
 
@@ -75,19 +138,23 @@ internal sealed class ReplicaGrain(SiloNodes nodes, CurrentEpoch epochs, MemberH
 
     public Task<ImmutableArray<UInt128>> Answer(ImmutableArray<ClientReply> replies) =>
         Task.FromResult<ImmutableArray<UInt128>>([
-            .. replies
-                .Where(reply => !epochs.Value.Replicas.Answer(reply))
-                .Select(static reply => reply.Client)
-                .Distinct(),
+            .. replies.Where(reply => !routes.Current.Answer(reply)).Select(static reply => reply.Client).Distinct(),
         ]);
+
+    public Task<long> GetView() => Task.FromResult(RunningReplica.Gauges.View);
+
+    public Task<MessageLogDocument> GetLog()
+    {
+        var replica = RunningReplica;
+        return Task.Run(() => replica.Inspect(machine => MessageLogReport.Of(replica.Id, machine)));
+    }
 
     public async Task<ReplicaStatusDocument> GetStatus()
     {
         var cluster = epochs.Cluster;
-        // Not on this turn: it waits for a step of the replica, which may be sending to other grains, and Orleans holds
-        // a lock of this one during its first call.
+        // Off this turn, because the status waits for the end of a step, and messages must keep arriving meanwhile.
         var status = Replica is { } replica
-            ? await Task.Run(replica.GetStatus)
+            ? await Task.Run(replica.Monitor.GetStatus)
             : ReplicaStatusDocument.Without(cluster.ReplicaOf(Key)?.Index ?? 0, ReplicaStatusDocument.Inactive) with
             {
                 HaltedBecause = cluster.Inactive ?? "It is entering the next epoch.",
@@ -96,7 +163,7 @@ internal sealed class ReplicaGrain(SiloNodes nodes, CurrentEpoch epochs, MemberH
         {
             Epoch = cluster.Info.Epoch,
             Member = cluster.ReplicaOf(Key) is { } id ? cluster.NameOf(id) : null,
-            Program = member?.Epochs.ProgramDigest,
+            Program = _node.Epochs?.ProgramDigest,
         };
     }
 

@@ -31,7 +31,7 @@ internal sealed class HealthMonitor(CurrentEpoch epochs, SiloNodes nodes, TimePr
     {
         var (cluster, all) = (epochs.Cluster, nodes.All);
         string[] halted = [.. all.Select(static one => one.Halted).OfType<string>()];
-        return halted.Length > (cluster.IsLocal ? all.Length - cluster.Options.Cluster.Quorum : 0)
+        return halted.Length > Math.Max(0, all.Length - cluster.Options.Cluster.Quorum)
             ? HealthCheckResult.Unhealthy($"A replica has halted, and needs a restart. {halted[0]}")
             : HealthCheckResult.Healthy("The process answers.");
     }
@@ -44,7 +44,7 @@ internal sealed class HealthMonitor(CurrentEpoch epochs, SiloNodes nodes, TimePr
     {
         var began = Time.GetTimestamp();
         while (
-            epochs.Cluster.IsLocal
+            nodes.All.Length >= epochs.Cluster.Options.Cluster.Quorum
             && nodes.All.Any(static one => !one.Health.IsReady)
             && Time.GetElapsedTime(began) < HealthTracker.Timeout
         )

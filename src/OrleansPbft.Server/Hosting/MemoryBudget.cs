@@ -48,7 +48,7 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
             new("sessions", (long)protocol.MaxSessions * SessionBytes),
             new("waiting requests and reads", 2 * (protocol.MaxPendingBytes + DecodedBytes)),
             new("messages from and to peers, and from clients", Messages),
-            new("results that are not sent yet", Outbox.MaxResultBytes + EffectSender.MaxWaitingBytes),
+            new("results that are not sent yet", EffectBuffer.MaxResultBytes + EffectSender.MaxWaitingBytes),
             new("connections", Connections, (http.MaxConnections + ConnectionGuard.MaxHandshakes) * TlsConnectionBytes),
             new(
                 "operations of the HTTP API",
@@ -103,9 +103,10 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
     private long DecodedBytes =>
         ((long)protocol.MaxPendingBytes / sizeof(uint) * OperationBytes) + (protocol.MaxPendingRequests * RequestBytes);
 
-    /// <summary>The inbox, and for each peer the queue of its link and the range that it is fetching.</summary>
+    /// <summary>The inbox, the client grains' queues, and for each peer the queue of its link and the range that it is fetching.</summary>
     private long Messages =>
         Inbox.MaxBytes(protocol)
+        + RelayLimits.MaxWaitingBytes
         + DecodedBytes
         + (Peers * (new ReplicaLinkOptions().MaxQueueBytes + (2L * protocol.RangeBytes)));
 

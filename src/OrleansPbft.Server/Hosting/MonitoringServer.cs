@@ -22,7 +22,8 @@ internal sealed class MonitoringServer : IHostedService, IAsyncDisposable, IDisp
     private readonly WebApplication? _server;
 
     public MonitoringServer(
-        IServiceProvider application,
+        WebServerFactory servers,
+        ClusterKind kind,
         IOptions<PbftOptions> options,
         CurrentEpoch epochs,
         IHostApplicationLifetime lifetime
@@ -31,11 +32,8 @@ internal sealed class MonitoringServer : IHostedService, IAsyncDisposable, IDisp
         var urls = options.Value.Monitoring.Urls;
         if (urls.Split(';').All(string.IsNullOrWhiteSpace))
             return; // without an address, Kestrel would choose one
-        var resource = TelemetryResource.OfSilo(
-            $"{epochs.Cluster.Id}",
-            application.GetService<ReplicaFolder>()?.Member
-        );
-        var builder = EndpointServer.CreateBuilder(application, urls);
+        var resource = TelemetryResource.OfSilo($"{epochs.Cluster.Id}", kind.Folder?.Member);
+        var builder = servers.CreateBuilder(urls);
         builder.LimitConnections(new() { MaxConnections = MaxConnections }, onAllEndpoints: true);
         builder
             .Services.AddHealthChecks()

@@ -28,7 +28,7 @@ public static class PbftEndpoints
         ArgumentNullException.ThrowIfNull(builder);
         if (urls is not null)
             builder.Services.AddSingleton(new EndpointUrls(urls));
-        builder.Services.AddHostedService(static services => new EndpointServer(services));
+        builder.Services.AddHostedService<EndpointServer>();
         return builder;
     }
 
@@ -36,7 +36,7 @@ public static class PbftEndpoints
     /// <param name="federation">The member's folder in a federation; else null.</param>
     internal static void AddEndpoints(
         this WebApplicationBuilder builder,
-        HostSettings settings,
+        EndpointSettings settings,
         ReplicaFolder? federation
     )
     {
@@ -48,36 +48,35 @@ public static class PbftEndpoints
             .AddSingleton(new OperatorAccess { Token = settings.Http.Token, Hosts = settings.Http.HostNames });
         builder.Services.AddPbftClientPort();
         if (settings.Problems.Count == 0) // otherwise the silo is about to list them, and must not open its keys
-            builder.Services.AddOptions<ClientPortOptions>().Configure<CurrentEpoch>(FitLongestRequest);
+            builder.Services.AddOptions<ClientPortOptions>().Configure<SiloServices>(FitLongestRequest);
         builder.AddHttpApi(settings.Http, federation is not null);
     }
 
-    internal static void MapEndpoints(this WebApplication app, ReplicaFolder? federation)
+    internal static void MapEndpoints(this WebApplication app, SiloServices silo)
     {
         app.UseBrowserHeaders();
-        if (federation is not null)
-            app.UseFederation();
+        if (silo.Federation is not null)
+            app.UseFederation(silo.Epochs);
         app.Use(RequestGuard.InvokeAsync);
         app.MapPbftClientPort().AllowAnonymous(); // clients sign their own requests
-        app.MapHttpApi();
+        app.MapHttpApi(silo);
         app.MapDashboard();
-        var cluster = app.Services.GetRequiredService<PbftCluster>();
-        if (!cluster.Elsewhere.IsEmpty)
-            app.Lifetime.ApplicationStarted.Register(() => WarmUpAsync(app, cluster).Ignore());
+        if (!silo.Epochs.Value.OnOtherSilos.IsEmpty)
+            app.Lifetime.ApplicationStarted.Register(() => WarmUpAsync(app, silo.Cluster).Ignore());
     }
 
     /// <summary>The memory that all connections may hold follows the size.</summary>
-    private static void FitLongestRequest(ClientPortOptions port, CurrentEpoch epochs)
+    private static void FitLongestRequest(ClientPortOptions port, SiloServices silo)
     {
-        port.MaxMessageBytes = Math.Max(port.MaxMessageBytes, epochs.Cluster.Options.MaxRequestBytes);
-        port.AllowFor(epochs.Cluster.Options.RequestTimeout);
+        port.MaxMessageBytes = Math.Max(port.MaxMessageBytes, silo.Cluster.Options.MaxRequestBytes);
+        port.AllowFor(silo.Cluster.Options.RequestTimeout);
     }
 
     /// <summary>
     /// Connects to its own client port and exchanges session keys, so that routes and port are compiled. Otherwise the
     /// first client that fails over to this silo would wait half a second for that. Nothing else depends on it.
     /// </summary>
-    private static async Task WarmUpAsync(WebApplication app, PbftCluster cluster)
+    private static async Task WarmUpAsync(WebApplication app, EpochContext cluster)
     {
         var address = new UriBuilder(app.Urls.First());
         if (address.Host is "0.0.0.0" or "[::]")
@@ -87,7 +86,7 @@ public static class PbftEndpoints
         await using var client = cluster.Verifier.Allows(keys.PublicKey.ClientId)
             ? connection.CreateClient(keys)
             : null;
-        ((WebSocketClusterTransport)connection.Transport).Connect();
+        ((WebSocketClientTransport)connection.Transport).Connect();
         await Task.Delay(WarmUpDuration, app.Lifetime.ApplicationStopping);
     }
 }

@@ -17,7 +17,7 @@ public static class PbftHost
     {
         // Some libraries write to the console themselves, with text from peers and clients that must be escaped.
         Console.SetOut(new TerminalWriter(Console.Out) { IsByLine = true });
-        return SiloHost
+        return SiloRunner
             .RunAsync(args, configure, Console.Out, new TerminalWriter(Console.Error))
             .GetAwaiter()
             .GetResult();

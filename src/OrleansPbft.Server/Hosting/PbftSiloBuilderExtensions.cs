@@ -15,9 +15,6 @@ using OrleansPbft.Services;
 
 namespace Orleans.Hosting;
 
-/// <summary>Which method has added a silo's replicas, and from which folder; null for a local cluster.</summary>
-internal sealed record ClusterChoice(string Method, ReplicaFolder? Folder = null);
-
 /// <summary>Hosts PBFT replicas on a silo.</summary>
 public static class PbftSiloBuilderExtensions
 {
@@ -41,11 +38,17 @@ public static class PbftSiloBuilderExtensions
     public static ISiloBuilder AddPbftLocalCluster(this ISiloBuilder builder, Action<PbftOptions>? configure = null)
     {
         builder.Choose(new(nameof(AddPbftLocalCluster)));
+        builder.Services.AddFirstEpoch(static options => LocalKeys.CreateCluster(options));
         builder.Services.AddSingleton(static provider =>
         {
             var options = provider.GetRequiredService<IOptions<PbftOptions>>().Value;
-            return new CurrentEpoch(LocalKeys.CreateCluster(options), provider);
+            return new CallerKey(() =>
+                options.HasJournals ? LocalKeys.LoadOrCreateClient(options.JournalDirectory) : KeyPair.Create()
+            );
         });
+        builder.Services.TryAddSingleton<LocalJournals>();
+        builder.Services.AddSingleton<FinalCheckpoint>().AddSingleton<INodeProvider, LocalNodeProvider>();
+        builder.Services.AddGrainTransport();
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SingleSiloCheck>();
         builder.Services.AddReplicas(configure);
         return builder;
@@ -193,7 +196,12 @@ public static class PbftSiloBuilderExtensions
             connections.ConfigureSiloOutboundConnection(PrimaryMonitor.Watch);
         });
         builder.Services.AddSingleton<PrimaryMonitor>().AddHostedService<DuplicateSiloCheck>();
-        builder.Services.AddMember(folder, isOneOrleansCluster: true, configure);
+        builder.Services.AddSingleton(static provider => new ReplyRouter
+        {
+            Watch = provider.GetRequiredService<ReplyMonitor>().OnRouted,
+        });
+        builder.Services.AddSingleton<MemberNetwork, OrleansMemberNetwork>().AddGrainTransport();
+        builder.Services.AddMember(folder, configure);
         return builder;
     }
 
@@ -203,14 +211,14 @@ public static class PbftSiloBuilderExtensions
         Action<PbftOptions>? configure = null
     )
     {
-        builder.Choose(new(nameof(AddPbftFederationMember), folder));
-        builder.Services.AddFederation(folder);
-        builder.Services.AddMember(folder, isOneOrleansCluster: false, configure);
+        builder.Choose(new FederationKind(nameof(AddPbftFederationMember), folder));
+        builder.Services.AddFederation();
+        builder.Services.AddMember(folder, configure);
         return builder;
     }
 
     /// <summary>Records which kind of cluster the silo runs, and refuses a second one.</summary>
-    private static void Choose(this ISiloBuilder builder, ClusterChoice choice)
+    private static void Choose(this ISiloBuilder builder, ClusterKind choice)
     {
         if (ChoiceOf(builder) is { } first)
         {
@@ -223,11 +231,11 @@ public static class PbftSiloBuilderExtensions
         builder.Services.AddSingleton(choice);
     }
 
-    private static ClusterChoice? ChoiceOf(ISiloBuilder builder)
+    private static ClusterKind? ChoiceOf(ISiloBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        var registration = builder.Services.FirstOrDefault(static one => one.ServiceType == typeof(ClusterChoice));
-        return (ClusterChoice?)registration?.ImplementationInstance;
+        var registration = builder.Services.FirstOrDefault(static one => one.ServiceType == typeof(ClusterKind));
+        return (ClusterKind?)registration?.ImplementationInstance;
     }
 
     /// <summary>Reads a member's folder for an application's own silo, and applies its settings.</summary>
@@ -247,20 +255,13 @@ public static class PbftSiloBuilderExtensions
     private static void AddMember(
         this IServiceCollection services,
         ReplicaFolder folder,
-        bool isOneOrleansCluster,
         Action<PbftOptions>? configure
     )
     {
-        services.AddSingleton(folder).AddSingleton(new CallerKey(folder.ClientKeys));
-        services.AddSingleton(provider =>
-        {
-            var own = provider.GetRequiredService<IOptions<PbftOptions>>().Value.Protocol;
-            const string Inactive = "It is starting.";
-            return new CurrentEpoch(
-                PbftCluster.CreateMember(folder.File, folder.Member, own, isOneOrleansCluster, null, Inactive),
-                provider
-            );
-        });
+        services.AddSingleton(folder).AddSingleton(new CallerKey(() => folder.ClientKeys));
+        services.AddFirstEpoch(options =>
+            EpochContext.CreateMember(folder.File, folder.Member, options.Protocol, votingKey: null, "It is starting.")
+        );
         var authority = folder.File.Current.RoleAuthority;
         services
             .AddOptions<PbftOptions>()
@@ -275,8 +276,9 @@ public static class PbftSiloBuilderExtensions
                 $"RoleAuthority must be the same for all replicas, and the cluster file has '{RoleAuthorityList.Format(authority.AsSpan())}'. "
                     + "Do not set it for a replica with a folder. 'keys init --role-authority' and 'members propose' set it."
             );
-        services.AddSingleton<MemberHost>().AddSingleton<BackupSource>();
-        services.AddHostedService(static provider => provider.GetRequiredService<MemberHost>());
+        services.AddSingleton<SiloEnvironment>().AddSingleton<BackupSource>().AddHostedService<MemoryCheck>();
+        services.AddSingleton<INodeProvider>(static provider => provider.GetRequiredService<SiloEnvironment>());
+        services.AddHostedService(static provider => provider.GetRequiredService<SiloEnvironment>());
         services.AddReplicas(configure);
     }
 
@@ -292,27 +294,23 @@ public static class PbftSiloBuilderExtensions
             provider.GetRequiredService<AddedServices>()
         );
         services.TryAddSingleton(TimeProvider.System);
-        services.AddCurrentEpoch();
-        services.TryAddSingleton<LocalJournals>();
+        services.AddSingleton<HostClock>();
         services.AddSingleton<ReplyMonitor>();
-        services.AddSingleton(static provider => new ReplyRouter
-        {
-            Watch = provider.GetRequiredService<PbftCluster>().Elsewhere.IsEmpty
-                ? null
-                : provider.GetRequiredService<ReplyMonitor>().OnRouted,
-        });
+        services.TryAddSingleton<ReplyRouter>();
+        services.AddSingleton<GrainRoutes>();
         services.AddSingleton<GatewayMailboxes>();
         services.AddPlacementDirector<MemberSiloPlacement, ReplicaPlacement>();
         services.AddGrainDirectory(ReplicaDirectory.Name, static (_, _) => new ReplicaDirectory());
-        services.TryAddSingleton<IPeers, GrainPeers>();
-        services.AddTransient(static provider => SiloClient.Create(provider));
+        services.AddSingleton<SiloClients>();
         services.AddReplicatedGrains();
         services.AddSingleton<ReplicaMetrics>();
-        services.AddSingleton<ClusterJournals>();
+        services.AddSingleton<JournalReporter>();
         services.AddSingleton(new ServiceDescriptors(services));
         services.AddSingleton<FailureLog>();
         services.AddSingleton<SiloNodes>();
-        services.AddSingleton<FinalCheckpoint>();
+        services.AddSingleton<ReplicaFactory>();
+        services.AddSingleton<StatusCollector>().AddSingleton<OtherSilos>().AddSingleton<ReplicaFaults>();
+        services.AddSingleton<SiloServices>().AddSingleton<WebServerFactory>();
         services.Insert(0, ServiceDescriptor.Singleton<IHostedService, OfflineTaskRunner>());
         services.AddHostedService<PbftStarter>();
         services.AddSingleton<HealthMonitor>();
@@ -321,10 +319,20 @@ public static class PbftSiloBuilderExtensions
     }
 
     /// <summary>Registers the cluster and the history of the epoch that is current when they are resolved.</summary>
-    internal static void AddCurrentEpoch(this IServiceCollection services)
+    private static void AddFirstEpoch(this IServiceCollection services, Func<PbftOptions, EpochContext> create) =>
+        services.AddSingleton(provider =>
+            ActivatorUtilities.CreateInstance<CurrentEpoch>(
+                provider,
+                create(provider.GetRequiredService<IOptions<PbftOptions>>().Value)
+            )
+        );
+
+    /// <summary>Has the three grains carry all messages, as they do in a local cluster and in an Orleans cluster.</summary>
+    private static void AddGrainTransport(this IServiceCollection services)
     {
-        services.TryAddTransient(static provider => provider.GetRequiredService<CurrentEpoch>().Cluster);
-        services.TryAddTransient(static provider => provider.GetRequiredService<CurrentEpoch>().Value.History);
+        services.TryAddSingleton<IPeers, GrainPeers>();
+        services.TryAddSingleton<IClientGateway, ClientGrainGateway>();
+        services.AddSingleton<IClientConnector, GrainConnector>();
     }
 
     /// <summary>Lets in only silos that prove to have a replica of the cluster, over TLS 1.3.</summary>
@@ -347,7 +355,7 @@ public static class PbftSiloBuilderExtensions
                 () => folder.Certificate,
                 key =>
                     connections
-                        .ApplicationServices.GetRequiredService<MemberHost>()
+                        .ApplicationServices.GetRequiredService<SiloEnvironment>()
                         .Epochs.Newest.Current.Membership.TryFind(key, out _)
             );
     }
@@ -361,7 +369,7 @@ public static class PbftSiloBuilderExtensions
                 .AddFilter("Orleans.Runtime.Silo", LogLevel.Critical)
                 .AddFilter("Orleans.Runtime.SiloLifecycleSubject", LogLevel.Critical)
                 .AddFilter("Orleans.Runtime.Watchdog", LogLevel.Error)
-                // ReplicaGrains says once that a silo cannot be reached.
+                // ReplicaRouter says once that a silo cannot be reached.
                 .AddFilter("Orleans.Messaging", LogLevel.Critical)
                 .AddFilter("Orleans.Runtime.Messaging.ConnectionManager", LogLevel.Critical)
                 .AddFilter("Orleans.Runtime.MembershipService", LogLevel.Error)

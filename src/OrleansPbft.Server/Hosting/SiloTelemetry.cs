@@ -12,7 +12,7 @@ namespace OrleansPbft.Server;
 /// replica did what.
 /// </summary>
 internal sealed class SiloTelemetry(
-    PbftCluster cluster,
+    CurrentEpoch epochs,
     TelemetryResource resource,
     OtlpSettings otlp,
     IOptions<PbftOptions> options,
@@ -52,11 +52,12 @@ internal sealed class SiloTelemetry(
                     process.ExportSpans(PbftTelemetry.Name, resource, byOtlp: false, onConsole: true)
                 )
             );
+        var cluster = epochs.Cluster;
         foreach (var replica in cluster.Hosted.DefaultIfEmpty(new(cluster.Options.Cluster.Replicas)))
         {
             _exports.Add(TelemetryExport.Start(configuration, own => own.ExportSpans(
                         // A later epoch may give a member's replica another id.
-                        cluster.IsLocal
+                        cluster.Hosted.Length > 1
                             ? PbftTelemetry.SourceOf(replica).Name
                             : PbftTelemetry.AnyReplica,
                         resource.OfReplica(replica.Index),

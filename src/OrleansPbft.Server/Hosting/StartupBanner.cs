@@ -6,14 +6,13 @@ using OrleansPbft.Node;
 namespace OrleansPbft.Server;
 
 /// <summary>The text that a silo prints when it is ready, with its cluster and all its addresses.</summary>
-internal static class StartupBanner
+internal sealed class StartupBanner(SiloServices silo, EndpointSettings settings, IEnumerable<IHostedService> servers)
 {
-    public static string Of(IServiceProvider services, IReadOnlyList<string> addresses)
+    public string Describe(IReadOnlyList<string> addresses)
     {
-        var cluster = services.GetRequiredService<PbftCluster>();
-        var options = services.GetRequiredService<IOptions<PbftOptions>>().Value;
-        var settings = services.GetRequiredService<HostSettings>();
-        var self = services.GetService<ReplicaLinks>() is null ? null : services.GetRequiredService<ReplicaFolder>();
+        var cluster = silo.Cluster;
+        var options = silo.Options.Value;
+        var self = silo.Federation;
         var size = cluster.Options.Cluster;
         var storage = options.HasJournals
             ? $"journals in {Path.GetFullPath(options.JournalDirectory)}"
@@ -45,7 +44,7 @@ internal static class StartupBanner
                 lines.Add($"  client port  ws://{new Uri(address).Authority}{LinkFrame.ClientPath}");
         }
 
-        foreach (var address in services.GetServices<IHostedService>().OfType<MonitoringServer>().Single().Urls)
+        foreach (var address in servers.OfType<MonitoringServer>().Single().Urls)
             lines.Add($"  monitoring   {address}{MonitoringServer.MetricsPath}  {ProbesAt(address)}");
         if (settings.Http.Token.Length == 0 && settings.Urls.Exists(static url => !url.IsLoopback))
             lines.Add("  access       to the HTTP API only from this machine, because Pbft:Http:Token is not set");

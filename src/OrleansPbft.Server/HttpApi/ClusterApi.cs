@@ -10,7 +10,7 @@ namespace OrleansPbft.Server;
 /// </summary>
 internal static class ClusterApi
 {
-    public static void MapClusterApi(this IEndpointRouteBuilder endpoints)
+    public static void MapClusterApi(this IEndpointRouteBuilder endpoints, ReplicaLinks? links)
     {
         var group = endpoints.MapGroup("").WithTags("Cluster");
         group
@@ -21,11 +21,11 @@ internal static class ClusterApi
                 "The replicas' keys and everything else that clients must know about the cluster. A client that trusts this answer trusts this silo."
             );
         group
-            .MapGet(StatusDocument.Path, static (ClusterStatus status, CancellationToken cancelled) =>
-                status.ReadAsync(cancelled)
+            .MapGet(StatusDocument.Path, static (SiloServices silo, CancellationToken cancelled) =>
+                silo.Status.ReadAsync(cancelled)
             )
             .WithSummary("The status that each replica reports.");
-        if (endpoints.ServiceProvider.GetService<ReplicaLinks>() is { } links)
+        if (links is not null)
         {
             group
                 .MapGet("/v1/links", () => links.GetStatus())
@@ -39,27 +39,46 @@ internal static class ClusterApi
             .Produces<ReplicaStatusDocument>()
             .ProducesProblem(StatusCodes.Status404NotFound)
             .WithSummary("The status that one replica reports.");
+        group
+            .MapGet("/v1/replicas/{id:int}/log", ReadLogAsync)
+            .Produces<MessageLogDocument>()
+            .ProducesProblem(StatusCodes.Status404NotFound)
+            .ProducesProblem(StatusCodes.Status503ServiceUnavailable)
+            .WithSummary(
+                "The message log of one replica: the view, digest, phase and votes of each slot above its stable checkpoint."
+            );
     }
 
-    private static ContentHttpResult DescribeCluster(PbftCluster cluster) =>
-        TypedResults.Text(cluster.Info.ToJson(), "application/json");
+    private static ContentHttpResult DescribeCluster(SiloServices silo) =>
+        TypedResults.Text(silo.Cluster.Info.ToJson(), "application/json");
 
-    private static async Task<IResult> ReadReplicaAsync(
-        int id,
-        PbftCluster cluster,
-        ClusterStatus status,
-        HttpContext context
-    )
+    private static async Task<IResult> ReadReplicaAsync(int id, SiloServices silo, HttpContext context)
     {
-        if (FindMissing(id, cluster) is { } missing)
+        var epoch = silo.Epochs.Value;
+        var cluster = epoch.Cluster;
+        if (FindMissing(id, epoch) is { } missing)
             return missing;
-        var replica = await status.ReadAsync(cluster, new(id), context.RequestAborted);
+        var replica = await silo.Status.ReadAsync(cluster, new(id), context.RequestAborted);
         var caller = Caller.Of(context);
         // The clients that the configuration lists under the name of a member are that member's silo and console.
         var isMember =
             cluster.Configuration is { } current
             && current.Clients.Any(one => one.Key.ClientId == caller.Client && current.Find(one.Name) is not null);
         return TypedResults.Ok(caller.IsOperator || isMember ? replica : WithoutPrivate(replica));
+    }
+
+    private static async Task<IResult> ReadLogAsync(int id, SiloServices silo, CancellationToken cancelled)
+    {
+        var epoch = silo.Epochs.Value;
+        if (FindMissing(id, epoch) is { } missing)
+            return missing;
+        return await silo.Status.ReadLogAsync(epoch.Cluster, new(id), cancelled) is { } log
+            ? TypedResults.Ok(log)
+            : ProblemMapper.Answer(
+                StatusCodes.Status503ServiceUnavailable,
+                "unreachable",
+                $"Replica {id} does not answer, or does not run. 'pbft status' shows which replicas do."
+            );
     }
 
     /// <summary>
@@ -78,13 +97,14 @@ internal static class ClusterApi
             };
 
     /// <summary>Makes the answer for a replica that this silo does not have; null if it has it.</summary>
-    public static IResult? FindMissing(int id, PbftCluster cluster)
+    public static IResult? FindMissing(int id, SiloEpoch epoch)
     {
-        if (id is >= 0 and < ClusterSize.MaxReplicas && cluster.Callable.Contains(new(id)))
+        var cluster = epoch.Cluster;
+        if (id is >= 0 and < ClusterSize.MaxReplicas && epoch.Callable.Contains(new(id)))
             return null;
         var replicas = cluster.Options.Cluster.Replicas;
         var detail =
-            cluster.Callable.Length == replicas ? $"There is no replica {id}. The replicas are 0 to {replicas - 1}."
+            epoch.Callable.Length == replicas ? $"There is no replica {id}. The replicas are 0 to {replicas - 1}."
             : cluster.Hosted.IsEmpty ? $"This silo has no replica. {cluster.Inactive}"
             : $"This silo has only replica {cluster.Hosted[0].Index}. Each other replica is at its own organisation's silo.";
         return ProblemMapper.Answer(StatusCodes.Status404NotFound, "not-found", detail);

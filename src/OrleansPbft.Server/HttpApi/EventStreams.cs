@@ -32,20 +32,14 @@ internal sealed class EventStreams : IDisposable
     private readonly int _maxStreams;
     private int _streams;
 
-    public EventStreams(
-        CurrentEpoch epochs,
-        ClusterStatus status,
-        HttpOptions http,
-        TimeProvider time,
-        IHostApplicationLifetime lifetime
-    )
+    public EventStreams(SiloServices silo, HttpOptions http, TimeProvider time, IHostApplicationLifetime lifetime)
     {
-        _epochs = epochs;
+        _epochs = silo.Epochs;
         _time = time;
         _stopping = lifetime.ApplicationStopping;
         _maxStreams = http.MaxEventStreams;
         _status = new(Interval, time, async () =>
-            Encode(await status.ReadAsync(_stopping), StatusJson.Default.StatusDocument)
+            Encode(await silo.Status.ReadAsync(_stopping), StatusJson.Default.StatusDocument)
         );
         _live = new(LiveInterval, time, () =>
             Task.FromResult(Encode(History.Measure(), TraceJson.Default.LiveDocument))

@@ -31,12 +31,13 @@ internal static class EventsApi
 
     private static async Task<IResult> ReadAsync(
         HttpContext context,
-        ProtocolHistory history,
+        SiloServices silo,
         EventStreams streams,
         long? after = null,
         int limit = EventListDocument.LimitDefault
     )
     {
+        var history = silo.History;
         if (TracesApi.RefuseWithoutRecorder(history) is { } off)
             return off;
         if (limit is < 1 or > ProtocolHistory.EventsKept)

@@ -43,10 +43,10 @@ internal static class FaultApi
     private static RouteHandlerBuilder ProducesFaultProblems(this RouteHandlerBuilder route) =>
         route.ProducesProblem(StatusCodes.Status403Forbidden).ProducesProblem(StatusCodes.Status503ServiceUnavailable);
 
-    private static async Task<IResult> ReadAllAsync(ReplicaFaults faults, CancellationToken cancelled)
+    private static async Task<IResult> ReadAllAsync(SiloServices silo, CancellationToken cancelled)
     {
-        var replicas = await faults.ReadAsync(cancelled);
-        var (faulty, tolerated, warning) = faults.Summarize(replicas);
+        var replicas = await silo.Faults.ReadAsync(cancelled);
+        var (faulty, tolerated, warning) = silo.Faults.Summarize(replicas);
         return TypedResults.Ok(
             new FaultsDocument
             {
@@ -59,22 +59,22 @@ internal static class FaultApi
         );
     }
 
-    private static async Task<IResult> ReadAsync(int id, ReplicaFaults faults, CancellationToken cancelled) =>
-        faults.FindMissing(id) ?? TypedResults.Ok(await faults.ReadAsync(id, cancelled));
+    private static async Task<IResult> ReadAsync(int id, SiloServices silo, CancellationToken cancelled) =>
+        silo.Faults.FindMissing(id) ?? TypedResults.Ok(await silo.Faults.ReadAsync(id, cancelled));
 
     private static async Task<IResult> SetAsync(
         int id,
         FaultRequest? request,
-        ReplicaFaults faults,
+        SiloServices silo,
         CancellationToken cancelled
     )
     {
-        if (faults.FindMissing(id) is { } missing)
+        if (silo.Faults.FindMissing(id) is { } missing)
             return missing;
         if (request is null)
             throw new BadHttpRequestException("The body must name the fault, as in {\"mode\":\"lie\"}.");
         return Fault.TryParse(request.Mode, out var fault, out var problem)
-            ? TypedResults.Ok(await faults.SetAsync(id, fault, cancelled))
+            ? TypedResults.Ok(await silo.Faults.SetAsync(id, fault, cancelled))
             : ProblemMapper.Answer(
                 StatusCodes.Status400BadRequest,
                 "unknown-mode",
@@ -83,14 +83,14 @@ internal static class FaultApi
             );
     }
 
-    private static async Task<IResult> HealAsync(int id, ReplicaFaults faults, CancellationToken cancelled) =>
-        faults.FindMissing(id) ?? TypedResults.Ok(await faults.SetAsync(id, null, cancelled));
+    private static async Task<IResult> HealAsync(int id, SiloServices silo, CancellationToken cancelled) =>
+        silo.Faults.FindMissing(id) ?? TypedResults.Ok(await silo.Faults.SetAsync(id, null, cancelled));
 
     private static async ValueTask<object?> RequireEnabledAsync(
         EndpointFilterInvocationContext context,
         EndpointFilterDelegate next
     ) =>
-        context.HttpContext.RequestServices.GetRequiredService<ReplicaFaults>().IsEnabled
+        SiloServices.Of(context.HttpContext).Faults.IsEnabled
             ? await next(context)
             : ProblemMapper.Answer(StatusCodes.Status403Forbidden, "faults-disabled", FaultSwitch.Disabled);
 }

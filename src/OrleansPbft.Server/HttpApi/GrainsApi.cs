@@ -31,24 +31,26 @@ internal static class GrainsApi
             .Produces<OperationAnswer>()
             .ProducesOrderingProblems();
         grains
-            .MapGet("", static (GrainClasses classes) => TypedResults.Ok(classes.Contracts))
+            .MapGet("", static (SiloServices silo) => TypedResults.Ok(silo.GrainClasses.Contracts))
             .Produces<GrainContract[]>()
             .WithSummary("Lists the types of replicated grains of this silo, and their methods.");
 
         var data = endpoints.MapGroup("/v1/grains").WithTags("Replicated grains").AddEndpointFilter(RequireGrainsAsync);
-        data.MapGet("/calls", static (GrainMonitor monitor, long? sequence) =>
-                TypedResults.Ok(Array.FindAll(monitor.Operations, one => sequence is null || one.Sequence == sequence))
+        data.MapGet("/calls", static (SiloServices silo, long? sequence) =>
+                TypedResults.Ok(
+                    Array.FindAll(silo.GrainMonitor.Operations, one => sequence is null || one.Sequence == sequence)
+                )
             )
             .WithSummary(
                 $"The last {GrainMonitor.Kept} ordered operations at this silo, newest first, with their nested calls, steps and errors."
             );
-        data.MapGet("/{grain}/keys", static (HttpContext http, string grain, string? after, int limit = 100) =>
-                Inspect(http, GrainCall.ListKeys(grain, after, limit))
+        data.MapGet("/{grain}/keys", static (SiloServices silo, string grain, string? after, int limit = 100) =>
+                Inspect(silo, GrainCall.ListKeys(grain, after, limit))
             )
             .Produces<KeyPage>()
             .WithSummary("A page of the keys of a grain type, as this silo's replica has them.");
-        data.MapGet("/{grain}/state", static (HttpContext http, string grain, string key) =>
-                Inspect(http, GrainCall.GetState(grain, key))
+        data.MapGet("/{grain}/state", static (SiloServices silo, string grain, string key) =>
+                Inspect(silo, GrainCall.GetState(grain, key))
             )
             .WithSummary(
                 "The fields and states of a grain, as this silo's replica has them; null if it does not exist."
@@ -64,11 +66,16 @@ internal static class GrainsApi
             );
     }
 
-    private static JsonHttpResult<JsonElement> Inspect(HttpContext http, GrainCall call)
+    private static JsonHttpResult<JsonElement> Inspect(SiloServices silo, GrainCall call)
     {
         try
         {
-            return TypedResults.Json(http.RequestServices.GetRequiredService<GrainMonitor>().Inspect(call));
+            var found = silo.Nodes.TryInspect<ReplicatedGrainService, StrongBox<JsonElement>>(grains =>
+                new(grains.Inspect(call))
+            );
+            return TypedResults.Json(
+                found?.Value ?? throw new BadHttpRequestException("This silo runs no replica now. Ask another member.")
+            );
         }
         catch (OperationRejectedException refusal)
         {
@@ -78,6 +85,7 @@ internal static class GrainsApi
 
     private static async Task<IResult> WatchAsync(
         HttpContext http,
+        SiloServices silo,
         IHostApplicationLifetime lifetime,
         string grain,
         string? key,
@@ -89,7 +97,7 @@ internal static class GrainsApi
             after is null ? null
             : EventPosition.TryParse(after, out var parsed) ? parsed
             : throw new BadHttpRequestException("after must be the position of an event, such as 128.3.0.");
-        var client = http.RequestServices.GetRequiredService<GrainClient>();
+        var client = silo.Clients.Grains;
         // So that a refusal has a status of its own, after which a browser does not connect again.
         if (
             await client.ReadAsync<EventPage>(GrainCall.ReadEvents(grain, key, position), http.RequestAborted) is
@@ -136,7 +144,7 @@ internal static class GrainsApi
         EndpointFilterInvocationContext invocation,
         EndpointFilterDelegate next
     ) =>
-        invocation.HttpContext.RequestServices.GetRequiredService<PbftCluster>().Replicates(GrainCall.Service)
+        SiloServices.Of(invocation.HttpContext).Cluster.Replicates(GrainCall.Service)
             ? next(invocation)
             : new(
                 ProblemMapper.Answer(
@@ -157,16 +165,15 @@ internal static class GrainsApi
         ]
             string? id,
         Dictionary<string, JsonElement>? arguments,
-        GrainClasses classes,
+        SiloServices silo,
         HttpContext http,
-        PbftCluster cluster,
         CancellationToken cancelled
     )
     {
         try
         {
-            var ordered = classes.Get(grain).Get(method).Method.OrderArguments(arguments ?? []);
-            return CallAsync(new(grain, key, method, ordered, id), classes, http, cluster, cancelled);
+            var ordered = silo.GrainClasses.Get(grain).Get(method).Method.OrderArguments(arguments ?? []);
+            return CallAsync(new(grain, key, method, ordered, id), silo, http, cancelled);
         }
         catch (OperationRejectedException refusal)
         {
@@ -176,22 +183,21 @@ internal static class GrainsApi
 
     private static async Task<IResult> CallAsync(
         GrainCall call,
-        GrainClasses classes,
+        SiloServices silo,
         HttpContext http,
-        PbftCluster cluster,
         CancellationToken cancelled
     )
     {
-        var grain = classes.Find(call.Grain)
+        var grain = silo.GrainClasses.Find(call.Grain)
             ?? throw new BadHttpRequestException($"There is no grain '{call.Grain}' here. GET /v1/grains lists all.");
         var method = grain.Find(call.Call)?.Method
             ?? throw new BadHttpRequestException(
                 $"The grain {call.Grain} has no method '{call.Call}'. GET /v1/grains lists all."
             );
-        if (OrderingProblems.FindTooLarge(call.Encode().Length, cluster) is { } tooLarge)
+        if (OrderingProblems.FindTooLarge(call.Encode().Length, silo.Cluster) is { } tooLarge)
             return tooLarge;
         // Only now, because it needs a cluster with grains.
-        var signer = http.RequestServices.GetRequiredService<GrainClient>().Client;
+        var signer = silo.Clients.Grains.Client;
         var answer = await new GrainClient(ReceiptFilter.Track(http, signer)).AskAsync(
             call,
             method.IsReadOnly,

@@ -64,20 +64,17 @@ internal static class HttpApi
                     document.Info.Description =
                         "A replicated service that stays correct even if f of n = 3f + 1 replicas are faulty. Every answer names the replicas that agreed on it.";
                     new GrainOperations(document).Add(
-                        context.ApplicationServices.GetRequiredService<GrainClasses>().All
+                        context.ApplicationServices.GetRequiredService<SiloServices>().GrainClasses.All
                     );
                     return Task.CompletedTask;
                 }
             ));
         services.AddHealthChecks().AddPbft();
         services.AddRateLimiter(limiter => Limit(limiter, http));
-        services.AddSingleton<ClusterStatus>();
-        services.AddTransient<OtherSilos>();
-        services.AddTransient<ReplicaFaults>();
         services.AddSingleton<EventStreams>();
     }
 
-    public static void MapHttpApi(this WebApplication app)
+    public static void MapHttpApi(this WebApplication app, SiloServices silo)
     {
         app.UseExceptionHandler();
         app.UseStatusCodePages();
@@ -85,8 +82,8 @@ internal static class HttpApi
         app.UseRateLimiter();
         app.MapOpenApi("/openapi/{documentName}.json");
         app.MapHealthApi();
-        var api = app.MapGroup("").WithMetadata(new BodyLimit(app.Services.GetRequiredService<CurrentEpoch>()));
-        api.MapClusterApi();
+        var api = app.MapGroup("").WithMetadata(new BodyLimit(silo.Epochs));
+        api.MapClusterApi(silo.Links);
         api.MapMembersApi();
         api.MapFaultApi();
         api.MapTracesApi();

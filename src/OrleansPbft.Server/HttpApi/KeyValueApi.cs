@@ -63,8 +63,7 @@ internal static class KeyValueApi
         [Description(KeyDescription)] string key,
         PutRequest request,
         HttpContext context,
-        PbftCluster cluster,
-        OrderingClients clients,
+        SiloServices silo,
         CancellationToken cancelled
     )
     {
@@ -83,9 +82,9 @@ internal static class KeyValueApi
 
         RequireVersion(request.IfVersion);
         var operation = KeyValueOperation.Put(key, value, request.IfVersion);
-        if (OrderingProblems.FindTooLarge(operation.Length, cluster) is { } tooLarge)
+        if (OrderingProblems.FindTooLarge(operation.Length, silo.Cluster) is { } tooLarge)
             return tooLarge;
-        var answer = await AskAsync(context, clients, operation, cancelled);
+        var answer = await AskAsync(context, silo, operation, cancelled);
         return answer.Result.Outcome == KeyValueOutcome.Written
             ? TypedResults.Ok(new EntryWritten { Key = key, Version = answer.Result.Version }.With(answer))
             : Refuse(key, answer);
@@ -94,13 +93,13 @@ internal static class KeyValueApi
     private static async Task<IResult> GetAsync(
         [Description(KeyDescription)] string key,
         HttpContext context,
-        OrderingClients clients,
+        SiloServices silo,
         CancellationToken cancelled,
         [Description(OrderedDescription)] bool ordered = false
     )
     {
         key = KeyInPath.Read(context, key);
-        var answer = await ReadAsync(context, clients, KeyValueOperation.Get(key), ordered, cancelled);
+        var answer = await ReadAsync(context, silo, KeyValueOperation.Get(key), ordered, cancelled);
         if (answer.Result.Outcome != KeyValueOutcome.Found)
             return Refuse(key, answer);
         var (text, base64) = Show(answer.Result.Value);
@@ -119,13 +118,13 @@ internal static class KeyValueApi
         [Description(KeyDescription)] string key,
         long? ifVersion,
         HttpContext context,
-        OrderingClients clients,
+        SiloServices silo,
         CancellationToken cancelled
     )
     {
         key = KeyInPath.Read(context, key);
         RequireVersion(ifVersion);
-        var answer = await AskAsync(context, clients, KeyValueOperation.Delete(key, ifVersion), cancelled);
+        var answer = await AskAsync(context, silo, KeyValueOperation.Delete(key, ifVersion), cancelled);
         return answer.Result.Outcome == KeyValueOutcome.Deleted
             ? TypedResults.Ok(new EntryDeleted { Key = key, Version = answer.Result.Version }.With(answer))
             : Refuse(key, answer);
@@ -135,12 +134,12 @@ internal static class KeyValueApi
         [Description(KeyDescription)] string key,
         IncrementRequest? request,
         HttpContext context,
-        OrderingClients clients,
+        SiloServices silo,
         CancellationToken cancelled
     )
     {
         key = KeyInPath.Read(context, key);
-        var answer = await AskAsync(context, clients, KeyValueOperation.Increment(key, request?.By ?? 1), cancelled);
+        var answer = await AskAsync(context, silo, KeyValueOperation.Increment(key, request?.By ?? 1), cancelled);
         if (answer.Result.Outcome != KeyValueOutcome.Written)
             return Refuse(key, answer);
         return long.TryParse(answer.Result.Value.Span, out var number)
@@ -159,7 +158,7 @@ internal static class KeyValueApi
 
     private static async Task<IResult> ListAsync(
         HttpContext context,
-        OrderingClients clients,
+        SiloServices silo,
         CancellationToken cancelled,
         [Description("Only keys that start with this.")] string prefix = "",
         [Description("Only keys after this one. This is next of the previous page.")] string? after = null,
@@ -171,13 +170,7 @@ internal static class KeyValueApi
             throw new BadHttpRequestException($"The limit is {limit}; 1 to {KeyValueStore.MaxRangeItems} is allowed.");
         RequireEncodable(prefix);
         RequireEncodable(after ?? "");
-        var answer = await ReadAsync(
-            context,
-            clients,
-            KeyValueOperation.Range(prefix, after, limit),
-            ordered,
-            cancelled
-        );
+        var answer = await ReadAsync(context, silo, KeyValueOperation.Range(prefix, after, limit), ordered, cancelled);
         var items = answer.Result.Items.Select(static item =>
         {
             var (text, base64) = Show(item.Value);
@@ -194,21 +187,24 @@ internal static class KeyValueApi
 
     private static async Task<KeyValueAnswer> ReadAsync(
         HttpContext context,
-        OrderingClients clients,
+        SiloServices silo,
         byte[] operation,
         bool ordered,
         CancellationToken cancelled
     ) =>
         ordered
-            ? await AskAsync(context, clients, operation, cancelled)
-            : KeyValueAnswer.Of(await clients.Next(context, nameof(KeyValueStore)).QueryAsync([operation], cancelled));
+            ? await AskAsync(context, silo, operation, cancelled)
+            : KeyValueAnswer.Of(await StoreOf(context, silo).QueryAsync([operation], cancelled));
 
     private static async Task<KeyValueAnswer> AskAsync(
         HttpContext context,
-        OrderingClients clients,
+        SiloServices silo,
         byte[] operation,
         CancellationToken cancelled
-    ) => KeyValueAnswer.Of(await clients.Next(context, nameof(KeyValueStore)).SubmitAsync([operation], cancelled));
+    ) => KeyValueAnswer.Of(await StoreOf(context, silo).SubmitAsync([operation], cancelled));
+
+    private static IPbftClient StoreOf(HttpContext context, SiloServices silo) =>
+        ReceiptFilter.Track(context, silo.Clients.NextForHttp().For(nameof(KeyValueStore)));
 
     /// <summary>Makes the answer for an operation that the store did not carry out.</summary>
     private static IResult Refuse(string key, KeyValueAnswer answer)
@@ -247,7 +243,7 @@ internal static class KeyValueApi
         EndpointFilterDelegate next
     )
     {
-        var cluster = context.HttpContext.RequestServices.GetRequiredService<PbftCluster>();
+        var cluster = SiloServices.Of(context.HttpContext).Cluster;
         return cluster.Replicates(nameof(KeyValueStore))
             ? await next(context)
             : ProblemMapper.Answer(

@@ -38,25 +38,24 @@ internal static class LedgerApi
 
     /// <summary>The answer of a cluster that keeps no ledger; null if it keeps one.</summary>
     public static IResult? RefuseWithoutLedger(HttpContext http) =>
-        http.RequestServices.GetRequiredService<PbftCluster>().Info.HasLedger
+        SiloServices.Of(http).Cluster.Info.HasLedger
             ? null
             : ProblemMapper.Answer(StatusCodes.Status404NotFound, "no-ledger", LedgerClient.NoLedger);
 
     private static async Task<ContentHttpResult> GetReceiptAsync(
         long index,
-        OrderingClients clients,
-        HttpContext http,
+        SiloServices silo,
         CancellationToken cancelled
     )
     {
-        var receipt = await clients.Next().GetReceiptAsync(index, cancelled);
+        var receipt = await silo.Clients.NextForHttp().GetReceiptAsync(index, cancelled);
         if (receipt.Body.IsEmpty)
-            receipt = receipt.WithBody((await OwnLedger(http).ReadEntriesAsync([index], cancelled))[0].Body);
+            receipt = receipt.WithBody((await OwnLedger(silo).ReadEntriesAsync([index], cancelled))[0].Body);
         return TypedResults.Text(receipt.ToString(), "text/plain; charset=utf-8");
     }
 
     private static async Task<Ok<HistoryList>> GetHistoryAsync(
-        HttpContext http,
+        SiloServices silo,
         [Description("The key of an entry of the key-value store, or of a grain.")] string key,
         [Description("The grain's name, such as Account. Without it, the key is one of the store.")] string? grain,
         CancellationToken cancelled,
@@ -68,13 +67,12 @@ internal static class LedgerApi
         if (limit is < 1 or > MaxHistoryEntries)
             throw new BadHttpRequestException($"The limit is {limit}; 1 to {MaxHistoryEntries} is allowed.");
         var history = grain is null
-            ? OwnLedger(http).GetKeyHistoryAsync(key, before, cancelled)
-            : OwnLedger(http).GetGrainHistoryAsync(grain, key, before, cancelled);
+            ? OwnLedger(silo).GetKeyHistoryAsync(key, before, cancelled)
+            : OwnLedger(silo).GetGrainHistoryAsync(grain, key, before, cancelled);
         return TypedResults.Ok(HistoryList.Of(await history.Take(limit + 1).ToArrayAsync(cancelled), limit));
     }
 
-    private static LedgerClient OwnLedger(HttpContext http) =>
-        new(new OwnReplica(http.RequestServices.GetRequiredService<SiloNodes>()));
+    private static LedgerClient OwnLedger(SiloServices silo) => new(new OwnReplica(silo.Nodes));
 
     /// <summary>Asks only the most advanced replica of this silo, as its operator.</summary>
     private sealed class OwnReplica(SiloNodes nodes) : IPbftClient

@@ -19,12 +19,12 @@ internal static class LiveApi
                 "The operations executed in a second, the durations of requests and phases, and their history over the last two minutes."
             );
         group
-            .MapGet(JournalListDocument.Path, static (ClusterJournals journals) => TypedResults.Ok(journals.Describe()))
+            .MapGet(JournalListDocument.Path, static (SiloServices silo) => TypedResults.Ok(silo.Journals.Describe()))
             .WithSummary(
                 "The size of the journals of this silo's replicas, and how long their flushes take. The list is empty if no journals are kept."
             );
     }
 
-    private static IResult Measure(ProtocolHistory history) =>
-        TracesApi.RefuseWithoutRecorder(history) ?? TypedResults.Ok(history.Measure());
+    private static IResult Measure(SiloServices silo) =>
+        TracesApi.RefuseWithoutRecorder(silo.History) ?? TypedResults.Ok(silo.History.Measure());
 }

@@ -19,8 +19,8 @@ internal static class MembersApi
             .Produces<MembersDocument>()
             .WithSummary("The members, the open proposals and the past epochs, as this silo knows them.");
         group
-            .MapGet(ClusterFile.EpochsPath, static (PbftCluster cluster, long from = 0) =>
-                TypedResults.Bytes(cluster.EncodeEpochs(from), "application/json")
+            .MapGet(ClusterFile.EpochsPath, static (SiloServices silo, long from = 0) =>
+                TypedResults.Bytes(silo.Cluster.EncodeEpochs(from), "application/json")
             )
             .AllowAnonymous()
             .WithSummary(
@@ -42,7 +42,7 @@ internal static class MembersApi
         EndpointFilterInvocationContext invocation,
         EndpointFilterDelegate next
     ) =>
-        invocation.HttpContext.RequestServices.GetRequiredService<PbftCluster>().IsLocal
+        SiloServices.Of(invocation.HttpContext).Member is null
             ? new(
                 ProblemMapper.Answer(
                     StatusCodes.Status404NotFound,
@@ -52,18 +52,21 @@ internal static class MembersApi
             )
             : next(invocation);
 
-    private static JsonHttpResult<MembersDocument> Describe(PbftCluster cluster, [FromServices] MemberHost? host) =>
-        TypedResults.Json(
-            MembersDocument.Of(cluster.Configuration!, host!.Node.Agent!.Proposals, cluster.File) with
+    private static JsonHttpResult<MembersDocument> Describe(SiloServices silo)
+    {
+        var (cluster, host) = (silo.Cluster, silo.Member!);
+        return TypedResults.Json(
+            MembersDocument.Of(cluster.Configuration!, host.Node.Agent!.Proposals, cluster.File) with
             {
                 Self = host.Folder.Member,
                 Inactive = cluster.Inactive,
             },
             MembersJson.Default.MembersDocument
         );
+    }
 
-    private static IResult PrepareVotingKey([FromServices] MemberHost? host, string replaces) =>
-        host!.Epochs.PrepareVotingKey(replaces) is { } next
+    private static IResult PrepareVotingKey(SiloServices silo, string replaces) =>
+        silo.Member!.Epochs.PrepareVotingKey(replaces) is { } next
             ? TypedResults.Json(next, EpochJson.Default.ProvenKey)
             : ProblemMapper.Answer(
                 StatusCodes.Status409Conflict,
@@ -71,13 +74,10 @@ internal static class MembersApi
                 $"This silo does not have the voting key {replaces}. It is behind, or of another member or cluster. If the journal is lost, run 'members declare-lost'."
             );
 
-    private static async Task<IResult> BackUpAsync(
-        [FromServices] BackupSource? backups,
-        HttpContext http,
-        bool allowStale = false
-    )
+    private static async Task<IResult> BackUpAsync(SiloServices silo, HttpContext http, bool allowStale = false)
     {
-        if (await backups!.TakeAsync(http.RequestAborted) is not (_, _, var lease, var missing) backup)
+        var backups = silo.Backups!;
+        if (await backups.TakeAsync(http.RequestAborted) is not (_, _, var lease, var missing) backup)
         {
             return ProblemMapper.Answer(
                 StatusCodes.Status409Conflict,

@@ -28,10 +28,11 @@ internal sealed record OpenFileBudget(long Limit, int Journals, int Replicas)
         if (!File.Exists(LimitsFile) || ParseLimit(File.ReadLines(LimitsFile)) is not { } limit)
             return wanted;
         var services = kestrel.ApplicationServices;
-        if (services.GetService<HostSettings>() is { Problems: [_, ..] })
+        if (services.GetService<EndpointSettings>() is { Problems: [_, ..] })
             return wanted; // the silo will not start, and is about to list all of its problems
-        var cluster = services.GetRequiredService<CurrentEpoch>().Cluster;
-        var hasJournals = services.GetRequiredService<IOptions<PbftOptions>>().Value.HasJournals;
+        var silo = services.GetRequiredService<SiloServices>();
+        var cluster = silo.Cluster;
+        var hasJournals = silo.Options.Value.HasJournals;
         var budget = new OpenFileBudget(
             limit,
             Journals: hasJournals ? Math.Max(1, cluster.Hosted.Length) : 0,

@@ -16,7 +16,7 @@ internal static class OrderingProblems
             .ProducesProblem(StatusCodes.Status503ServiceUnavailable);
 
     /// <summary>Makes the answer for an operation that is too large for a request; null if it fits.</summary>
-    public static IResult? FindTooLarge(int operationBytes, PbftCluster cluster)
+    public static IResult? FindTooLarge(int operationBytes, EpochContext cluster)
     {
         var bytes = MessageEncoding.RequestEnvelopeBytes(1, operationBytes);
         return bytes <= cluster.Options.MaxRequestBytes

@@ -7,15 +7,23 @@ namespace OrleansPbft.Server;
 /// Asks the other silos of the same Orleans cluster what their replicas recorded. A local cluster and a federation have
 /// no others.
 /// </summary>
-internal sealed class OtherSilos(PbftCluster cluster, IGrainFactory grains, TimeProvider time)
+internal sealed class OtherSilos(CurrentEpoch epochs, IGrainFactory grains, TimeProvider time)
 {
     private static readonly TimeSpan AnswerTimeout = TimeSpan.FromSeconds(1);
 
     /// <summary>Gets what each of them knows of a trace. A silo that does not answer in time is left out.</summary>
     public async Task<TraceDocument[]> FindAsync(string id, CancellationToken cancellationToken)
     {
-        var answers = cluster.Elsewhere.Select(replica =>
-            grains.AskAsync(cluster, replica, replica => replica.GetTrace(id), AnswerTimeout, time, cancellationToken)
+        var epoch = epochs.Value;
+        var answers = epoch.OnOtherSilos.Select(replica =>
+            grains.AskAsync(
+                epoch.Cluster,
+                replica,
+                replica => replica.GetTrace(id),
+                AnswerTimeout,
+                time,
+                cancellationToken
+            )
         );
         return [.. (await Task.WhenAll(answers)).OfType<TraceDocument>()];
     }

@@ -6,7 +6,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>Injects faults into the replicas of this silo, and reads them.</summary>
 internal sealed class ReplicaFaults(
-    PbftCluster cluster,
+    CurrentEpoch epochs,
     IGrainFactory grains,
     IOptions<PbftOptions> options,
     TimeProvider time
@@ -17,14 +17,14 @@ internal sealed class ReplicaFaults(
     public bool IsEnabled => options.Value.FaultInjection.Enabled;
 
     /// <summary>Makes the answer for a replica that this silo does not have; null if it has it.</summary>
-    public IResult? FindMissing(int id) => ClusterApi.FindMissing(id, cluster);
+    public IResult? FindMissing(int id) => ClusterApi.FindMissing(id, epochs.Value);
 
     public Task<FaultDocument[]> ReadAsync(CancellationToken cancellationToken) =>
         Task.WhenAll(
-            cluster.Callable.Select(async id =>
+            epochs.Value.Callable.Select(async id =>
             {
                 var answer = await grains.AskAsync<FaultDocument>(
-                    cluster,
+                    epochs.Cluster,
                     id,
                     async replica => await replica.GetFault(),
                     AnswerTimeout,
@@ -37,14 +37,14 @@ internal sealed class ReplicaFaults(
 
     public Task<FaultDocument> ReadAsync(int id, CancellationToken cancellationToken) =>
         grains
-            .GetGrain<IReplicaGrain>(cluster.GrainKeyOf(new(id)))
+            .GetGrain<IReplicaGrain>(epochs.Cluster.GrainKeyOf(new(id)))
             .GetFault()
             .WaitAsync(AnswerTimeout, time, cancellationToken);
 
     public async Task<FaultAnswer> SetAsync(int id, Fault? fault, CancellationToken cancellationToken)
     {
         await grains
-            .GetGrain<IReplicaGrain>(cluster.GrainKeyOf(new(id)))
+            .GetGrain<IReplicaGrain>(epochs.Cluster.GrainKeyOf(new(id)))
             .SetFault(fault?.ToString())
             .WaitAsync(AnswerTimeout, time, cancellationToken);
         var replicas = await ReadAsync(cancellationToken);
@@ -63,7 +63,7 @@ internal sealed class ReplicaFaults(
     public (int Faulty, int Tolerated, string? Warning) Summarize(FaultDocument[] replicas)
     {
         var faulty = replicas.Count(static replica => replica.Mode is not null);
-        var size = cluster.Options.Cluster;
+        var size = epochs.Cluster.Options.Cluster;
         var warning =
             faulty <= size.MaxFaulty
                 ? null

@@ -52,12 +52,9 @@ internal static class TracesApi
                 "This silo records nothing, because Pbft:Telemetry:Recorder is false. Set it to true and start the silo again."
             );
 
-    private static IResult List(
-        ProtocolHistory history,
-        int limit = TraceListDocument.LimitDefault,
-        string? kind = null
-    )
+    private static IResult List(SiloServices silo, int limit = TraceListDocument.LimitDefault, string? kind = null)
     {
+        var history = silo.History;
         if (RefuseWithoutRecorder(history) is { } off)
             return off;
         if (limit is < 1 or > MaxLimit)
@@ -67,17 +64,13 @@ internal static class TracesApi
         return TypedResults.Ok(history.List(limit, kind));
     }
 
-    private static async Task<IResult> FindAsync(
-        string id,
-        ProtocolHistory history,
-        OtherSilos others,
-        CancellationToken cancelled
-    )
+    private static async Task<IResult> FindAsync(string id, SiloServices silo, CancellationToken cancelled)
     {
+        var history = silo.History;
         if (RefuseWithoutRecorder(history) is { } off)
             return off;
         var known = history.Find(id);
-        var remote = await others.FindAsync(known?.Id ?? id, cancelled);
+        var remote = await silo.OtherSilos.FindAsync(known?.Id ?? id, cancelled);
         if (known is not null || remote.Length > 0)
             return TypedResults.Ok(TraceMerge.Join([.. remote.Prepend(known).OfType<TraceDocument>()]));
         var detail =

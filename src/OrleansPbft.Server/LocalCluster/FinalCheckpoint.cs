@@ -8,7 +8,7 @@ namespace OrleansPbft.Server;
 /// Brings all replicas of a local cluster to one checkpoint before it stops, and saves the state there. The next start
 /// then executes nothing again, so it may have other code or another quota (ADR 0039).
 /// </summary>
-internal sealed class FinalCheckpoint(PbftCluster cluster, SiloNodes nodes, ILogger<FinalCheckpoint> log)
+internal sealed class FinalCheckpoint(SiloNodes nodes, ILogger<FinalCheckpoint> log)
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(10);
 
@@ -22,7 +22,7 @@ internal sealed class FinalCheckpoint(PbftCluster cluster, SiloNodes nodes, ILog
     /// <param name="cancellationToken">The host's shutdown time-out.</param>
     public async Task SaveAsync(CancellationToken cancellationToken)
     {
-        if (!cluster.IsLocal || nodes.All[0].Journal is not ReplicaJournal)
+        if (nodes.All[0].Journal is not ReplicaJournal)
             return;
         try
         {
@@ -56,7 +56,7 @@ internal sealed class FinalCheckpoint(PbftCluster cluster, SiloNodes nodes, ILog
     private async Task<string?> ReachAsync(CancellationToken cancellationToken)
     {
         var replicas = nodes.All;
-        if (!nodes.AreActive)
+        if (!nodes.HaveStarted)
             return "The replicas were not running.";
         foreach (var faulty in replicas.Where(static replica => replica.GetFault().Mode is not null))
             faulty.SetFault(null);
@@ -67,7 +67,7 @@ internal sealed class FinalCheckpoint(PbftCluster cluster, SiloNodes nodes, ILog
         {
             if (replicas.FirstOrDefault(static one => (one.Halted ?? one.DiskFullReason) is not null) is { } stopped)
                 return $"{stopped.Id} does not work: {stopped.Halted ?? stopped.DiskFullReason}";
-            if (replicas.All(IsDrained) && IsAtOneCheckpoint(replicas))
+            if (replicas.All(static replica => replica.Loop.Leader.IsDrained) && IsAtOneCheckpoint(replicas))
                 return null;
             var highest = replicas.Max(static replica => replica.Gauges.LastExecuted);
             if (highest > executed)
@@ -75,7 +75,7 @@ internal sealed class FinalCheckpoint(PbftCluster cluster, SiloNodes nodes, ILog
             if (polls == MaxPollsWithoutProgress)
             {
                 foreach (var replica in replicas)
-                    replica.OnGone(replica.Primary);
+                    replica.OnGone(replica.Monitor.Primary);
                 polls = 0;
             }
 
@@ -83,15 +83,12 @@ internal sealed class FinalCheckpoint(PbftCluster cluster, SiloNodes nodes, ILog
         }
     }
 
-    private static bool IsDrained(ReplicaHost replica) =>
-        replica.InspectLeader(static leader => leader is { IsClosed: true, Outstanding: 0 });
-
     private static bool IsAtOneCheckpoint(ImmutableArray<ReplicaHost> replicas)
     {
         var sequence = replicas[0].Gauges.LastExecuted;
         return replicas.All(replica =>
             // Before its first step, a replica shows 0 whatever its journal has.
-            replica is { HasStepped: true, Gauges: { InFlight: 0 } gauges }
+            replica is { Monitor.HasStepped: true, Gauges: { InFlight: 0 } gauges }
             && gauges.LastExecuted == sequence
             && gauges.StableCheckpoint == sequence
             && (sequence == 0 || replica.StableState is not null)

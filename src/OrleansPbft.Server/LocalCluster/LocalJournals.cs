@@ -23,7 +23,7 @@ internal sealed class LocalJournals(
     /// <exception cref="JournalException">
     /// A journal is in use, damaged, lost, unreadable, another replica's or another program's.
     /// </exception>
-    public Dictionary<ReplicaId, RecoveredJournal> Open(PbftCluster cluster, ApplicationProgram program)
+    public Dictionary<ReplicaId, RecoveredJournal> Open(EpochContext cluster, ApplicationProgram program)
     {
         if (!options.Value.HasJournals)
             return [];
@@ -116,7 +116,7 @@ internal sealed class LocalJournals(
     /// Refuses a local cluster that has lost more than f journals, because confirmed requests may be gone with them.
     /// Fewer are fetched from the others.
     /// </summary>
-    private void RequireEnough(PbftCluster cluster, ReplicaId[] lost)
+    private void RequireEnough(EpochContext cluster, ReplicaId[] lost)
     {
         var size = cluster.Options.Cluster;
         if (lost.Length <= size.MaxFaulty)

@@ -16,14 +16,14 @@ internal static class LocalKeys
 
     /// <summary>Makes a local cluster. With journals it has the same keys at every start, and so the same id.</summary>
     /// <param name="keys">The keys of the replicas; by default those beside the journals, or new ones.</param>
-    public static PbftCluster CreateCluster(PbftOptions settings, ImmutableArray<KeyPair>? keys = null)
+    public static EpochContext CreateCluster(PbftOptions settings, ImmutableArray<KeyPair>? keys = null)
     {
         var options = settings.ToProtocolOptions();
         var roleAuthority = RoleAuthorityList.Parse(settings.RoleAuthority);
         keys ??= settings.HasJournals
             ? LoadOrCreate(settings.JournalDirectory, settings.Replicas, roleAuthority)
             : [.. Enumerable.Range(0, settings.Replicas).Select(static _ => KeyPair.Create())];
-        return PbftCluster.CreateLocal(options, ILedger.AddTo(settings.Service, options), keys.Value, roleAuthority);
+        return EpochContext.CreateLocal(options, ILedger.AddTo(settings.Service, options), keys.Value, roleAuthority);
     }
 
     /// <summary>Reads the keys of n replicas, or makes them if there are none.</summary>

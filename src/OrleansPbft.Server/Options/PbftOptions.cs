@@ -12,7 +12,7 @@ public sealed class PbftOptions
     /// <summary>The section's name.</summary>
     internal const string Section = "Pbft";
 
-    /// <summary>The parts of the section that <see cref="HostSettings"/> and the console read.</summary>
+    /// <summary>The parts of the section that <see cref="EndpointSettings"/> and the console read.</summary>
     internal static readonly string[] ForeignSections = ["Client", "Http", "Links", "Silos"];
 
     /// <summary>n, the number of replicas.</summary>

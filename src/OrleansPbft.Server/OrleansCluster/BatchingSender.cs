@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using OrleansPbft.Client;
 
 namespace OrleansPbft.Server;
 
@@ -54,9 +53,7 @@ internal sealed class BatchingSender<T>(
             _isCalling = true;
         }
 
-        // A node's thread makes the call itself at the end of its iteration, which saves a hand-over.
-        if (!SocketPoller.TryDefer(this))
-            ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: true);
+        ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: true);
     }
 
     void IThreadPoolWorkItem.Execute() => _ = CallAsync(); // handles its own exceptions

@@ -1,5 +1,4 @@
 using System.Net.Sockets;
-using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
@@ -7,21 +6,17 @@ namespace OrleansPbft.Server;
 /// Before the silo joins an Orleans cluster of several, makes sure that its replica does not run elsewhere. Two
 /// processes with one key could contradict each other, and Orleans would take the first one for dead.
 /// </summary>
-internal sealed class DuplicateSiloCheck(
-    PbftCluster cluster,
-    ReplicaFolder folder,
-    TimeProvider time,
-    IServiceProvider services
-) : LifecycleService
+internal sealed class DuplicateSiloCheck(ReplicaFolder folder, TimeProvider time, IMembershipTable? table = null)
+    : LifecycleService
 {
     // How long after its last heartbeat a dead silo may still be one that was paused, and will continue.
     private static readonly TimeSpan MaxPaused = TimeSpan.FromMinutes(1);
 
     public override async Task StartingAsync(CancellationToken cancellationToken)
     {
-        if (cluster.Elsewhere.IsEmpty || services.GetService<IMembershipTable>() is not { } table)
+        if (table is null)
             return;
-        var name = ReplicaPlacement.NameOf(folder.Member, cluster.Id);
+        var name = ReplicaPlacement.NameOf(folder.Member, folder.File.Id);
         var silos = await ReadAsync(table, cancellationToken);
 
         // An address may have been used by several silos, one after another. Only the last one can answer there.

@@ -12,7 +12,12 @@ namespace OrleansPbft.Server;
 /// A connection does not say which silo is at its other end. So whenever one ends, the primary is called. If it does
 /// not answer at once, its silo is dialled. A silo that runs logs a warning for that.
 /// </remarks>
-internal sealed class PrimaryMonitor(CurrentEpoch epochs, IServiceProvider services, ILogger<PrimaryMonitor> log)
+internal sealed class PrimaryMonitor(
+    CurrentEpoch epochs,
+    IGrainFactory grains,
+    IClusterMembershipService silos,
+    ILogger<PrimaryMonitor> log
+)
 {
     /// <summary>
     /// How long the call may take. By then a process that was killed has also closed the port where it listened.
@@ -59,7 +64,7 @@ internal sealed class PrimaryMonitor(CurrentEpoch epochs, IServiceProvider servi
     /// <summary>Runs one check at a time, and another if more connections ended meanwhile.</summary>
     private async Task OnEndedAsync()
     {
-        if (epochs.Cluster.Elsewhere.IsEmpty || Interlocked.Increment(ref _unchecked) > 1)
+        if (Interlocked.Increment(ref _unchecked) > 1)
             return;
         for (var ends = 1; ends > 0; ends = Interlocked.Add(ref _unchecked, -ends))
         {
@@ -76,19 +81,12 @@ internal sealed class PrimaryMonitor(CurrentEpoch epochs, IServiceProvider servi
 
     private async Task CheckPrimaryAsync()
     {
-        if (services.GetRequiredService<SiloNodes>().Own is not { Cluster: { } cluster } replica)
+        if (epochs.Value is not { Cluster: var cluster, Replica: { } replica })
             return;
-        var primary = replica.Primary;
-        if (
-            primary == replica.Id
-            || ReplicaPlacement.TryFind(primary, cluster, services.GetRequiredService<IClusterMembershipService>())
-                is not { } silo
-        )
+        var primary = replica.Monitor.Primary;
+        if (primary == replica.Id || ReplicaPlacement.TryFind(primary, cluster, silos) is not { } silo)
             return;
-        var call = services
-            .GetRequiredService<IGrainFactory>()
-            .GetGrain<IReplicaGrain>(cluster.GrainKeyOf(primary))
-            .DeliverAll(replica.Id.Index, []);
+        var call = grains.GetGrain<IReplicaGrain>(cluster.GrainKeyOf(primary)).DeliverAll(replica.Id.Index, []);
         call.Ignore(); // only the dial says why it failed
         await Task.Delay(CallTimeout);
         if (

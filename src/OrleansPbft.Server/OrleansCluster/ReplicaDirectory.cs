@@ -6,7 +6,7 @@ namespace OrleansPbft.Server;
 /// <remarks>
 /// Orleans' own directory is spread over the silos. When one of them dies, replicas on other silos could not be found
 /// until Orleans has noticed, and would then be deactivated. It also keeps a grain from having two activations, which a
-/// replica does not need: only the newest one can drive its machine.
+/// replica does not need: only the holder of the <see cref="NodeLease"/> can step it.
 /// </remarks>
 internal sealed class ReplicaDirectory : IGrainDirectory
 {

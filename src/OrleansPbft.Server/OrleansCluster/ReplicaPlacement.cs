@@ -23,6 +23,16 @@ internal sealed class ReplicaPlacement(CurrentEpoch epochs, IClusterMembershipSe
     public const string NameStart = "pbft-";
 
     /// <summary>
+    /// The grain key of a silo's own node while its organisation is no member. Such a node has no replica, but must run
+    /// to follow the epochs.
+    /// </summary>
+    private const long NonMemberKey = -1;
+
+    /// <summary>Returns the key of the grain that runs a member's node in an epoch.</summary>
+    public static long OwnKeyIn(EpochContext cluster) =>
+        cluster.Hosted is [var own] ? cluster.GrainKeyOf(own) : NonMemberKey;
+
+    /// <summary>
     /// The <c>SiloName</c> of a member's silo, in an Orleans cluster of several. Silos with different
     /// cluster files do not find each other.
     /// </summary>
@@ -30,14 +40,14 @@ internal sealed class ReplicaPlacement(CurrentEpoch epochs, IClusterMembershipSe
 
     /// <summary>Finds the silo of a replica.</summary>
     /// <exception cref="SiloUnavailableException">It is not running.</exception>
-    public static SiloAddress Find(ReplicaId replica, PbftCluster cluster, IClusterMembershipService members) =>
+    public static SiloAddress Find(ReplicaId replica, EpochContext cluster, IClusterMembershipService members) =>
         TryFind(replica, cluster, members)
         ?? throw new SiloUnavailableException(
             $"The silo of {replica} is not running. No active silo has the name {NameOf(cluster.NameOf(replica)!, cluster.Id)}."
         );
 
     /// <summary>Finds the silo of a replica; null if it is not running.</summary>
-    public static SiloAddress? TryFind(ReplicaId replica, PbftCluster cluster, IClusterMembershipService members)
+    public static SiloAddress? TryFind(ReplicaId replica, EpochContext cluster, IClusterMembershipService members)
     {
         // A silo that has just started again is listed twice for a while. The newer one is right.
         var name = NameOf(cluster.NameOf(replica)!, cluster.Id);
@@ -54,6 +64,8 @@ internal sealed class ReplicaPlacement(CurrentEpoch epochs, IClusterMembershipSe
     )
     {
         var (cluster, key) = (epochs.Cluster, target.GrainIdentity.GetIntegerKey());
+        if (key == NonMemberKey)
+            return Task.FromResult(context.LocalSilo);
         var replica = cluster.ReplicaOf(key)
             ?? throw new SiloUnavailableException(
                 $"The grain key {key} is that of no replica in epoch {cluster.Info.Epoch}."

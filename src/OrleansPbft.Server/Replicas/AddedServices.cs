@@ -44,10 +44,9 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
 
     /// <summary>Makes all services of one replica.</summary>
     /// <param name="cluster">Has their names, which were checked before.</param>
-    /// <param name="provider">Gives the services what they ask for.</param>
-    public IStateMachine[] Create(PbftCluster cluster, IServiceProvider provider)
+    public IStateMachine[] Create(EpochContext cluster)
     {
-        var own = CreateApplication(cluster, provider);
+        var own = CreateApplication(cluster);
         if (cluster.Info.HasLedger)
             own = [.. own, new LedgerService(cluster.Options, cluster.Info.Services, own, cluster.RoleAuthority)];
         if (cluster.Configuration is not { } configuration)
@@ -60,7 +59,7 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
 
     /// <summary>Makes the services that the application has chosen.</summary>
     /// <inheritdoc cref="Create"/>
-    public IStateMachine[] CreateApplication(PbftCluster cluster, IServiceProvider provider)
+    public IStateMachine[] CreateApplication(EpochContext cluster)
     {
         // The last one of a name wins, as in any service collection.
         IStateMachine[] own =
@@ -68,7 +67,7 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
             .. (cluster.Configuration?.Service ?? cluster.Service)
                 .Split(',')
                 .Where(static name => name != ILedger.ServiceName)
-                .Select(name => _all.Last(one => one.Name == name).Create(provider)),
+                .Select(name => _all.Last(one => one.Name == name).Create(services)),
         ];
         foreach (var grains in own.OfType<ReplicatedGrainService>())
             (grains.RoleAuthority, grains.Members) = (
@@ -84,6 +83,9 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
             );
         return own;
     }
+
+    /// <summary>Describes the application code that these services run.</summary>
+    public ApplicationProgram ProgramOf(IStateMachine[] created) => new(services, created);
 
     /// <summary>
     /// Lists why the replicated grains cannot run. Orleans would run some of them whatever the replicas do.

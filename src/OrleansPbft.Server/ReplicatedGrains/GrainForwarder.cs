@@ -36,7 +36,7 @@ internal class GrainForwarder : DispatchProxy, IIncomingGrainCallFilter
             arguments[^1] = context.Request.GetCancellationToken();
         var caller = _services.GetRequiredService<IGrainCaller>();
         var method = GrainMethod.Of(context.InterfaceMethod);
-        var observers = method.TakesObservers ? _services.GetRequiredService<ObserverHost>() : null;
+        var observers = method.TakesObservers ? _services.GetRequiredService<ObserverDispatcher>() : null;
         context.Result = await ClientGrainFactory.SendAsync(
             caller,
             new(_services.GetRequiredService<OrleansReferences>()),

@@ -6,8 +6,7 @@ using OrleansPbft.ReplicatedGrains;
 namespace OrleansPbft.Server;
 
 /// <summary>Shows this silo's operator what its replicated grains do, and what they have stored. Thread-safe.</summary>
-internal sealed class GrainMonitor(IServiceProvider services, FailureLog failures, ILogger<GrainMonitor> log)
-    : IGrainServiceObserver
+internal sealed class GrainMonitor(FailureLog failures, ILogger<GrainMonitor> log) : IGrainServiceObserver
 {
     /// <summary>How many operations are kept.</summary>
     public const int Kept = 256;
@@ -29,15 +28,6 @@ internal sealed class GrainMonitor(IServiceProvider services, FailureLog failure
                 return [.. _operations.Reverse()];
         }
     }
-
-    /// <summary>Asks the most advanced replica of this silo, and no other one.</summary>
-    /// <inheritdoc cref="ReplicatedGrainService.Inspect"/>
-    public JsonElement Inspect(GrainCall call) =>
-        services
-            .GetRequiredService<SiloNodes>()
-            .TryInspect<ReplicatedGrainService, StrongBox<JsonElement>>(grains => new(grains.Inspect(call)))
-            ?.Value
-        ?? throw new OperationRejectedException("This silo runs no replica now. Ask another member.");
 
     public void OnEnded(GrainOperationTrace operation)
     {

@@ -5,7 +5,10 @@ namespace OrleansPbft.Server;
 
 /// <summary>Has the cluster run due reminders, and warns of grains whose steps are not counted.</summary>
 internal sealed class GrainsBackgroundService(
-    IServiceProvider services,
+    GrainClasses classes,
+    SiloClients clients,
+    SiloNodes nodes,
+    Lazy<ObserverDispatcher> observers,
     CurrentEpoch epochs,
     ReminderClock clock,
     TimeProvider time,
@@ -23,13 +26,11 @@ internal sealed class GrainsBackgroundService(
     {
         if (!epochs.Cluster.Replicates(GrainCall.Service))
             return;
-        var classes = services.GetRequiredService<GrainClasses>();
-        var client = services.GetRequiredService<GrainClient>();
         if (classes.Uncounted.Length > 0)
             log.GrainsNotCounted(string.Join(", ", classes.Uncounted));
         var hasObservers = classes.All.Any(static grain => grain.Methods.Any(static one => one.Method.TakesObservers));
         await Task.WhenAll(
-                RemindAsync(client, stoppingToken),
+                RemindAsync(clients.Grains, stoppingToken),
                 hasObservers ? ListenAsync(stoppingToken) : Task.CompletedTask
             )
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -42,7 +43,7 @@ internal sealed class GrainsBackgroundService(
         {
             try
             {
-                await services.GetRequiredService<ObserverHost>().ListenAsync().WaitAsync(stop);
+                await observers.Value.ListenAsync().WaitAsync(stop);
                 return;
             }
             catch (PbftException) // the health checks report that
@@ -69,9 +70,7 @@ internal sealed class GrainsBackgroundService(
             }
 
             // A silo that polls sooner is charged for the work, and its own callers would have to wait.
-            var delay = services
-                .GetRequiredService<SiloNodes>()
-                .All.Max(static replica => (TimeSpan?)replica.Loop.Shares.Clients.ScheduledWorkDelay);
+            var delay = nodes.All.Max(static replica => (TimeSpan?)replica.Loop.Shares.Clients.ScheduledWorkDelay);
             if (delay > MinDelay)
             {
                 await Task.Delay(delay.Value + offset, time, stop);

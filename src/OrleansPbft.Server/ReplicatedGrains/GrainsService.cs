@@ -10,7 +10,12 @@ namespace OrleansPbft.Server;
 /// The key with which this silo signs the calls of replicated grains that others make through it. It stays the same
 /// when the silo starts again, so that a call can be repeated.
 /// </summary>
-internal sealed record CallerKey(KeyPair Keys);
+internal sealed class CallerKey(Func<KeyPair> load)
+{
+    private readonly Lazy<KeyPair> _keys = new(load);
+
+    public KeyPair Keys => _keys.Value;
+}
 
 /// <summary>Runs the application's replicated grains, if it has any.</summary>
 internal static class GrainsService
@@ -23,24 +28,16 @@ internal static class GrainsService
         services.TryAddSingleton<GrainMonitor>();
         // Before Orleans' own, which would fail on a constructor whose states have no storage provider.
         services.Insert(0, ServiceDescriptor.Singleton<IConfigureGrainTypeComponents, GrainForwarder.Activator>());
-        services.TryAddSingleton(static provider =>
-        {
-            var options = provider.GetRequiredService<IOptions<PbftOptions>>().Value;
-            return new CallerKey(
-                options.HasJournals ? LocalKeys.LoadOrCreateClient(options.JournalDirectory) : KeyPair.Create()
-            );
-        });
-        services.TryAddKeyedSingleton(GrainCall.Service, static (provider, _) =>
-            SiloClient.Create(provider, provider.GetRequiredService<CallerKey>().Keys)
-        );
-        services.TryAddSingleton(static provider => new GrainClient(
-            provider.GetRequiredKeyedService<SiloClient>(GrainCall.Service)
-        ));
+        services.TryAddSingleton(static provider => provider.GetRequiredService<SiloClients>().Grains);
         services.TryAddSingleton<OrleansReferences>();
-        services.TryAddSingleton(static provider => new ObserverHost(
+        services.TryAddSingleton(static provider => new ObserverDispatcher(
             provider.GetRequiredService<GrainClient>().Client,
-            provider.GetRequiredService<ILogger<ObserverHost>>(),
+            provider.GetRequiredService<ILogger<ObserverDispatcher>>(),
             (provider.GetRequiredService<IGrainFactory>(), new(provider.GetRequiredService<OrleansReferences>()))
+        ));
+        // Lazy, because the host of observers needs a cluster with grains.
+        services.TryAddSingleton(static provider => new Lazy<ObserverDispatcher>(
+            provider.GetRequiredService<ObserverDispatcher>
         ));
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, OutboxWorker>());
         services.TryAddSingleton<IGrainCaller, OrleansCaller>();

@@ -7,7 +7,7 @@ namespace OrleansPbft.Server;
 internal sealed class OrleansCaller(GrainClient client, CurrentEpoch epochs) : IGrainCaller
 {
     public Task<JsonElement> CallAsync(GrainCall call, bool isReadOnly, CancellationToken cancellationToken) =>
-        call.Id is null || epochs.Cluster.Elsewhere.IsEmpty
+        call.Id is null || epochs.Value.OnOtherSilos.IsEmpty
             ? ((IGrainCaller)client).CallAsync(call, isReadOnly, cancellationToken)
             : throw new PbftOperationException(
                 OperationStatus.Rejected,

@@ -12,7 +12,11 @@ namespace OrleansPbft.Server;
 /// after a restart it finds all that still wait.
 /// </remarks>
 internal sealed class OutboxWorker(
-    IServiceProvider services,
+    IServiceScopeFactory scopes,
+    OrleansReferences references,
+    SiloClients clients,
+    SiloNodes nodes,
+    IEnumerable<OutboxHandler> handlers,
     CurrentEpoch epochs,
     GrainMonitor monitor,
     TimeProvider time,
@@ -28,10 +32,10 @@ internal sealed class OutboxWorker(
 
     private readonly ConcurrentDictionary<Task, bool> _running = [];
 
-    private GrainClient Client => services.GetRequiredService<GrainClient>();
+    private GrainClient Client => clients.Grains;
 
     /// <summary>The name under which grains know a replica's member.</summary>
-    public static string NameOf(PbftCluster cluster, ReplicaId replica) =>
+    public static string NameOf(EpochContext cluster, ReplicaId replica) =>
         cluster.NameOf(replica) ?? MemberKeys.LocalName(replica.Index);
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
@@ -75,15 +79,12 @@ internal sealed class OutboxWorker(
     {
         try
         {
-            return services
-                .GetRequiredService<SiloNodes>()
-                .TryInspect(
-                    (ReplicatedGrainService grains) =>
-                        grains.Waiting.ContainsKey(member)
-                            ? new OutboxStore(grains.Values).For(member, after).Take(PageSize).ToArray()
-                            : []
-                )
-                ?? [];
+            return nodes.TryInspect(
+                (ReplicatedGrainService grains) =>
+                    grains.Waiting.ContainsKey(member)
+                        ? new OutboxStore(grains.Values).For(member, after).Take(PageSize).ToArray()
+                        : []
+            ) ?? [];
         }
         catch (DamagedStateException)
         {
@@ -92,8 +93,7 @@ internal sealed class OutboxWorker(
     }
 
     private OutboxRequest Read(Guid id) =>
-        services
-            .GetRequiredService<SiloNodes>()
+        nodes
             .TryInspect((ReplicatedGrainService grains) => new OutboxStore(grains.Values).Find(id))
         ?? throw new InvalidOperationException("This silo's replica does not have the request now.");
 
@@ -136,7 +136,7 @@ internal sealed class OutboxWorker(
 
     private async Task<MemberAnswer> RunAsync(OutboxRequest request, string member, int attempt, CancellationToken stop)
     {
-        var handler = services.GetServices<OutboxHandler>().LastOrDefault(one => one.Name == request.Name)
+        var handler = handlers.LastOrDefault(one => one.Name == request.Name)
             ?? throw new InvalidOperationException(
                 $"This silo has no handler for {request.Name}. Register one with AddOutboxHandler, and restart it."
             );
@@ -149,11 +149,11 @@ internal sealed class OutboxWorker(
             );
         using var timeout = new CancellationTokenSource(left < MaxAttempt ? left : MaxAttempt, time);
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(stop, timeout.Token);
-        await using var scope = services.CreateAsyncScope();
+        await using var scope = scopes.CreateAsyncScope();
         var context = new OutboxContext(request.Id, member, attempt, scope.ServiceProvider, ended.Token);
         // A handler that blocks, or ignores its token, must keep neither its slot nor a thread of the pool.
         var running = Task.Factory.StartNew(
-            () => handler.RunAsync(request, context, new(services.GetRequiredService<OrleansReferences>())),
+            () => handler.RunAsync(request, context, new(references)),
             ended.Token,
             TaskCreationOptions.LongRunning,
             TaskScheduler.Default

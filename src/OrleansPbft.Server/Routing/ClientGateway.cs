@@ -1,64 +1,33 @@
 using OrleansPbft.Client;
-using OrleansPbft.Core;
-using OrleansPbft.Node;
 using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Connects the client port with the replicas, in one epoch.</summary>
-internal sealed class ClientGateway(CurrentEpoch epochs, SiloNodes nodes, ReplyRouter replies) : IClientGateway
+/// <summary>Connects the client port with the replicas, in one epoch. Subclasses say which way the messages take.</summary>
+internal abstract record ClientGateway(CurrentEpoch Epochs, SiloNodes Nodes) : IClientGateway
 {
-    private readonly SiloEpoch _epoch = epochs.Value;
+    public SiloEpoch Epoch { get; private init; } = Epochs.Value;
 
-    public IClientGateway Current => new ClientGateway(epochs, nodes, replies);
+    public IClientGateway Current => this with { Epoch = Epochs.Value };
 
-    public Membership Membership => _epoch.Cluster.Membership;
+    public Membership Membership => Epoch.Cluster.Membership;
 
-    // The other silos of an Orleans cluster answer any member, even one that runs no replica.
+    // The other silos of an Orleans cluster answer any member, even a member that runs no replica.
     public bool IsServing =>
-        _epoch.Cluster is { Inactive: null } or { Hosted.IsEmpty: false, Elsewhere.IsEmpty: false };
+        Epoch is { Cluster.Inactive: null } or { Cluster.Hosted.IsEmpty: false, OnOtherSilos.IsEmpty: false };
 
-    public SocketPoller? Poller => nodes.Poller;
+    public virtual SocketPoller? Poller => null;
 
-    public CancellationToken Ended => _epoch.Ended;
+    public CancellationToken Ended => Epoch.Ended;
 
-    public EnvelopeVerifier Verifier => _epoch.Cluster.Verifier;
+    public EnvelopeVerifier Verifier => Epoch.Cluster.Verifier;
 
-    public EnvelopeVerifier VerifierOf(ReplicaId replica) => _epoch.Cluster.VerifierOf(replica);
+    public EnvelopeVerifier VerifierOf(ReplicaId replica) => Epoch.Cluster.VerifierOf(replica);
 
-    public bool Serves(ReplicaId replica) => _epoch.Cluster.Callable.Contains(replica);
+    public bool Serves(ReplicaId replica) => Epoch.Callable.Contains(replica);
 
     public TimeSpan Charge(ReplicaId replica, ClientId client, TimeSpan cost) =>
-        (nodes.Own ?? nodes.Find(replica.Index)?.Node?.Replica)?.Loop.Shares.Clients.Charge(client, cost)
-        ?? TimeSpan.Zero;
+        (Nodes.Own ?? Nodes.Find(replica.Index)?.Replica)?.Loop.Shares.Clients.Charge(client, cost) ?? TimeSpan.Zero;
 
-    public IClientLink Attach(IReplyReceiver receiver) => new Link(_epoch, nodes, replies, receiver);
-
-    /// <summary>
-    /// Serves one connection of clients: delivers their requests to the replicas, and gets their replies from the
-    /// router.
-    /// </summary>
-    private sealed class Link(SiloEpoch epoch, SiloNodes nodes, ReplyRouter replies, IReplyReceiver receiver)
-        : IClientLink,
-            IReplySink
-    {
-        public void Register(ClientId client) => replies.Register(client, this);
-
-        public void Unregister(ClientId client) => replies.Unregister(client, this);
-
-        public void Deliver(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent, IClientMessage? verified)
-        {
-            // A member's own replica gets it without a grain call, which would be two more hand-overs.
-            if (!epoch.Cluster.IsLocal && epoch.Cluster.Hosted.Contains(to))
-                nodes.Own?.Deliver(new(envelope, IncomingEnvelope.FromClients, traceParent, verified));
-            else
-                epoch.Replicas.Deliver(to, new(envelope, Envelope.FromClients, traceParent, verified));
-        }
-
-        public void Send(ReplicaId from, in Envelope envelope)
-        {
-            if (epoch.Cluster.Options.Cluster.Contains(from))
-                receiver.Send(from, envelope.Bytes);
-        }
-    }
+    public abstract IClientLink Attach(IReplyReceiver replies);
 }

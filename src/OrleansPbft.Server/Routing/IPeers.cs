@@ -1,3 +1,4 @@
+using OrleansPbft.Admin;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Server;
@@ -12,9 +13,6 @@ namespace OrleansPbft.Server;
 /// </remarks>
 internal interface IPeers
 {
-    /// <summary>True if envelopes arrive on the node's own sockets, and false if grain calls bring them.</summary>
-    bool UsesSockets => false;
-
     /// <summary>Sends an envelope to another replica.</summary>
     /// <param name="from">The replica that sends it.</param>
     /// <param name="to">The destination.</param>
@@ -22,6 +20,12 @@ internal interface IPeers
     /// An envelope that <paramref name="from"/> authenticated, or one that it passes on unchanged.
     /// </param>
     void Send(ReplicaId from, ReplicaId to, in Envelope envelope);
+
+    /// <summary>Sends a new proposal of the primary to its backups.</summary>
+    void Broadcast(SignedProposal proposal);
+
+    /// <summary>Adds what the transport knows about its connections to a replica's health. By default it knows nothing.</summary>
+    ReplicaHealthDocument AddLinkProblems(ReplicaHealthDocument health) => health;
 
     /// <summary>Sends a reply to its client. If the client is not listening, the reply is lost.</summary>
     /// <param name="from">The replica that answers.</param>

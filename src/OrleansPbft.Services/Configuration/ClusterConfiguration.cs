@@ -84,7 +84,7 @@ internal sealed class ClusterConfiguration
     public string AllServices =>
         $"{IClientList.AddTo(ILedger.AddTo(Service, Options), isListed: !Clients.IsEmpty)},{IConfigurationService.ServiceName}";
 
-    /// <summary>n and the <see cref="ClusterParameters"/>. All other options are unused defaults.</summary>
+    /// <summary>n and the <see cref="AgreedParameters"/>. All other options are unused defaults.</summary>
     public ProtocolOptions Options { get; }
 
     /// <summary>The clients that may always use the cluster, and may allow others. None if all are served.</summary>
@@ -110,7 +110,7 @@ internal sealed class ClusterConfiguration
 
     /// <summary>Makes a founding document.</summary>
     /// <param name="service">The names of the services, with commas.</param>
-    /// <param name="options">Only the <see cref="ClusterParameters"/> are used.</param>
+    /// <param name="options">Only the <see cref="AgreedParameters"/> are used.</param>
     /// <param name="clients">The first clients; none if all are served.</param>
     /// <param name="more">Further settings, such as the role authority and the program.</param>
     /// <inheritdoc cref="ClusterConfiguration(ConfigurationChanges)"/>
@@ -135,7 +135,7 @@ internal sealed class ClusterConfiguration
 
     /// <summary>The settings that a configuration has of these options.</summary>
     public static IEnumerable<KeyValuePair<string, string>> SettingsOf(ProtocolOptions options) =>
-        ClusterParameters.Names.Zip(ClusterParameters.ValuesOf(options), static (name, value) =>
+        AgreedParameters.Names.Zip(AgreedParameters.ValuesOf(options), static (name, value) =>
             KeyValuePair.Create(Setting.Option + name, Format(value))
         );
 
@@ -214,9 +214,9 @@ internal sealed class ClusterConfiguration
 
     private ProtocolOptions ReadOptions()
     {
-        var options = ClusterParameters.OptionsOf(
+        var options = AgreedParameters.OptionsOf(
             new(Members.Length),
-            [.. ClusterParameters.Names.Select(name => (int)Math.Min(int.MaxValue, Number(Setting.Option + name)))]
+            [.. AgreedParameters.Names.Select(name => (int)Math.Min(int.MaxValue, Number(Setting.Option + name)))]
         );
         var problems = options.Problems();
         Require(problems.Count == 0, string.Join(' ', problems));

@@ -68,8 +68,8 @@ internal static class ConfigurationRules
 
     private static string? FindProblem(ClusterConfiguration current, ClusterConfiguration next)
     {
-        var (before, after) = (ClusterParameters.ValuesOf(current.Options), ClusterParameters.ValuesOf(next.Options));
-        var lowered = ClusterParameters.Names.Where((_, i) => after[i] < before[i]);
+        var (before, after) = (AgreedParameters.ValuesOf(current.Options), AgreedParameters.ValuesOf(next.Options));
+        var lowered = AgreedParameters.Names.Where((_, i) => after[i] < before[i]);
         if (lowered.FirstOrDefault(OnlyRaised.Contains) is { } name)
             return $"{name} can only be raised, because sessions and requests may need what it allows now.";
         if (next.Options.LedgerMiB > 0 != current.Options.LedgerMiB > 0)

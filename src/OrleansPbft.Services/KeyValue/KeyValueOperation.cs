@@ -80,6 +80,18 @@ public static class KeyValueOperation
         return operation;
     }
 
+    /// <summary>Returns the name of the method that has made an operation; null if it is no operation of the store.</summary>
+    internal static string? NameOf(ReadOnlySpan<byte> operation) =>
+        operation switch
+        {
+            [GetCode, ..] => nameof(Get),
+            [PutCode, ..] => nameof(Put),
+            [DeleteCode, ..] => nameof(Delete),
+            [IncrementCode, ..] => nameof(Increment),
+            [RangeCode, ..] => nameof(Range),
+            _ => null,
+        };
+
     /// <summary>Describes an operation, such as <c>put "greeting" = "hello"</c>; null if it is malformed.</summary>
     /// <param name="show">Quotes a key or a value.</param>
     internal static string? Describe(ReadOnlySpan<byte> operation, Func<ReadOnlySpan<byte>, string> show)

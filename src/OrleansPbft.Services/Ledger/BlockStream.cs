@@ -103,7 +103,7 @@ internal sealed class BlockStream
     {
         if (FirstBlockEnd > upTo)
             return false;
-        _table.Make(Row.Removal(KeyOf(Start / _tail.Length)));
+        _table.Apply(Row.Removal(KeyOf(Start / _tail.Length)));
         Start = FirstBlockEnd;
         return true;
     }
@@ -134,7 +134,7 @@ internal sealed class BlockStream
     private void Store(long number, ReadOnlySpan<byte> block)
     {
         var row = new Row(KeyOf(number), version: 0, block);
-        _table.Make(row);
+        _table.Apply(row);
         _lastRead = (number, row.Value);
     }
 

@@ -13,15 +13,21 @@ namespace OrleansPbft.Attacks;
 internal sealed record StepReport(TimeSpan LongestStep, string Cause);
 
 /// <summary>An ordinary silo that tells the benchmark what its replica has handled, and attacks its peers on command.</summary>
-internal sealed class ProbedSilo(IServiceProvider services) : IHostedService, ILoopObserver, IDisposable
+internal sealed class ProbedSilo(
+    SiloNodes nodes,
+    CurrentEpoch epochs,
+    ReminderClock reminders,
+    IServiceProvider services
+) : IHostedService, ILoopObserver, IDisposable
 {
     private readonly ConcurrentDictionary<string, long> _metrics = [];
     private readonly MeterListener _listener = new();
     private readonly long[] _extraMessages = new long[byte.MaxValue];
     private StepReport _longest = new(TimeSpan.Zero, "");
     private FaultyPeer? _attacker;
+    private ReplicaHost? _observed;
 
-    private ReplicaHost? Host => services.GetRequiredService<SiloNodes>().Own;
+    private ReplicaHost? Host => nodes.Own;
 
     public static int Run(string[] arguments) =>
         PbftHost.Run(arguments, static silo => silo.Services.AddHostedService<ProbedSilo>());
@@ -61,18 +67,23 @@ internal sealed class ProbedSilo(IServiceProvider services) : IHostedService, IL
 
     /// <summary>True if the replicas have agreed on their program, this replica has a quorum, and no flood is still pending.</summary>
     public bool IsReady() =>
-        services.GetRequiredService<CurrentEpoch>().Cluster.Inactive is { } reason
+        epochs.Cluster.Inactive is { } reason
             ? throw new InvalidOperationException($"Delete the kept folder after a change of the benchmark. {reason}")
-            : Host is { Cluster.Info.Epoch: > 0, Gauges.Pending: < 100, Health.IsReady: true };
+            : epochs.Cluster.Info.Epoch > 0 && Host is { Gauges.Pending: < 100, Health.IsReady: true };
 
     public bool IsThrottled(string client) =>
         ClientId.TryParse(client, out var id) && Host!.Loop.Shares.Clients.DelayOf(id) > TimeSpan.Zero;
 
-    public bool HasScheduledWork() => services.GetRequiredService<ReminderClock>().Next.Due != Instant.Never;
+    public bool HasScheduledWork() => reminders.Next.Due != Instant.Never;
 
     public StepReport TakeLongestStep()
     {
-        Host!.Probe = this;
+        if (Host is { } host && host != _observed)
+        {
+            host.Observers.Add(this);
+            _observed = host;
+        }
+
         return Interlocked.Exchange(ref _longest, new(TimeSpan.Zero, ""));
     }
 

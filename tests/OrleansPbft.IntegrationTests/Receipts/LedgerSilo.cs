@@ -97,7 +97,7 @@ public sealed class LedgerSilo : IAsyncLifetime
             options,
             [.. Enumerable.Range(0, options.Replicas).Select(i => TestMembers.NewKey($"{keys}/{i}"))]
         );
-        return new(cluster, services);
+        return ActivatorUtilities.CreateInstance<CurrentEpoch>(services, cluster);
     }
 
     private async Task InitializeAsync(int ledgerMiB, string keys)

@@ -70,7 +70,7 @@ public sealed class ReceiptApiTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
         {
             var storage = replica.StableState!.Storage;
             await damaged.SetFaultAsync(replica.Id.Index, "crash"); // so that the repair waits
-            _ = replica.GetStatus(); // waits for an iteration that has begun
+            _ = replica.Monitor.GetStatus(); // waits for an iteration that has begun
             storage.ReportDamage();
         }
 

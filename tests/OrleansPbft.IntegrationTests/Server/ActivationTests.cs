@@ -14,11 +14,12 @@ namespace OrleansPbft.Server.Tests;
 /// <summary>Activations come and go, and for a moment there are two. There is always only one node.</summary>
 public sealed class ActivationTests
 {
-    /// <summary>In a cluster of one, no peer calls the replica's grain.</summary>
     [Theory]
-    [InlineData(nameof(NodeRole.Replica))]
-    [InlineData(nameof(NodeRole.Leader))]
-    public async Task A_node_stands_still_while_a_grain_has_no_activation_and_activates_it_by_itself(string role)
+    [InlineData(nameof(ReplicaGrain))]
+    [InlineData(nameof(LeaderGrain))]
+    public async Task A_request_waits_while_a_grain_cannot_be_activated_and_is_then_served_without_being_sent_again(
+        string grain
+    )
     {
         var activations = new RefusedActivations();
         await using var silo = await TestSilo.StartAsync(replicas: 1, services: activations.AddTo);
@@ -29,87 +30,99 @@ public sealed class ActivationTests
             TestMembers.Key("a/client"),
             silo.Cluster.Verifier.Limits
         ).SignRequest(SessionId.Create(expiry, random: 1), 1, [new byte[1]]);
+        IGrain reference =
+            grain == nameof(LeaderGrain)
+                ? silo.Grains.GetGrain<ILeaderGrain>(0)
+                : silo.Grains.GetGrain<IReplicaGrain>(0);
+        var leaseReturned = grain == nameof(ReplicaGrain) ? silo.Nodes.Find(0)!.Returned : Task.CompletedTask;
 
-        activations.Refused = $"{role}Grain";
-        await DeactivateAsync(silo, Enum.Parse<NodeRole>(role), 0);
-        await TestSilo.Eventually(() => Task.FromResult(activations.Refusals > 0));
+        activations.Refused = grain;
+        await reference.AsReference<IGrainManagementExtension>().DeactivateOnIdle();
+        await leaseReturned.InTime();
         replica.Deliver(new(request.Envelope, Envelope.FromClients));
         var refusals = activations.Refusals;
-        await TestSilo.Eventually(() => Task.FromResult(activations.Refusals > refusals));
+        await TestSilo.Eventually(() => Task.FromResult(activations.Refusals > refusals + 1));
+        Assert.Equal(0, replica.Gauges.LastExecuted);
 
-        Assert.False(silo.Nodes.AreActive);
-        Assert.Equal((1, 0), (replica.Loop.Inbox.Count, replica.Gauges.LastExecuted));
         activations.Refused = null;
         await TestSilo.Eventually(() => Task.FromResult(replica.Gauges.LastExecuted == 1));
     }
 
     [Fact]
-    [Trait("Category", "Long")]
-    public async Task A_leader_that_is_reactivated_or_activated_twice_never_proposes_two_batches_at_one_sequence()
+    public async Task A_second_holder_of_a_node_begins_only_after_the_first_has_ended()
     {
-        await using var silo = await TestSilo.StartAsync();
-        var proposed = new ConcurrentDictionary<(long View, long Sequence), ConcurrentDictionary<Digest, bool>>();
-        silo.Peers.OnSent = (_, _, envelope) =>
-        {
-            if (
-                silo.Cluster.Verifier.TryVerify(envelope.Bytes, out var input) != RejectReason.None
-                || input.Kind != InputKind.PrePrepare
-            )
-                return;
-            proposed
-                .GetOrAdd((input.PrePrepare.View.Number, input.PrePrepare.Sequence.Value), static _ => new())
-                .TryAdd(input.PrePrepare.Digest, true);
-        };
-        var client = silo.Connect();
+        await using var silo = await TestSilo.StartAsync(replicas: 1);
+        var node = silo.Nodes.Find(0)!;
+        TaskCompletionSource began = new(TaskCreationOptions.RunContinuationsAsynchronously),
+            thawed = new();
+        var frozen = node.Lease(
+            (_, _) =>
+            {
+                began.SetResult();
+                return thawed.Task;
+            }
+        );
+        await began.Task.InTime();
 
-        for (byte i = 0; i < 20; i++)
-        {
-            var answers = new[] { client.SubmitAsync([i]), client.SubmitAsync([i]) };
-            using var second = i % 2 == 0 ? null : silo.Nodes.Find(0)!.Attach(NodeRole.Leader);
-            await DeactivateAsync(silo, NodeRole.Leader, 0);
-            await Task.WhenAll(answers);
-        }
+        await silo.Grains.GetGrain<IReplicaGrain>(0).Start();
+        var answer = silo.Connect(retransmitAfter: TimeSpan.FromMilliseconds(10)).SubmitAsync([1]);
+        await TestSilo.Eventually(() => Task.FromResult(answer.IsCompleted || node.Replica!.Loop.Inbox.Count >= 5));
+        var executedMeanwhile = (await silo.StatusOf(0)).LastExecuted;
+        thawed.SetResult();
 
-        var statuses = await silo.Converge(silo.Cluster.Options.Cluster.All);
-        Assert.True(proposed.Count >= 20);
-        Assert.All(proposed, static at => Assert.Single(at.Value));
-        Assert.Equal(Enumerable.Range(1, proposed.Count), proposed.Keys.Select(static at => (int)at.Sequence).Order());
-        Assert.Single(statuses.Select(static status => status.StateDigest).Distinct());
-        Assert.All(statuses, static status => Assert.Equal(0, status.Accusations));
+        Assert.Equal((true, 0), (frozen.IsRevoked, executedMeanwhile));
+        Assert.Equal(ReplyStatus.Executed, (await answer).Reply.Status);
     }
 
-    [Fact]
+    [Theory]
     [Trait("Category", "Long")]
-    public async Task A_replica_that_is_reactivated_or_activated_twice_never_votes_for_two_digests()
+    [InlineData(nameof(ReplicaGrain))]
+    [InlineData(nameof(LeaderGrain))]
+    [InlineData(nameof(ClientGrain))]
+    public async Task Deactivating_and_doubling_a_grain_under_load_gives_no_second_vote_proposal_or_execution(
+        string grain
+    )
     {
-        await using var silo = await TestSilo.StartAsync();
-        var votes = new ConcurrentDictionary<(VotePhase Phase, long Sequence), ConcurrentDictionary<Digest, bool>>();
-        silo.Peers.OnSent = (from, to, envelope) =>
-        {
-            if (to.Index == 2)
-                silo.Nodes.Replica(2).Deliver(envelope.ToIncoming()); // as through a second activation
-            if (from.Index != 2 || envelope.Bytes.Span is [_, (byte)MessageKind.SessionKey, ..])
-                return;
-            List<Input> inputs = [];
-            silo.Cluster.VerifierOf(to).TryVerify(envelope.Bytes, inputs); // only the receiver can check the MAC
-            foreach (var vote in inputs.Where(static one => one.Kind == InputKind.Vote).Select(static one => one.Vote))
-                votes.GetOrAdd((vote.Phase, vote.Sequence.Value), static _ => new()).TryAdd(vote.Digest, true);
-        };
-        silo.Peers.Silent = ReplicaSet.Empty.With(new(3)); // now replica 2 is needed for a quorum
-        var client = silo.Connect();
+        const int Callers = 8,
+            CallsOfEach = 20;
+        var calls = new GrainCalls();
+        await using var silo = await TestSilo.StartAsync(
+            configure: static options => options.ClientTimeout = SafetyNet.Limit,
+            services: calls.AddTo
+        );
+        var said = RecordVotesAndProposals(silo);
+        silo.Peers.Silent = ReplicaSet.Empty.With(new(3)); // now each of the others is needed for a quorum
+        await using var mishaps = new Mishaps();
+        calls.Handle = (name, call) =>
+            name.StartsWith(grain, StringComparison.Ordinal) ? mishaps.HandleAsync(call) : call.Invoke();
+        var client = silo.Grains.GetPbftClient("load");
 
-        for (byte i = 0; i < 20; i++)
-        {
-            var answer = client.SubmitAsync([i]);
-            using var second = i % 2 == 0 ? null : silo.Nodes.Find(2)!.Attach(NodeRole.Replica);
-            await DeactivateAsync(silo, NodeRole.Replica, 2);
-            await answer;
-        }
+        var counts = new ConcurrentBag<long>();
+        await Task.WhenAll(
+            Enumerable
+                .Range(0, Callers)
+                .Select(async _ =>
+                {
+                    for (var i = 0; i < CallsOfEach; i++)
+                        counts.Add(
+                            BitConverter.ToInt64((await client.SubmitAsync([new byte[1]])).Results[0].Data.Span)
+                        );
+                })
+        );
 
-        var statuses = await silo.Converge(silo.Cluster.Options.Cluster.All);
-        Assert.True(votes.Count >= 40);
-        Assert.All(votes, static at => Assert.Single(at.Value));
+        calls.Handle = static (_, call) => call.Invoke();
+        var statuses = await silo.Converge(ReplicaSet.FirstN(3));
+        Assert.True(mishaps is { Deactivations: >= 3, Twins: >= 3 });
+        Assert.Equal(Enumerable.Range(1, Callers * CallsOfEach), counts.Select(static count => (int)count).Order());
+        Assert.All([MessageKind.PrePrepare, MessageKind.Prepare, MessageKind.Commit], kind =>
+            Assert.True(said.Count(statement => statement.Kind == kind) >= CallsOfEach)
+        );
+        Assert.All(
+            said.Distinct().GroupBy(static statement => statement with { Digest = default }),
+            static forOneSlot => Assert.Single(forOneSlot)
+        );
         Assert.Single(statuses.Select(static status => status.StateDigest).Distinct());
+        Assert.All(statuses, static status => Assert.Equal(0, status.Accusations));
     }
 
     [Fact]
@@ -138,13 +151,81 @@ public sealed class ActivationTests
         Assert.Equal("", halted.StateDigest);
     }
 
-    private static async Task DeactivateAsync(TestSilo silo, NodeRole role, int replica)
+    /// <summary>Records what the replicas send to each other from now on.</summary>
+    private static ConcurrentBag<Statement> RecordVotesAndProposals(TestSilo silo)
     {
-        IGrain grain =
-            role == NodeRole.Leader
-                ? silo.Grains.GetGrain<ILeaderGrain>(replica)
-                : silo.Grains.GetGrain<IReplicaGrain>(replica);
-        await grain.AsReference<IGrainManagementExtension>().DeactivateOnIdle();
+        ConcurrentBag<Statement> said = [];
+        var cluster = silo.Cluster;
+        silo.Peers.OnSent = (_, to, envelope) =>
+        {
+            List<Input> inputs = [];
+            if (envelope.Bytes.Span is not [_, (byte)MessageKind.SessionKey, ..])
+                cluster.VerifierOf(to).TryVerify(envelope.Bytes, inputs); // only the receiver can check the MAC
+            foreach (var input in inputs)
+            {
+                if (input is { Kind: InputKind.Vote, Vote: var vote })
+                    said.Add(new(vote.Sender, (MessageKind)vote.Phase, vote.View, vote.Sequence, vote.Digest));
+                else if (input is { Kind: InputKind.PrePrepare, PrePrepare: var proposal })
+                    said.Add(
+                        new(proposal.Sender, MessageKind.PrePrepare, proposal.View, proposal.Sequence, proposal.Digest)
+                    );
+            }
+        };
+        return said;
+    }
+
+    private sealed record Statement(
+        ReplicaId Sender,
+        MessageKind Kind,
+        View View,
+        SequenceNumber Sequence,
+        Digest Digest
+    );
+
+    /// <summary>Deactivates a grain after some calls, and gives other calls to a second instance that Orleans does not know.</summary>
+    private sealed class Mishaps : IAsyncDisposable
+    {
+        private readonly ConcurrentBag<Grain> _twins = [];
+        private int _calls;
+        private int _deactivations;
+
+        public int Deactivations => _deactivations;
+
+        public int Twins => _twins.Count;
+
+        public async Task HandleAsync(IIncomingGrainCallContext call)
+        {
+            var number = Interlocked.Increment(ref _calls);
+            if (number % 13 == 0)
+            {
+                var twin = (Grain)
+                    ActivatorUtilities.CreateInstance(call.TargetContext.ActivationServices, call.Grain.GetType());
+                _twins.Add(twin);
+                await twin.OnActivateAsync(CancellationToken.None);
+                object?[] arguments =
+                [
+                    .. Enumerable.Range(0, call.Request.GetArgumentCount()).Select(call.Request.GetArgument),
+                ];
+                var result = (Task)call.InterfaceMethod.Invoke(twin, arguments)!;
+                await result;
+                call.Result = call.InterfaceMethod.ReturnType.GetProperty("Result")?.GetValue(result);
+                return;
+            }
+
+            if (number % 17 == 0)
+            {
+                Interlocked.Increment(ref _deactivations);
+                ((IGrainBase)call.Grain).DeactivateOnIdle();
+            }
+
+            await call.Invoke();
+        }
+
+        public async ValueTask DisposeAsync()
+        {
+            foreach (var twin in _twins.OfType<IAsyncDisposable>())
+                await twin.DisposeAsync();
+        }
     }
 
     /// <summary>Makes the activations of one grain class fail.</summary>

@@ -56,7 +56,7 @@ public sealed class HealthTests
         );
 
         silo.Grains.GetGrain<IClientGrain>("breaker")
-            .Submit(null, [new byte[] { FragileService.Breaking }], null)
+            .Submit(new(null, [new byte[] { FragileService.Breaking }]))
             .Ignore();
 
         await TestSilo.Eventually(async () =>
@@ -75,7 +75,7 @@ public sealed class HealthTests
     {
         IServiceProvider? services = null;
         await using var output = new StringWriter();
-        var running = SiloHost.RunAsync(
+        var running = SiloRunner.RunAsync(
             [
                 "--Pbft:Replicas=1",
                 "--Pbft:Service=Fragile",
@@ -96,7 +96,7 @@ public sealed class HealthTests
         services!
             .GetRequiredService<IGrainFactory>()
             .GetGrain<IClientGrain>("breaker")
-            .Submit(null, [new byte[] { FragileService.Breaking }], null)
+            .Submit(new(null, [new byte[] { FragileService.Breaking }]))
             .Ignore();
 
         Assert.Equal(OrleansPbft.Client.SiloExitCode.Failure, await running.InTime());

@@ -222,7 +222,7 @@ public sealed class OptionsTests
         using StringWriter output = new(),
             errors = new();
 
-        var exitCode = await SiloHost.RunAsync([$"--Pbft:{key}=1"], configure: null, output, errors);
+        var exitCode = await SiloRunner.RunAsync([$"--Pbft:{key}=1"], configure: null, output, errors);
 
         Assert.Equal(Client.SiloExitCode.BadConfiguration, exitCode);
         Assert.Contains($"* {named} is not a setting. Remove it, or", $"{errors}", StringComparison.Ordinal);
@@ -241,7 +241,7 @@ public sealed class OptionsTests
             ClientConsole.ConsoleSettings.FolderKey,
             ClientConsole.ConsoleSettings.TokenKey,
             "Urls",
-            HostSettings.ShutdownTimeoutKey,
+            EndpointSettings.ShutdownTimeoutKey,
         ];
 
         var (common, advanced) = (ListedIn("Common settings"), ListedIn("Advanced settings"));

@@ -18,7 +18,7 @@ public sealed class OwnServiceTests : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        _run = SiloHost.RunAsync(
+        _run = SiloRunner.RunAsync(
             ["--Urls=http://127.0.0.1:0", "--Logging:LogLevel:Default=Warning", "--Pbft:MaxRequestBytes=32768"],
             Configure,
             _output,

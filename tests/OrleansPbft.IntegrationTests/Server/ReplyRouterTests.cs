@@ -54,22 +54,20 @@ public sealed class ReplyRouterTests
     }
 
     [Fact]
-    public void A_client_beyond_the_limit_replaces_the_one_that_was_quiet_longest()
+    public void Clients_beyond_the_limit_replace_quiet_clients_and_not_an_active_client()
     {
-        const int RoomInAStripe = 2;
-        var router = new ReplyRouter(maxClients: 16 * RoomInAStripe);
-        var sinks = Enumerable.Range(0, 3).Select(static _ => new Sink()).ToArray();
+        var router = new ReplyRouter(maxClients: 30);
+        router.Register(Client(0), new Sink());
 
-        // All three are in one stripe, because their low bits are equal.
-        router.Register(Client(16), sinks[0]);
-        router.Register(Client(32), sinks[1]);
-        router.Route(Client(16), new(0), Reply);
-        router.Register(Client(48), sinks[2]);
+        for (var client = 1; client <= 300; client++)
+        {
+            router.Register(Client(client), new Sink());
+            Assert.True(router.Route(Client(0), new(0), Reply));
+        }
 
-        Assert.True(router.Route(Client(16), new(0), Reply));
-        Assert.False(router.Route(Client(32), new(0), Reply));
-        Assert.True(router.Route(Client(48), new(0), Reply));
-        Assert.Equal(RoomInAStripe, router.Count);
+        Assert.False(router.Route(Client(100), new(0), Reply));
+        Assert.True(router.Route(Client(300), new(0), Reply));
+        Assert.Equal(30, router.Count);
     }
 
     private static ClientId Client(int id) => new((UInt128)id);

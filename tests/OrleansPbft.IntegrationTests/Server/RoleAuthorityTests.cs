@@ -25,7 +25,7 @@ public sealed class RoleAuthorityTests : IDisposable
         Assert.Distinct([DigestOf(""), DigestOf(Alice), DigestOf(Bob), DigestOf($"{Alice},{Bob}")]);
 
         static Digest DigestOf(string ids) =>
-            ClusterParameters.DigestOf(
+            AgreedParameters.DigestOf(
                 "s",
                 new() { Cluster = new(4) },
                 roleAuthority: RoleAuthorityList.Parse(ids).AsSpan()
@@ -105,11 +105,11 @@ public sealed class RoleAuthorityTests : IDisposable
     }
 
     /// <summary>Builds a host without starting it.</summary>
-    private static PbftCluster ClusterOf(Action<ISiloBuilder> configure, params string[] arguments)
+    private static EpochContext ClusterOf(Action<ISiloBuilder> configure, params string[] arguments)
     {
         var builder = Host.CreateEmptyApplicationBuilder(new() { Args = arguments });
         builder.UseOrleans(silo => configure(silo.UseOneProcess()));
         using var host = builder.Build();
-        return host.Services.GetRequiredService<PbftCluster>();
+        return host.Services.GetRequiredService<CurrentEpoch>().Cluster;
     }
 }

@@ -52,7 +52,7 @@ public sealed class SilosTests : IAsyncLifetime
         for (var i = 0; i < _orleans.Silos.Count; i++)
         {
             var silo = _orleans.Silos[i].ServiceProvider;
-            var hosted = Assert.Single(silo.GetRequiredService<PbftCluster>().Hosted);
+            var hosted = Assert.Single(silo.GetRequiredService<CurrentEpoch>().Cluster.Hosted);
             var store = new KeyValueClient(silo.GetRequiredService<IGrainFactory>().GetPbftClient($"caller {i}"));
 
             var written = await store.PutAsync(
@@ -76,14 +76,14 @@ public sealed class SilosTests : IAsyncLifetime
             var id = $"n{written.Sequence.Value}";
             var there = _orleans
                 .Silos.Single(one =>
-                    one.ServiceProvider.GetRequiredService<PbftCluster>()
-                        .Hosted.Contains(new((hosted.Index + 1) % Replicas))
+                    one.ServiceProvider.GetRequiredService<CurrentEpoch>()
+                        .Cluster.Hosted.Contains(new((hosted.Index + 1) % Replicas))
                 )
                 .ServiceProvider;
 
             // Nothing of a trace is lost between silos. A complete one still grows by late votes, so two looks at it
             // agree only once those have come.
-            var history = there.GetRequiredService<ProtocolHistory>();
+            var history = there.GetRequiredService<CurrentEpoch>().Value.History;
             await TestSilo.Eventually(async () =>
                 await next.GetTrace(id) is { Complete: true } trace && ToJson(trace) == ToJson(history.Find(id))
             );
@@ -102,7 +102,7 @@ public sealed class SilosTests : IAsyncLifetime
     public async Task A_replica_whose_silo_is_gone_is_not_made_elsewhere()
     {
         var gone = _orleans.Silos.Single(static silo =>
-            silo.ServiceProvider.GetRequiredService<PbftCluster>().Hosted.Contains(new(3))
+            silo.ServiceProvider.GetRequiredService<CurrentEpoch>().Cluster.Hosted.Contains(new(3))
         );
         await _orleans.StopSiloAsync(gone, TestContext.Current.CancellationToken);
         var grains = _orleans.Silos[0].ServiceProvider.GetRequiredService<IGrainFactory>();
@@ -125,7 +125,9 @@ public sealed class SilosTests : IAsyncLifetime
     public async Task A_second_activation_of_a_replica_cannot_vote()
     {
         var others = _orleans
-            .Silos.Where(static silo => !silo.ServiceProvider.GetRequiredService<PbftCluster>().Hosted.Contains(new(0)))
+            .Silos.Where(static silo =>
+                !silo.ServiceProvider.GetRequiredService<CurrentEpoch>().Cluster.Hosted.Contains(new(0))
+            )
             .ToArray();
         // So that no silo remembers where the replica was.
         await _orleans.StopSiloAsync(_orleans.Silos.Except(others).Single(), TestContext.Current.CancellationToken);

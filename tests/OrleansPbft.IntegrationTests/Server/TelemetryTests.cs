@@ -67,6 +67,41 @@ public sealed class TelemetryTests
         });
     }
 
+    [Theory]
+    [Trait("Category", "Long")]
+    [InlineData(true, "KeyValueStore.Put > ClientGrain relay")]
+    [InlineData(false, "ClientGrain KeyValueStore.Put")]
+    public async Task A_trace_begins_with_the_operation_and_names_each_grain_on_the_way(bool isOutside, string start)
+    {
+        var cancelled = TestContext.Current.CancellationToken;
+        await using var silo = await TestSilo.StartWithAsync(static silo =>
+            silo.AddPbftLocalCluster().AddPbftEndpoints(TestSilo.AnyPort)
+        );
+        await using var outside = await PbftClient.ConnectAsync(silo.Address, cancellationToken: cancelled);
+        using var caller = Client.Spans.Adopt(
+            $"00-{ActivityTraceId.CreateRandom()}-{ActivitySpanId.CreateRandom()}-01"
+        )!;
+        var spans = new ConcurrentQueue<Activity>();
+        using var listener = Listen(caller.TraceId, spans);
+
+        await (isOutside ? outside : silo.Grains.GetPbftClient("a")).SubmitAsync(
+            [KeyValueOperation.Put("secret", [1])],
+            cancelled
+        );
+
+        string[] expected =
+        [
+            $"{start} > LeaderGrain order > LeaderGrain broadcast",
+            .. Phases.Select(phase => $"{start} > LeaderGrain order > ReplicaGrain {phase}"),
+        ];
+        await TestSilo.Eventually(() => Task.FromResult(!expected.Except(spans.Select(PathOf)).Any()));
+
+        string PathOf(Activity span) =>
+            spans.FirstOrDefault(other => other.SpanId == span.ParentSpanId) is { } parent
+                ? $"{PathOf(parent)} > {span.DisplayName}"
+                : span.DisplayName;
+    }
+
     [Fact]
     public async Task A_request_whose_trace_is_not_sampled_leaves_no_span()
     {

@@ -45,6 +45,9 @@ internal sealed class ModuleRewriter(ModuleDefinition module, TypeDefinition sub
         ["OrleansPbft.Server.dll"] =
         [
             "NodeThread",
+            "HostedNode",
+            "NodeLease",
+            "WorkSignal",
             "ClientPortConnection",
             "ClientPortMetrics",
             "ConnectionLimiter",

@@ -146,7 +146,7 @@ internal static class ClientScenarios
         }
     }
 
-    private sealed class Transport(World world, SignedReplicas epoch) : IClusterTransport, IDisposable
+    private sealed class Transport(World world, SignedReplicas epoch) : IClientTransport, IDisposable
     {
         private readonly WireLimits _limits = new(epoch.Options);
         private IEnvelopeReceiver _client = null!;

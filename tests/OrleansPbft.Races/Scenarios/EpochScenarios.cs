@@ -25,16 +25,17 @@ internal static class EpochScenarios
     public static string Learn()
     {
         var (host, clock) = (new Newcomer(), new HostClock(new ManualTime()));
-        using var thread = new NodeThread(clock, static _ => { });
-        var node = thread.Node = new(host, clock, thread.Wake);
+        using var thread = new NodeThread(clock);
+        PbftNode node = null!;
+        using var hosted = new HostedNode(static () => 0, wake => node = new(host, clock, wake));
         node.Epochs!.Start();
-        thread.Start("node");
+        hosted.Lease(thread.RunAsync);
         Start(() => node.Epochs.Learn(First));
         Start(() => node.Epochs.Learn(Second));
         node.FollowEpochs();
 
         WaitUntil(() => host.Saved == 2);
-        thread.StopAsync().Wait();
+        hosted.StopAsync().Wait();
         JoinAll();
 
         Assert(node.Epochs.Newest == Second, "An earlier epoch has replaced a later one.");
@@ -43,7 +44,7 @@ internal static class EpochScenarios
     }
 
     /// <summary>The process of a member that waits to be added, and so runs no replica.</summary>
-    private sealed class Newcomer : IMemberHost, IMemberFolder
+    private sealed class Newcomer : INodeEnvironment, IMemberFolder
     {
         public List<long> Entered { get; } = [];
 
@@ -81,14 +82,14 @@ internal static class EpochScenarios
             return MemberDirectory.Open(disk, Member, Founded, JournalOptions);
         }
 
-        public PbftCluster CreateCluster(
+        public EpochContext CreateCluster(
             ClusterFile file,
             KeyPair? votingKey,
             string? inactive,
             ClusterConfiguration? proposed
-        ) => PbftCluster.CreateMember(file, Member, Options, isOneOrleansCluster: false, votingKey, inactive);
+        ) => EpochContext.CreateMember(file, Member, Options, votingKey, inactive);
 
-        public void Enter(PbftCluster cluster, ReplicaHost? replica) => Entered.Add(cluster.Info.Epoch);
+        public void Enter(EpochContext cluster, ReplicaHost? replica) => Entered.Add(cluster.Info.Epoch);
 
         public string? TryUpdate(ClusterFile file)
         {
@@ -100,10 +101,10 @@ internal static class EpochScenarios
 
         public void UseIdentityOf(ClusterConfiguration configuration) { }
 
-        public ReplicaHost CreateReplica(PbftCluster cluster, RecoveredJournal? journal) =>
+        public ReplicaHost CreateReplica(EpochContext cluster, RecoveredJournal? journal) =>
             throw new NotSupportedException();
 
-        public void TryConnections(PbftCluster cluster, ReplicaHost replica, KeyPair identity) =>
+        public void TryConnections(EpochContext cluster, ReplicaHost replica, KeyPair identity) =>
             throw new NotSupportedException();
 
         public void CheckUpgrade(long epoch, StateLease lease) => throw new NotSupportedException();

@@ -1,4 +1,3 @@
-using Microsoft.Extensions.Logging.Abstractions;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
@@ -36,9 +35,7 @@ internal static class NodeScenarios
     public static string Deliver(bool usesThreadPool)
     {
         var node = new Backup(usesThreadPool);
-        node.Thread.Attach(NodeRole.Replica);
-        node.Thread.Attach(NodeRole.Leader);
-        node.Thread.Start("node");
+        node.Activate();
         Start(() => node.Receive(origin: 0, 1, 2));
         Start(() => node.Receive(origin: 2, 3, 4));
         Start(node.Replica.Resign);
@@ -54,51 +51,37 @@ internal static class NodeScenarios
         return string.Join(' ', node.Stepped);
     }
 
-    /// <summary>
-    /// Activations come and go, also two at once, while proposals arrive. The node asks for those that it lacks, and
-    /// votes once for each proposal.
-    /// </summary>
+    /// <summary>Activations come and go while messages arrive. They never overlap, and the last serves what is left.</summary>
     public static string Activate()
     {
-        var node = new Backup();
-        node.Thread.Start("node");
+        var node = new Backup(usesThreadPool: true);
         Start(() => node.Receive(origin: 0, 1, 2));
-        var ended = 0;
+        var activated = 0;
         for (var i = 0; i < 2; i++)
         {
             Start(() =>
             {
-                node.Thread.Attach(NodeRole.Replica).Dispose();
-                ended++;
+                node.Activate().Revoke();
+                node.Activate();
+                activated++;
             });
         }
 
-        WaitUntil(() => ended == 2 && node.Activations > 0);
-        Assert(node.Stepped.Count == 0, "The node has run without its leader's grain.");
-        var leader = node.Thread.Attach(NodeRole.Leader);
-        Assert(!node.Thread.IsActive, "An activation that has ended still counts.");
-        node.Thread.Attach(NodeRole.Replica);
-        leader.Dispose();
-        var early = node.Stepped.Count;
-        node.Thread.Attach(NodeRole.Leader);
-        WaitUntil(() => node.Prepares.Count >= 2);
+        WaitUntil(() => activated == 2 && node.Prepares.Count >= 2);
         node.StopAndJoin();
-
         Assert(node.Prepares is [1, 2], "A vote was repeated or reordered.");
-        return $"{early} {node.Activations}";
+        return $"{node.Activations}";
     }
 
     /// <summary>The node is started, stopped and halted at once. Nothing runs after the stop has completed.</summary>
     public static string Stop()
     {
         var node = new Backup();
-        node.Thread.Attach(NodeRole.Replica);
-        node.Thread.Attach(NodeRole.Leader);
         node.Receive(origin: 0, 1);
-        Start(() => node.Thread.Start("node"));
+        Start(() => node.Activate());
         Start(() => node.Replica.Loop.Halt(Backup.DeliberateFailure));
         Start(() => node.Replica.Loop.Halt(Backup.DeliberateFailure));
-        Start(() => node.Thread.StopAsync());
+        Start(() => node.Hosted.StopAsync());
         var wasHalted = node.Halts > 0;
 
         node.StopAndJoin();
@@ -111,13 +94,15 @@ internal static class NodeScenarios
     /// Replica 1 with its disk and network. An envelope is one byte: 1 and 2 are the primary's proposals, and 3 and 4
     /// the COMMITs of replica 2.
     /// </summary>
-    private sealed class Backup : IReplicaJournal, IEnvelopeVerifier, IOutgoingEnvelopes, ILoopObserver
+    private sealed class Backup : IReplicaEpoch, IReplicaJournal, IEnvelopeVerifier, IOutgoingEnvelopes, ILoopObserver
     {
         public static readonly IOException DeliberateFailure = new();
 
         private static readonly ProtocolOptions Options = new() { Cluster = new(4) };
 
         private readonly Batch _batch;
+        private readonly Func<PbftNode, NodeLease, Task> _run;
+        private bool _isHeld;
         private int _unflushed;
         private bool _hasStopped;
 
@@ -125,26 +110,40 @@ internal static class NodeScenarios
         {
             var clock = new HostClock(new ManualTime());
             _batch = BatchEncoding.Encode(clock.WallNow, []);
-            Thread = new(clock, _ => Activations++) { UsesThreadPool = usesThreadPool };
-            var context = new LoopContext
-            {
-                Replica = new(1),
-                Options = Options,
-                Clock = clock,
-                Journal = this,
-                Verifier = this,
-                Outgoing = this,
-                Observer = this,
-                Wake = Thread.Wake,
-            };
-            var state = new ReplicatedState(Options, default, new KeyValueStore());
-            Replica = new(new(context.Replica, Options, state), context, NullLogger.Instance);
-            Thread.Node = new(Replica);
+            _run = usesThreadPool
+                ? (node, lease) => RunOnPoolAsync(node, lease, clock)
+                : new NodeThread(clock).RunAsync;
+            Hosted = new(
+                static () => 1,
+                wake =>
+                {
+                    var resources = new ReplicaResources
+                    {
+                        Clock = clock,
+                        Network = null!,
+                        Wake = wake,
+                        Observe = _ => this,
+                    };
+                    return new(
+                        new ReplicaHost(
+                            this,
+                            new(1),
+                            [new KeyValueStore()],
+                            new(this, new MemoryStateStorage()),
+                            resources
+                        )
+                    );
+                }
+            );
         }
 
-        public NodeThread Thread { get; }
+        public HostedNode Hosted { get; }
 
-        public ReplicaHost Replica { get; }
+        public ReplicaHost Replica => Hosted.Replica!;
+
+        ClusterId IReplicaEpoch.Id => default;
+
+        ProtocolOptions IReplicaEpoch.Options => Options;
 
         public List<int> Stepped { get; } = [];
 
@@ -170,10 +169,15 @@ internal static class NodeScenarios
 
         public void StopAndJoin()
         {
-            Thread.StopAsync().Wait();
+            Hosted.StopAsync().Wait();
             _hasStopped = true;
             JoinAll();
         }
+
+        public NodeLease Activate() => Hosted.Lease(HoldAsync);
+
+        public ReplicaWire Connect(ReplicaId replica, IEnvelopeSink network, ReplicaResources resources) =>
+            new(this, this);
 
         public void Append(in JournalRecord record) => _unflushed++;
 
@@ -216,6 +220,28 @@ internal static class NodeScenarios
         {
             Assert(reason == DeliberateFailure, "The replica halted: {0}", reason);
             Halts++;
+        }
+
+        /// <summary>The loop of a replica grain at a backup. The grain itself needs Orleans, which Coyote cannot control.</summary>
+        private static async Task RunOnPoolAsync(PbftNode node, NodeLease lease, HostClock clock)
+        {
+            using var work = new WorkSignal(clock);
+            lease.WakeWith(work.Set);
+            while (!lease.IsRevoked)
+            {
+                if (node.Step(static _ => null))
+                    node.Flush();
+                await work.WaitAsync(node.WakeAt);
+            }
+        }
+
+        private async Task HoldAsync(PbftNode node, NodeLease lease)
+        {
+            Assert(!_isHeld, "Two activations hold the node at once.");
+            _isHeld = true;
+            Activations++;
+            await _run(node, lease);
+            _isHeld = false;
         }
     }
 }

@@ -66,15 +66,15 @@ internal sealed class ShadowChecker(
             new(options, cluster, disk.Storage, cacheBytes: 0, new KeyValueStore())
         );
         shadow.Recover(disk.Records);
-        var outbox = new Outbox();
-        shadow.Start(now, outbox);
+        var output = new EffectBuffer();
+        shadow.Start(now, output);
         if (isWhole)
             RequireRebuilt(replica.Id, shadow.LastExecuted);
 
         var view = shadow.View;
         foreach (var peer in options.Cluster.All.Without(replica.Id))
-            shadow.Step(now, Input.Of(new Suspect(view, peer) { IsFinal = true }), outbox);
-        foreach (ref readonly var effect in outbox.Effects)
+            shadow.Step(now, Input.Of(new Suspect(view, peer) { IsFinal = true }), output);
+        foreach (ref readonly var effect in output.Effects)
         {
             if (effect.Kind == EffectKind.Broadcast && !effect.IsVote && effect.Message is ViewChange own)
                 accounts.WouldMake(replica.Id, own);

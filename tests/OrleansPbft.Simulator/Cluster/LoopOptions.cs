@@ -15,6 +15,15 @@ internal sealed record LoopOptions
     /// <summary>How long a job takes beside the node, such as the hashing of a checkpoint.</summary>
     public TimeSpan JobTime { get; init; } = TimeSpan.Zero;
 
+    /// <summary>In how many of 1,000 rounds the leader is replaced or doubled, or its answer is lost.</summary>
+    public int LeaderMishapsPerMille { get; init; }
+
+    /// <summary>How long after the start of the run those mishaps end.</summary>
+    public TimeSpan LeaderMishapsUntil { get; init; } = TimeSpan.MaxValue;
+
+    /// <summary>Chooses the rounds that have a mishap.</summary>
+    public ulong LeaderSeed { get; init; }
+
     /// <summary>How far the node's clock is ahead; negative if it is behind.</summary>
     public TimeSpan ClockOffset { get; init; } = TimeSpan.Zero;
 

@@ -5,16 +5,14 @@ namespace OrleansPbft.Simulator.Cluster;
 /// <summary>Runs a node in virtual time, as its thread does in a silo.</summary>
 /// <remarks>Time passes between a step and its flush, so a crash can fall there.</remarks>
 /// <param name="clock">The node's clock.</param>
-internal sealed class NodeDriver(VirtualTime time, LoopOptions options, HostClock clock)
+/// <param name="step">Calls <see cref="PbftNode.Step"/> with the node's leader.</param>
+internal sealed class NodeDriver(VirtualTime time, LoopOptions options, HostClock clock, Func<PbftNode, bool> step)
 {
     private PbftNode _node = null!; // set by Start
     private Instant _timerAt = Instant.Never;
     private bool _isIdle;
     private bool _isWoken; // since the last step began
     private bool _isStopped;
-
-    /// <summary>Calls <see cref="PbftNode.Step"/>. A silo's disk and checkers wrap it.</summary>
-    public Func<PbftNode, bool> StepNode { get; init; } = static node => node.Step();
 
     public void Start(PbftNode node)
     {
@@ -49,7 +47,7 @@ internal sealed class NodeDriver(VirtualTime time, LoopOptions options, HostCloc
         if (_isStopped)
             return;
         _isWoken = false;
-        if (StepNode(_node))
+        if (step(_node))
             After(options.FlushTime, Flush);
         else
             Sleep();

@@ -1,5 +1,4 @@
 using System.Diagnostics.CodeAnalysis;
-using Microsoft.Extensions.Logging.Abstractions;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
 using OrleansPbft.Security;
@@ -10,7 +9,7 @@ namespace OrleansPbft.Simulator.Cluster;
 
 /// <summary>One replica of a cluster without epochs: a real node, with simulated clocks, disk and network.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "A simulated process ends by a crash, and closes nothing.")]
-internal sealed class SimulatedReplica : IEnvelopeSink, ILoopObserver
+internal sealed class SimulatedReplica : IReplicaEpoch, IEnvelopeSink, ILoopObserver
 {
     private readonly SimulatedCluster _cluster;
     private readonly Func<IStateMachine> _service;
@@ -45,11 +44,11 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILoopObserver
 
     public ObservedService Service { get; private set; }
 
-    public ReplicatedState State { get; private set; }
+    public ReplicatedState State => _host.State;
 
     public Replica Machine { get; private set; }
 
-    public Leader Leader => _host.Loop.Leader;
+    public LeaderSupervisor Leader => _host.Loop.Leader;
 
     /// <summary>What it does wrong; null while it is correct.</summary>
     public Behaviour? Behaviour
@@ -95,6 +94,17 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILoopObserver
 
     /// <summary>Why it sends nothing until there is room on its disk; null while it works.</summary>
     public string? DiskFullReason => _host.DiskFullReason;
+
+    ClusterId IReplicaEpoch.Id => _cluster.Wire.Cluster;
+
+    ProtocolOptions IReplicaEpoch.Options => _cluster.Options;
+
+    // Even the replica's own proposals take the simulated network, so that other messages can overtake them.
+    ReplicaWire IReplicaEpoch.Connect(ReplicaId replica, IEnvelopeSink network, ReplicaResources resources) =>
+        _cluster.Wire.Boot(replica, _clocks, this) with
+        {
+            Faults = _faults,
+        };
 
     public void Start() => _driver.Start(new(_host));
 
@@ -278,7 +288,7 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILoopObserver
         OnPowerLost(this);
     }
 
-    [MemberNotNull(nameof(Service), nameof(State), nameof(Machine), nameof(_recovered))]
+    [MemberNotNull(nameof(Service), nameof(Machine), nameof(_recovered))]
     [MemberNotNull(nameof(_host), nameof(_driver))]
     private void Boot()
     {
@@ -286,34 +296,21 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILoopObserver
         Service = new(_service(), (in OperationContext context, ReadOnlySpan<byte> operation) =>
             _cluster.Observer.OnApplied(this, context, operation)
         );
-        // Replicas differ in their caches, and the first has none.
-        State = new(
-            _cluster.Options,
-            _cluster.Wire.Cluster,
-            Disk.OpenState(),
-            cacheBytes: 4096L * Id.Index * Id.Index,
-            Service
-        );
-        Machine = new(Id, _cluster.Options, State);
-        var end = _cluster.Wire.Boot(Id, _clocks, this);
         var clock = new HostClock(_clocks);
-        _driver = new(_time, _options, clock);
-        var context = new LoopContext
+        var leader = new SimulatedLeader(_time, _options) { OnMishap = mishap => _cluster.Report.Count(mishap) };
+        _driver = new(_time, _options, clock, node => node.Step(leader.Order));
+        var resources = new ReplicaResources
         {
-            Replica = Id,
-            Options = _cluster.Options,
             Clock = clock,
-            Journal = journal,
-            Verifier = end.Verifier,
-            Outgoing = end.Outgoing,
-            Observer = this,
+            Network = this,
             Wake = _driver.Wake,
             RunInBackground = _driver.RunInBackground,
-            Sessions = end.Sessions,
-            Faults = _faults,
+            Observe = _ => this,
+            StateCacheBytes = 4096L * Id.Index * Id.Index, // replicas differ in their caches, and the first has none
             EnvelopesPerIteration = _options.EnvelopesPerIteration,
         };
-        _host = new(Machine, context, NullLogger.Instance);
+        _host = new(this, Id, [Service], new(journal, Disk.OpenState()), resources);
+        Machine = _host.Inspect(static machine => machine);
     }
 
     private void OrderAgain(Request request, TimeSpan after)
@@ -321,7 +318,7 @@ internal sealed class SimulatedReplica : IEnvelopeSink, ILoopObserver
         _cluster.Report.Count(Occurrence.ActedOrderTwice);
         _time.After(after, () =>
         {
-            Leader.Take(default, LeaderInput.Of(request)); // at the last time that the leader was told
+            Leader.Add(LeaderInput.Of(request));
             _host.Loop.Post(Input.Tick);
         });
     }

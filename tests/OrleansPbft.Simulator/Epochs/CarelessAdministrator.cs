@@ -146,7 +146,7 @@ internal sealed class CarelessAdministrator(EpochRun run)
             return new(run.Random.Pick(names), run.Random.Pick(values));
         }
 
-        var name = Setting.Option + run.Random.Pick([.. ClusterParameters.Names]);
+        var name = Setting.Option + run.Random.Pick([.. AgreedParameters.Names]);
         var now = long.Parse(Current.Settings[name], CultureInfo.InvariantCulture);
         var value = run.Random.Pick(
             -1,

@@ -282,7 +282,7 @@ internal sealed class EpochClient : IEnvelopeSink
     }
 
     /// <summary>Reaches the members of one epoch.</summary>
-    private sealed class Transport(EpochRun run, int address, ClusterConfiguration epoch) : IClusterTransport
+    private sealed class Transport(EpochRun run, int address, ClusterConfiguration epoch) : IClientTransport
     {
         public TransportState State => TransportState.Connected;
 

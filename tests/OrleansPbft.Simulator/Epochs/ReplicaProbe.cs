@@ -13,13 +13,13 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
 {
     private readonly EpochRun _run;
     private readonly SimulatedSilo _silo;
-    private readonly PbftCluster _cluster;
+    private readonly EpochContext _cluster;
     private readonly Counter _counter = new();
     private readonly LedgerService? _ledger;
     private long? _oldJournal; // the epoch of a journal that must stay until this replica has saved a state
     private long _countedActs;
 
-    public ReplicaProbe(EpochRun run, SimulatedSilo silo, PbftCluster cluster)
+    public ReplicaProbe(EpochRun run, SimulatedSilo silo, EpochContext cluster)
     {
         (_run, _silo, _cluster) = (run, silo, cluster);
         var service = new ObservedService(_counter, (in OperationContext context, ReadOnlySpan<byte> operation) =>
@@ -118,11 +118,11 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
             return;
         if (Machine.HasEnded && Value < _run.Checker.Seen)
             _run.Report.Count(EpochWitness.StaleReadsAtEndedReplica);
-        var (outbox, key) = (new Outbox(), _run.Keys[Key]); // the node has erased its own copy
+        var (output, key) = (new EffectBuffer(), _run.Keys[Key]); // the node has erased its own copy
         _ledger?.Signer = (_cluster.Id, key);
         // Its time stands still. Its timers would scrub and release the storage, which the next epoch's replica now owns.
-        Machine.Step(now: default, input, outbox);
-        foreach (ref readonly var effect in outbox.Effects)
+        Machine.Step(now: default, input, output);
+        foreach (ref readonly var effect in output.Effects)
         {
             if (effect is { Kind: EffectKind.AnswerRead, ReadReplyMessage: var reply })
                 ToClient(reply.Client, new ReplicaSigner(_cluster.Membership.Id, Id, key).SignReplies([], [reply])[0]);

@@ -17,7 +17,7 @@ internal sealed class SimulatedMemberNetwork(EpochRun run, SimulatedSilo silo) :
                 .Where(one => one.Epoch == own.Epoch && one != own)
                 .Aggregate(ReplicaSet.Empty, static (all, one) => all.With(one.Id));
 
-    public Task<ClusterFile> FollowAsync(PbftCluster known, ReplicaId peer)
+    public Task<ClusterFile> FollowAsync(EpochContext known, ReplicaId peer)
     {
         var asked = run.MemberOf(known.Configuration!, peer);
         return EpochSources.FollowAsync(known.File!, [AskAsync], CancellationToken.None);
@@ -38,7 +38,10 @@ internal sealed class SimulatedMemberNetwork(EpochRun run, SimulatedSilo silo) :
     public async Task<IReadOnlyList<ReplicaStatusDocument>> ReadStatusAsync(ClusterFile file)
     {
         await TravelAsync();
-        return [.. Reachable(file.Current).Select(static one => one.Host.GetStatus() with { Epoch = one.Epoch })];
+        return
+        [
+            .. Reachable(file.Current).Select(static one => one.Host.Monitor.GetStatus() with { Epoch = one.Epoch }),
+        ];
     }
 
     public async Task SubmitAsync(ConfigurationCommand command)

@@ -8,7 +8,7 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.Simulator.Epochs;
 
 /// <summary>A silo's process, from one start to the next crash. It gives a real node its clock, disk and network.</summary>
-internal sealed class SimulatedProcess : IMemberHost, ILogger
+internal sealed class SimulatedProcess : INodeEnvironment, ILogger
 {
     private const int NotReady = 1306;
 
@@ -31,7 +31,10 @@ internal sealed class SimulatedProcess : IMemberHost, ILogger
             WakeTime = TimeSpan.FromMicroseconds(run.Random.Between(1, 100)),
             FlushTime = TimeSpan.FromMicroseconds(run.Random.Between(50, 1500)),
         };
-        _driver = new(run.Time, speed with { JobTime = 10 * speed.FlushTime }, _clock) { StepNode = silo.Step };
+        var leader = new SimulatedLeader(run.Time, speed with { LeaderMishapsPerMille = 10 });
+        _driver = new(run.Time, speed with { JobTime = 10 * speed.FlushTime }, _clock, node =>
+            silo.Step(node, leader.Order)
+        );
         Network = new SimulatedMemberNetwork(run, silo);
         Node = new(this, _clock, OnWoken);
     }
@@ -45,7 +48,7 @@ internal sealed class SimulatedProcess : IMemberHost, ILogger
 
     public IMemberNetwork Network { get; }
 
-    ILogger IMemberHost.Log => this;
+    ILogger INodeEnvironment.Log => this;
 
     public IReadOnlyDictionary<string, string> Program => ClusterConfiguration.BuiltInProgram;
 
@@ -66,31 +69,20 @@ internal sealed class SimulatedProcess : IMemberHost, ILogger
     {
         _driver.Stop();
         Node.StopFollowingEpochs();
-        Node.IsSuspended = true;
         Node.Replica?.Dispose();
     }
 
     public MemberDirectory OpenDirectory() =>
         MemberDirectory.Open(_disk, _silo.Name, _silo.File, JournalOptions, createKey: _run.Keys.CreateOwned);
 
-    public PbftCluster CreateCluster(
+    public EpochContext CreateCluster(
         ClusterFile file,
         KeyPair? votingKey,
         string? inactive,
         ClusterConfiguration? proposed
-    ) =>
-        PbftCluster.CreateMember(
-            file,
-            _silo.Name,
-            Options,
-            isOneOrleansCluster: false,
-            votingKey,
-            inactive,
-            proposed,
-            _run.Signatures
-        );
+    ) => EpochContext.CreateMember(file, _silo.Name, Options, votingKey, inactive, proposed, _run.Signatures);
 
-    public ReplicaHost CreateReplica(PbftCluster cluster, RecoveredJournal? journal)
+    public ReplicaHost CreateReplica(EpochContext cluster, RecoveredJournal? journal)
     {
         var probe = _created = new(_run, _silo, cluster);
         var resources = new ReplicaResources
@@ -102,13 +94,13 @@ internal sealed class SimulatedProcess : IMemberHost, ILogger
             Observe = machine => probe.Observe(machine, journal),
             AllowsFaults = true,
         };
-        return probe.Host = ReplicaHost.Create(cluster, probe.Id, probe.Services, journal, resources);
+        return probe.Host = new(cluster, probe.Id, probe.Services, ReplicaStorage.Of(journal), resources);
     }
 
-    public void TryConnections(PbftCluster cluster, ReplicaHost replica, KeyPair identity) =>
+    public void TryConnections(EpochContext cluster, ReplicaHost replica, KeyPair identity) =>
         _run.Report.Count(EpochWitness.EpochsTried);
 
-    public void Enter(PbftCluster cluster, ReplicaHost? replica)
+    public void Enter(EpochContext cluster, ReplicaHost? replica)
     {
         (var left, Replica) = (Replica, replica is null ? null : _created);
         _silo.OnEntered(cluster.File!, left);

@@ -149,11 +149,11 @@ internal sealed class SimulatedSilo : IMemberFolder
             : Process?.Node.Epochs!.PrepareVotingKey(replaced.Fingerprint);
 
     /// <summary>Steps its node. Only a handover writes in a step, so only these writes bring its crash nearer.</summary>
-    public bool Step(PbftNode node)
+    public bool Step(PbftNode node, LeaderCall leader)
     {
         var disk = _disk;
         Arm();
-        var needsFlush = node.Step();
+        var needsFlush = node.Step(leader);
         if (disk != _disk)
             return false; // the power was lost
         if (_crash is { } crash)

@@ -1,4 +1,5 @@
 using OrleansPbft.Core;
+using OrleansPbft.Node;
 using OrleansPbft.Security;
 using OrleansPbft.Simulator.Cluster;
 
@@ -33,7 +34,7 @@ internal sealed class MacWire(
 
     public override void Attach(SimulatedNetwork network) => _network = network;
 
-    public override WireEnd Boot(ReplicaId replica, TimeProvider time, IEnvelopeSink sink)
+    public override ReplicaWire Boot(ReplicaId replica, TimeProvider time, IEnvelopeSink sink)
     {
         var sessions = SessionKeys.OfReplica(
             Cluster,

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Runtime.InteropServices;
 using OrleansPbft.Core;
+using OrleansPbft.Node;
 using OrleansPbft.Security;
 using OrleansPbft.Simulator.Cluster;
 
@@ -154,7 +155,7 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
         }
     }
 
-    public override WireEnd Boot(ReplicaId replica, TimeProvider time, IEnvelopeSink sink) =>
+    public override ReplicaWire Boot(ReplicaId replica, TimeProvider time, IEnvelopeSink sink) =>
         new(new Verifier(this, replica), new PlainEnvelopes(this, sink));
 
     public override void Dispose()

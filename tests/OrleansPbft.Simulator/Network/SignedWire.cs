@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Collections.Immutable;
 using OrleansPbft.Core;
+using OrleansPbft.Node;
 using OrleansPbft.Security;
 
 namespace OrleansPbft.Simulator.Network;
@@ -69,7 +70,7 @@ internal class SignedWire : SimulatedWire
     public override RejectReason TryVerify(ReadOnlyMemory<byte> envelope, out Input input) =>
         _verifier.TryVerify(envelope, out input);
 
-    public override WireEnd Boot(ReplicaId replica, TimeProvider time, IEnvelopeSink sink) =>
+    public override ReplicaWire Boot(ReplicaId replica, TimeProvider time, IEnvelopeSink sink) =>
         new(this, new OutgoingEnvelopes(SignerOf(replica), Options.Cluster, sessions: null, sink));
 
     public override void Dispose()

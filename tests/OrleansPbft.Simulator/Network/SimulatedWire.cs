@@ -1,4 +1,5 @@
 using OrleansPbft.Core;
+using OrleansPbft.Node;
 using OrleansPbft.Security;
 
 namespace OrleansPbft.Simulator.Network;
@@ -54,7 +55,7 @@ internal abstract class SimulatedWire : IEnvelopeVerifier, IDisposable
     /// <param name="replica">The replica.</param>
     /// <param name="time">Its clocks.</param>
     /// <param name="sink">Sends its envelopes.</param>
-    public abstract WireEnd Boot(ReplicaId replica, TimeProvider time, IEnvelopeSink sink);
+    public abstract ReplicaWire Boot(ReplicaId replica, TimeProvider time, IEnvelopeSink sink);
 
     /// <summary>Sets the network for what clients send on their own: announcements of session keys.</summary>
     public virtual void Attach(SimulatedNetwork network) { }

@@ -33,7 +33,7 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
     private readonly SimulatedKeys _keys = new();
     private readonly ReplicaMetrics _metrics = new();
     private readonly EnvelopeTally _tally = new(new(Options));
-    private readonly List<(PbftNode Node, SimulatedStorage Disk)> _replicas = [];
+    private readonly List<(PbftNode Node, SimulatedStorage Disk, LeaderCall Leader)> _replicas = [];
     private readonly List<(ClientSigner Signer, EnvelopeVerifier Verifier)> _clients = [];
     private readonly List<IDisposable> _owned = [];
     private readonly Queue<(int From, SessionParty To, ReadOnlyMemory<byte> Envelope)> _network = new(1024);
@@ -127,10 +127,12 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
     private void Start(int clients, ProtocolOptions options)
     {
         KeyPair[] keys = [_keys.Create(), _keys.Create(), _keys.Create(), _keys.Create()];
+        EpochContext CreateCluster() =>
+            EpochContext.CreateLocal(options, new KeyValueStore().Name, [.. keys], roleAuthority: []);
         foreach (var id in Options.Cluster.All)
-            StartReplica(id, PbftCluster.CreateLocal(options, new KeyValueStore().Name, [.. keys], roleAuthority: []));
+            StartReplica(id, CreateCluster());
 
-        var membership = _replicas[0].Node.Replica!.Cluster!.Membership;
+        var membership = CreateCluster().Membership;
         for (var i = 0; i < clients; i++)
         {
             var key = _keys.Create();
@@ -145,7 +147,7 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
         RunUntilQuiet();
     }
 
-    private void StartReplica(ReplicaId id, PbftCluster cluster)
+    private void StartReplica(ReplicaId id, EpochContext cluster)
     {
         var (disk, clock) = (new SimulatedStorage(), new HostClock(_time));
         var options = new JournalOptions { SegmentBytes = 1 << 20, Inline = true };
@@ -169,7 +171,13 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
             ),
             StateCacheBytes = 64 << 20,
         };
-        _replicas.Add((new(ReplicaHost.Create(cluster, id, [new KeyValueStore()], journal, resources)), disk));
+        _replicas.Add(
+            (
+                new(new ReplicaHost(cluster, id, [new KeyValueStore()], ReplicaStorage.Of(journal), resources)),
+                disk,
+                new InlineLeader().Order
+            )
+        );
         _owned.Add(_replicas[^1].Node);
     }
 
@@ -198,9 +206,9 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
             while (_network.TryDequeue(out var sent))
                 Deliver(sent.From, sent.To, sent.Envelope);
             var before = GC.GetAllocatedBytesForCurrentThread();
-            foreach (var (node, _) in _replicas)
+            foreach (var (node, _, leader) in _replicas)
             {
-                if (node.Step())
+                if (node.Step(leader))
                     node.Flush();
             }
 

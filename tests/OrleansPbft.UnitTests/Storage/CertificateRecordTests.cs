@@ -123,12 +123,12 @@ public sealed class CertificateRecordTests
             storage = storage.AfterKill();
             var recovered = Disk.Open(storage, options, 3);
             journal = recovered.Journal;
-            var outbox = new Outbox();
-            var replica = new TestMember(3, cluster.Options, [.. recovered.Records], outbox, Make.Noon).Replica;
+            var output = new EffectBuffer();
+            var replica = new TestMember(3, cluster.Options, [.. recovered.Records], output, Make.Noon).Replica;
             if (received is not null)
-                replica.Step(Make.Noon, received.AsInput(), outbox);
+                replica.Step(Make.Noon, received.AsInput(), output);
             Assert.Equal(received?.View ?? new(2), replica.View);
-            foreach (ref readonly var effect in outbox.Effects)
+            foreach (ref readonly var effect in output.Effects)
             {
                 if (effect.Kind == EffectKind.Persist)
                     journal.Save(effect.Record);

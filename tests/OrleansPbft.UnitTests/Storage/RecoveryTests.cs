@@ -96,17 +96,17 @@ public sealed class RecoveryTests
     /// </summary>
     private static string Leave(TestMember member)
     {
-        var outbox = new Outbox();
+        var output = new EffectBuffer();
         var view = member.Replica.View;
         foreach (var i in Enumerable.Range(0, 4))
         {
             if (member.Replica.IsActive)
-                member.Replica.Step(Make.Noon, Input.Of(new Suspect(view, new(i)) { IsFinal = true }), outbox);
+                member.Replica.Step(Make.Noon, Input.Of(new Suspect(view, new(i)) { IsFinal = true }), output);
         }
 
         for (var i = 0; i < 8; i++)
-            member.Replica.Step(Make.Noon.Plus(TimeSpan.FromSeconds(i)), Input.Tick, outbox);
-        foreach (ref readonly var effect in outbox.Effects)
+            member.Replica.Step(Make.Noon.Plus(TimeSpan.FromSeconds(i)), Input.Tick, output);
+        foreach (ref readonly var effect in output.Effects)
         {
             if (effect is not { Kind: EffectKind.Broadcast, IsVote: false, Message: ViewChange said })
                 continue;

@@ -48,7 +48,7 @@ internal sealed class PendingSpan(
         );
         if (span is null)
             return;
-        span.SetTag(PbftTelemetry.Replica, replica.Index);
+        span.InGrain(GrainNames.Replica).SetTag(PbftTelemetry.Replica, replica.Index);
         if (cause is not null)
             span.SetTag(PbftTelemetry.Cause, cause);
         foreach (var (key, value) in tags)

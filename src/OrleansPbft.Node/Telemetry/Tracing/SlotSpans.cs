@@ -16,7 +16,8 @@ internal static class SlotSpans
         string name,
         ActivityKind kind,
         in SlotPhase phase,
-        ActivityLink[]? links = null
+        ActivityLink[]? links = null,
+        string grain = GrainNames.Replica
     )
     {
         var span = Spans.Begin(
@@ -29,7 +30,7 @@ internal static class SlotSpans
         );
         if (span is null)
             return null;
-        span.SetTag(PbftTelemetry.Replica, replica.Index);
+        span.InGrain(grain).SetTag(PbftTelemetry.Replica, replica.Index);
         span.SetTag(PbftTelemetry.View, phase.View);
         span.SetTag(PbftTelemetry.Sequence, phase.Sequence);
         span.SetTag(PbftTelemetry.BatchSize, phase.BatchSize);

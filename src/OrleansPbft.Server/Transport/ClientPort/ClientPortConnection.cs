@@ -131,6 +131,7 @@ internal sealed class ClientPortConnection(
             await sending;
             foreach (var client in _clients)
                 _link.Unregister(client);
+            _link.Close();
         }
 
         lock (_gate)

@@ -23,4 +23,7 @@ internal interface IClientLink
     /// </param>
     /// <param name="opened">What the envelope says, if it was opened for this replica; else null.</param>
     void Deliver(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent, IClientMessage? opened);
+
+    /// <summary>Says that the connection has ended. Nothing is called afterwards.</summary>
+    void Close() { }
 }

@@ -53,10 +53,9 @@ public sealed class ScriptedSilo : IAsyncLifetime
             if (HasSecondService)
                 silo.AddService<KeyValueStore>().AddService<Server.Tests.Support.RegisterService>();
         });
-        builder.Services.AddSingleton<ClusterStatus>();
-        builder.Services.AddSingleton<ClientGateway>();
+        builder.Services.AddSingleton<ClientGrainGateway>();
         builder.Services.AddSingleton<IClientGateway>(static services => new MutableGateway(
-            services.GetRequiredService<ClientGateway>()
+            services.GetRequiredService<ClientGrainGateway>()
         ));
         builder.Services.AddPbftClientPort();
         var app = builder.Build();
@@ -70,7 +69,7 @@ public sealed class ScriptedSilo : IAsyncLifetime
         app.MapGet(ClusterInfo.Path, static (CurrentEpoch epochs) =>
             Results.Text(epochs.Cluster.Info.ToJson(), "application/json")
         );
-        app.MapGet(StatusDocument.Path, async (ClusterStatus status, CancellationToken cancelled) =>
+        app.MapGet(StatusDocument.Path, async (StatusCollector status, CancellationToken cancelled) =>
             Results.Json(StatusIs(await status.ReadAsync(cancelled)), StatusJson.Default.StatusDocument)
         );
         Faults.Map(app);

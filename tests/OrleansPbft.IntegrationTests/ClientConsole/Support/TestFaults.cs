@@ -23,22 +23,22 @@ internal sealed class TestFaults
 
     public void Map(IEndpointRouteBuilder app)
     {
-        app.MapGet(FaultsDocument.Path, (IGrainFactory grains, PbftCluster cluster) =>
-            AnswerAsync(async () => Results.Json(await ReadAsync(grains, cluster), FaultJson.Default.FaultsDocument))
+        app.MapGet(FaultsDocument.Path, (IGrainFactory grains, CurrentEpoch epochs) =>
+            AnswerAsync(async () => Results.Json(await ReadAsync(grains, epochs), FaultJson.Default.FaultsDocument))
         );
         app.MapPost(
             "/v1/replicas/{id:int}/fault",
-            (int id, HttpRequest request, IGrainFactory grains, PbftCluster cluster) =>
+            (int id, HttpRequest request, IGrainFactory grains, CurrentEpoch epochs) =>
                 AnswerAsync(async () =>
                 {
                     var fault = await request.ReadFromJsonAsync(FaultJson.Default.FaultRequest);
-                    var answer = await SetAsync(id, fault!.Mode, grains, cluster);
+                    var answer = await SetAsync(id, fault!.Mode, grains, epochs);
                     OnSet();
                     return answer;
                 })
         );
-        app.MapDelete("/v1/replicas/{id:int}/fault", (int id, IGrainFactory grains, PbftCluster cluster) =>
-            AnswerAsync(() => SetAsync(id, null, grains, cluster))
+        app.MapDelete("/v1/replicas/{id:int}/fault", (int id, IGrainFactory grains, CurrentEpoch epochs) =>
+            AnswerAsync(() => SetAsync(id, null, grains, epochs))
         );
     }
 
@@ -51,11 +51,11 @@ internal sealed class TestFaults
                 extensions: new Dictionary<string, object?> { ["code"] = "faults-disabled" }
             );
 
-    private async Task<IResult> SetAsync(int id, string? mode, IGrainFactory grains, PbftCluster cluster)
+    private async Task<IResult> SetAsync(int id, string? mode, IGrainFactory grains, CurrentEpoch epochs)
     {
         if (HaveEffect)
             await grains.GetGrain<IReplicaGrain>(id).SetFault(mode);
-        var faults = await ReadAsync(grains, cluster);
+        var faults = await ReadAsync(grains, epochs);
         return Results.Json(
             new FaultAnswer
             {
@@ -69,17 +69,17 @@ internal sealed class TestFaults
         );
     }
 
-    private static async Task<FaultsDocument> ReadAsync(IGrainFactory grains, PbftCluster cluster)
+    private static async Task<FaultsDocument> ReadAsync(IGrainFactory grains, CurrentEpoch epochs)
     {
         var replicas = await Task.WhenAll(
             Enumerable
-                .Range(0, cluster.Options.Cluster.Replicas)
+                .Range(0, epochs.Cluster.Options.Cluster.Replicas)
                 .Select(id => grains.GetGrain<IReplicaGrain>(id).GetFault())
         );
         return new()
         {
             Faulty = replicas.Count(static replica => replica.Mode is not null),
-            Tolerated = cluster.Options.Cluster.MaxFaulty,
+            Tolerated = epochs.Cluster.Options.Cluster.MaxFaulty,
             Warning = null,
             Replicas = replicas,
             Modes = [],

@@ -1,9 +1,9 @@
 namespace OrleansPbft.Server.Tests.Support;
 
 /// <summary>Drops everything that the silent replicas send. The test still sees it.</summary>
-internal sealed class SilencedPeers(CurrentEpoch epochs) : IPeers
+internal sealed class SilencedPeers(GrainRoutes routes) : IPeers
 {
-    private readonly GrainPeers _peers = new(epochs);
+    private readonly GrainPeers _peers = new(routes);
 
     /// <summary>The silent replicas. This may change while the cluster runs.</summary>
     public ReplicaSet Silent { get; set; }
@@ -19,6 +19,8 @@ internal sealed class SilencedPeers(CurrentEpoch epochs) : IPeers
         if (!Silent.Contains(from))
             _peers.Send(from, to, envelope);
     }
+
+    public void Broadcast(SignedProposal proposal) => _peers.Broadcast(proposal); // the leader grain calls Send
 
     public void Reply(ReplicaId from, ClientId to, in Envelope envelope)
     {

@@ -27,7 +27,7 @@ internal sealed class TestSilo : IAsyncDisposable
     /// <summary>The address of the HTTP API of a silo that was started with endpoints.</summary>
     public string Address => Server.Urls.First();
 
-    public PbftCluster Cluster => Services.GetRequiredService<PbftCluster>();
+    public EpochContext Cluster => Services.GetRequiredService<CurrentEpoch>().Cluster;
 
     public IGrainFactory Grains => Services.GetRequiredService<IGrainFactory>();
 
@@ -37,7 +37,7 @@ internal sealed class TestSilo : IAsyncDisposable
 
     public ReplyRouter Replies => Services.GetRequiredService<ReplyRouter>();
 
-    public ProtocolHistory History => Services.GetRequiredService<ProtocolHistory>();
+    public ProtocolHistory History => Services.GetRequiredService<CurrentEpoch>().Value.History;
 
     public ReplicaMetrics Metrics => Services.GetRequiredService<ReplicaMetrics>();
 

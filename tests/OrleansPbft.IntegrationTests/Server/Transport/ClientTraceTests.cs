@@ -21,7 +21,7 @@ public sealed class ClientTraceTests
     public async Task A_request_carries_its_trace_context()
     {
         await using var port = await PortUnderTest.StartAsync();
-        await using var transport = new WebSocketClusterTransport(port.Endpoint, port.Replicas.Cluster);
+        await using var transport = new WebSocketClientTransport(port.Endpoint, port.Replicas.Cluster);
         await ConnectAsync(transport);
 
         Assert.True(
@@ -104,7 +104,7 @@ public sealed class ClientTraceTests
             await socket.ReceiveAsync(buffer.AsMemory(), context.RequestAborted);
         });
         await app.StartAsync(TestContext.Current.CancellationToken);
-        await using var transport = new WebSocketClusterTransport(new(app.Urls.Single()), replicas.Cluster);
+        await using var transport = new WebSocketClientTransport(new(app.Urls.Single()), replicas.Cluster);
         await ConnectAsync(transport);
 
         Assert.True(transport.Send(ReplicaSet.Empty.With(new(0)), new byte[] { 1, 2, 3 }, Trace));
@@ -119,7 +119,7 @@ public sealed class ClientTraceTests
 
     private static byte[] Frame(byte[] notice) => PortUnderTest.Frame(notice, to: LinkNotice.Replica);
 
-    private static async Task ConnectAsync(WebSocketClusterTransport transport)
+    private static async Task ConnectAsync(WebSocketClientTransport transport)
     {
         transport.Connect();
         while (transport.State != TransportState.Connected)

@@ -8,7 +8,7 @@ namespace OrleansPbft.Client.Tests;
 /// <summary>
 /// Four replicas that answer every request at once, with the network between them and their clients.
 /// </summary>
-internal sealed class MacReplicas : IClusterTransport, IDisposable
+internal sealed class MacReplicas : IClientTransport, IDisposable
 {
     private readonly KeyPair[] _keys = [.. Enumerable.Range(1, 4).Select(SignedReplicas.KeyOf)];
     private readonly List<IEnvelopeReceiver> _receivers = [];
@@ -19,7 +19,7 @@ internal sealed class MacReplicas : IClusterTransport, IDisposable
     {
         var options = new ProtocolOptions { Cluster = new(4) };
         Cluster = new(
-            new Membership([.. _keys.Select(static key => key.PublicKey)], ClusterParameters.DigestOf("s", options)),
+            new Membership([.. _keys.Select(static key => key.PublicKey)], AgreedParameters.DigestOf("s", options)),
             options,
             "s"
         );

@@ -22,7 +22,7 @@ internal sealed record Sent(
 /// <summary>
 /// A network in memory. The test sees what is sent, and decides what arrives and when there is a connection.
 /// </summary>
-internal sealed class ScriptedTransport(WireLimits limits) : IClusterTransport
+internal sealed class ScriptedTransport(WireLimits limits) : IClientTransport
 {
     private readonly Channel<Sent> _sent = Channel.CreateUnbounded<Sent>();
     private readonly ConcurrentDictionary<RequestId, Digest> _digests = [];

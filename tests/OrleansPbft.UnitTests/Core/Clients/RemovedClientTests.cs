@@ -69,7 +69,7 @@ public sealed class RemovedClientTests
     public void A_request_that_was_refused_is_executed_at_most_once_when_its_client_is_allowed_again()
     {
         var state = new ReplicatedState(new() { Cluster = new(4) }, new(42), new Counter(), CreateList(0));
-        var outbox = new Outbox();
+        var output = new EffectBuffer();
         Execute(Make.Ping(client: Operator));
         Execute(Allow(1));
         Execute(Make.Ping(client: Alice));
@@ -90,9 +90,9 @@ public sealed class RemovedClientTests
 
         ReplyStatus Execute(Request request)
         {
-            outbox.Clear();
-            state.Execute(state.LastExecuted.Next, Make.Batch(Make.Noon, request), View.Initial, new(0), outbox);
-            return outbox.Effects[0].ReplyMessage.Status;
+            output.Clear();
+            state.Execute(state.LastExecuted.Next, Make.Batch(Make.Noon, request), View.Initial, new(0), output);
+            return output.Effects[0].ReplyMessage.Status;
         }
     }
 

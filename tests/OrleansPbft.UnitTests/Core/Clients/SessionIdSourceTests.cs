@@ -101,15 +101,15 @@ public sealed class SessionIdSourceTests
 
         Reply Execute(SessionId session, int now)
         {
-            var outbox = new Outbox();
+            var output = new EffectBuffer();
             state.Execute(
                 state.LastExecuted.Next,
                 Make.Batch(At(now), new Request(new(Make.Client(), session, 1), [new byte[1]], default)),
                 View.Initial,
                 new(0),
-                outbox
+                output
             );
-            return outbox.Effects[0].ReplyMessage;
+            return output.Effects[0].ReplyMessage;
         }
     }
 

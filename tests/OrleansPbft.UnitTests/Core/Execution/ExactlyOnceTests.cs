@@ -191,15 +191,15 @@ public sealed class ExactlyOnceTests
                     session.Abandon(random.Next(1, 200));
                 if (random.Next(2) == 0 && sent.Count > 0)
                 {
-                    var outbox = new Outbox();
+                    var output = new EffectBuffer();
                     state.Execute(
                         state.LastExecuted.Next,
                         Make.Batch(Make.Noon, sent[random.Next(sent.Count)]),
                         View.Initial,
                         new(0),
-                        outbox
+                        output
                     );
-                    replies.Add(outbox.Effects[0].ReplyMessage);
+                    replies.Add(output.Effects[0].ReplyMessage);
                 }
 
                 if (replies.Count == 0)

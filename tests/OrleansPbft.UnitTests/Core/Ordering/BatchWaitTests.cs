@@ -133,7 +133,7 @@ public sealed class BatchWaitTests : LeaderTestBase
                 StepOf(LeaderInput.Of(Make.Request(++number, client: 99)));
             for (var client = 1; client <= 16; client++)
                 StepOf(LeaderInput.Of(Make.Request(round, client: client)));
-            Outbox.Clear();
+            Output.Clear();
             Later(TimeSpan.FromMilliseconds(10));
             StepOf(
                 LeaderInput.Of(
@@ -151,7 +151,7 @@ public sealed class BatchWaitTests : LeaderTestBase
         Assert.All(shares[20..], static share => Assert.InRange(share, 0, 1));
         Assert.True(shares.Sum() >= 100, $"{shares.Sum()}"); // the flooding client still gets its turns
 
-        void StepOf(in LeaderInput input) => leader.Step(Now, input, Outbox);
+        void StepOf(in LeaderInput input) => leader.Step(Now, input, Output);
     }
 
     /// <summary>

@@ -15,7 +15,7 @@ public sealed class LeaderTests : LeaderTestBase
 
         var proposal = Assert.Single(Proposals);
         Assert.Equal((View.Initial, new SequenceNumber(1)), (proposal.View, proposal.Sequence));
-        var effects = Outbox.Effects.ToArray();
+        var effects = Output.Effects.ToArray();
         Assert.True(
             Array.FindIndex(effects, e => e.Kind == EffectKind.Persist)
                 < Array.FindIndex(effects, e => e.Kind == EffectKind.Broadcast)
@@ -43,19 +43,19 @@ public sealed class LeaderTests : LeaderTestBase
         leader.Step(
             Now,
             LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), SequenceNumber.Zero, SequenceNumber.Zero)),
-            Outbox
+            Output
         );
         for (var i = 1; i <= 50; i++)
-            leader.Step(Now, LeaderInput.Of(Make.Request(i)), Outbox);
+            leader.Step(Now, LeaderInput.Of(Make.Request(i)), Output);
         Assert.Equal((1, 10), (leader.Outstanding, leader.Queued));
 
         leader.Step(
             Now,
             LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(1), SequenceNumber.Zero)),
-            Outbox
+            Output
         );
         Assert.Equal((1, 9), (leader.Outstanding, leader.Queued));
-        leader.Step(Now, LeaderInput.Of(Make.Request(50)), Outbox);
+        leader.Step(Now, LeaderInput.Of(Make.Request(50)), Output);
         Assert.Equal(10, leader.Queued);
     }
 
@@ -83,7 +83,7 @@ public sealed class LeaderTests : LeaderTestBase
         Order(Make.Request(2));
         Assert.Equal(
             Now.Plus(Options.MaxBatchDelay),
-            Outbox.Effects.ToArray().Single(e => e.Kind == EffectKind.WakeAt).At
+            Output.Effects.ToArray().Single(e => e.Kind == EffectKind.WakeAt).At
         );
 
         Now = Now.Plus(Options.MaxBatchDelay);
@@ -221,16 +221,16 @@ public sealed class LeaderTests : LeaderTestBase
     {
         var options = Options with { MaxRequestBytes = 4096, MaxBatchBytes = 4096, MaxBatchSize = 100 };
         var leader = new Leader(new(0), options);
-        leader.Step(Now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(0), new(0))), Outbox);
-        leader.Step(Now, LeaderInput.Of(new Request(Make.Id(1), [new byte[1]], new byte[4000])), Outbox);
+        leader.Step(Now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(0), new(0))), Output);
+        leader.Step(Now, LeaderInput.Of(new Request(Make.Id(1), [new byte[1]], new byte[4000])), Output);
         for (var number = 2; number <= 4; number++)
         {
-            leader.Step(Now, LeaderInput.Of(new Request(Make.Id(number), [new byte[1]], new byte[1500])), Outbox);
+            leader.Step(Now, LeaderInput.Of(new Request(Make.Id(number), [new byte[1]], new byte[1500])), Output);
         }
 
-        Outbox.Clear();
+        Output.Clear();
         // That was quick, so more may be in flight.
-        leader.Step(Now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(1), new(0))), Outbox);
+        leader.Step(Now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(1), new(0))), Output);
 
         Assert.Equal(2, Proposals.First().Batch.Requests.Length);
     }
@@ -334,12 +334,12 @@ public sealed class LeaderTests : LeaderTestBase
         const int Bytes = 1000;
         var limit = 2 * (BatchEncoding.RequestHeaderBytes + Bytes);
         var leader = new Leader(new(0), Options with { MaxBatchBytes = limit, MaxBatchSize = 100 });
-        leader.Step(Now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(0), new(0))), Outbox);
-        leader.Step(Now, LeaderInput.Of(Make.Request(1)), Outbox);
-        leader.Step(Now, LeaderInput.Of(new Request(Make.Id(2), [new byte[1]], new byte[Bytes])), Outbox);
-        Outbox.Clear();
+        leader.Step(Now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(0), new(0))), Output);
+        leader.Step(Now, LeaderInput.Of(Make.Request(1)), Output);
+        leader.Step(Now, LeaderInput.Of(new Request(Make.Id(2), [new byte[1]], new byte[Bytes])), Output);
+        Output.Clear();
 
-        leader.Step(Now, LeaderInput.Of(new Request(Make.Id(3), [new byte[1]], new byte[Bytes - less])), Outbox);
+        leader.Step(Now, LeaderInput.Of(new Request(Make.Id(3), [new byte[1]], new byte[Bytes - less])), Output);
 
         Assert.Equal(proposals, Proposals.Count());
     }
@@ -353,11 +353,11 @@ public sealed class LeaderTests : LeaderTestBase
         const int Bytes = 1000;
         var limit = BatchEncoding.HeaderBytes + (2 * (BatchEncoding.RequestHeaderBytes + Bytes)) - less;
         var leader = new Leader(new(0), Options with { MaxBatchBytes = limit, MaxBatchSize = 2 });
-        leader.Step(Now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(0), new(0))), Outbox);
-        leader.Step(Now, LeaderInput.Of(Make.Request(1)), Outbox);
-        Outbox.Clear();
+        leader.Step(Now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(0), new(0))), Output);
+        leader.Step(Now, LeaderInput.Of(Make.Request(1)), Output);
+        Output.Clear();
         foreach (var number in new[] { 2, 3 })
-            leader.Step(Now, LeaderInput.Of(new Request(Make.Id(number), [new byte[1]], new byte[Bytes])), Outbox);
+            leader.Step(Now, LeaderInput.Of(new Request(Make.Id(number), [new byte[1]], new byte[Bytes])), Output);
 
         Assert.Equal(requests, Assert.Single(Proposals).Batch.Requests.Length);
     }
@@ -369,9 +369,9 @@ public sealed class LeaderTests : LeaderTestBase
     public void The_largest_request_always_fits_into_a_batch()
     {
         var leader = new Leader(new(0), Options with { MaxRequestBytes = 4096, MaxBatchBytes = 4096 });
-        leader.Step(Now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(0), new(0))), Outbox);
+        leader.Step(Now, LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(0), new(0))), Output);
 
-        leader.Step(Now, LeaderInput.Of(new Request(Make.Id(1), [new byte[1]], new byte[4096])), Outbox);
+        leader.Step(Now, LeaderInput.Of(new Request(Make.Id(1), [new byte[1]], new byte[4096])), Output);
 
         Assert.Single(Assert.Single(Proposals).Batch.Requests);
     }
@@ -382,16 +382,16 @@ public sealed class LeaderTests : LeaderTestBase
     {
         Lead();
         Order(Make.Request(1));
-        var report = Outbox.Effects.ToArray().Single(static e => e.Kind == EffectKind.Report).Event;
+        var report = Output.Effects.ToArray().Single(static e => e.Kind == EffectKind.Report).Event;
         Assert.Equal(
             (ProtocolEventKind.Proposed, new SequenceNumber(1), 1L),
             (report.Kind, report.Sequence, report.Requests)
         );
 
         Order(Make.Request(2));
-        Assert.Single(Outbox.Effects.ToArray(), static e => e.Kind == EffectKind.WakeAt);
+        Assert.Single(Output.Effects.ToArray(), static e => e.Kind == EffectKind.WakeAt);
         Order(Make.Request(2, client: 2));
-        Assert.DoesNotContain(Outbox.Effects.ToArray(), static e => e.Kind == EffectKind.WakeAt);
+        Assert.DoesNotContain(Output.Effects.ToArray(), static e => e.Kind == EffectKind.WakeAt);
     }
 
     [Fact]

@@ -107,20 +107,20 @@ public sealed class WorkTests
     public void The_leader_proposes_all_batches_that_would_defer_their_requests_at_once_and_empty()
     {
         var leader = new Leader(new(0), new() { Cluster = new(4) });
-        var outbox = new Outbox();
+        var output = new EffectBuffer();
         var update = new LeaderUpdate(View.Initial, true, new(11), new(10), default) { DefersUntil = new(128) };
-        leader.Step(Make.Noon, LeaderInput.Of(update), outbox);
+        leader.Step(Make.Noon, LeaderInput.Of(update), output);
         Assert.Empty(BatchSizes());
 
-        leader.Step(Make.Noon, LeaderInput.Of(Make.Request(1)), outbox);
+        leader.Step(Make.Noon, LeaderInput.Of(Make.Request(1)), output);
         Assert.Equal(new int[118], BatchSizes());
 
-        leader.Step(Make.Noon, LeaderInput.Of(update with { LastExecuted = new(128) }), outbox);
+        leader.Step(Make.Noon, LeaderInput.Of(update with { LastExecuted = new(128) }), output);
         Assert.Equal([.. new int[118], 1], BatchSizes());
 
         int[] BatchSizes() =>
             [
-                .. outbox
+                .. output
                     .Effects.ToArray()
                     .Where(static effect => effect.Kind == EffectKind.Broadcast)
                     .Select(static effect => ((PrePrepare)effect.Message!).Batch.Requests.Length),

@@ -204,7 +204,7 @@ public sealed class RecoveryTests
                 n == 3 ? BatchEncoding.Null : Proposals[n - 1].Batch,
                 View.Initial,
                 new(3),
-                new Outbox()
+                new EffectBuffer()
             );
         var digest = expected.State.ComputeDigest();
         JournalRecord[] journal =

@@ -98,7 +98,7 @@ public sealed class ReplicatedStateTests
     /// </summary>
     private sealed class StateUnderTest
     {
-        private readonly Outbox _outbox = new();
+        private readonly EffectBuffer _output = new();
         private readonly ReplicatedState _state = new(
             new()
             {
@@ -115,12 +115,12 @@ public sealed class ReplicatedStateTests
         public Digest Digest => _state.ComputeDigest();
 
         public IEnumerable<ReplyStatus> Outcomes =>
-            [.. _outbox.Effects.ToArray().Select(static effect => effect.ReplyMessage.Status)];
+            [.. _output.Effects.ToArray().Select(static effect => effect.ReplyMessage.Status)];
 
         public void Execute(Batch batch)
         {
-            _outbox.Clear();
-            _state.Execute(_state.LastExecuted.Next, batch, View.Initial, new(0), _outbox);
+            _output.Clear();
+            _state.Execute(_state.LastExecuted.Next, batch, View.Initial, new(0), _output);
         }
     }
 }

@@ -248,9 +248,9 @@ public sealed class SameOutcomeTests
 
     private static OperationResult[] Results(ReplicatedState state, Request request)
     {
-        var outbox = new Outbox();
-        state.Execute(state.LastExecuted.Next, Make.Batch(Make.Noon, request), View.Initial, new(0), outbox);
-        return OperationResults.TryRead(outbox.Effects[0].ReplyMessage.Results, out var results) ? [.. results] : [];
+        var output = new EffectBuffer();
+        state.Execute(state.LastExecuted.Next, Make.Batch(Make.Noon, request), View.Initial, new(0), output);
+        return OperationResults.TryRead(output.Effects[0].ReplyMessage.Results, out var results) ? [.. results] : [];
     }
 
     /// <summary>A service without state. All its operations and queries write the same result.</summary>

@@ -306,9 +306,9 @@ public sealed class SessionTableTests
 
     private static Reply[] Execute(ReplicatedState state, Batch batch)
     {
-        var outbox = new Outbox();
-        state.Execute(state.LastExecuted.Next, batch, View.Initial, new(0), outbox);
-        return [.. outbox.Effects.ToArray().Select(static effect => effect.ReplyMessage)];
+        var output = new EffectBuffer();
+        state.Execute(state.LastExecuted.Next, batch, View.Initial, new(0), output);
+        return [.. output.Effects.ToArray().Select(static effect => effect.ReplyMessage)];
     }
 
     private ReplyStatus[] Run(double now, params Request[] requests) =>

@@ -10,7 +10,7 @@ public sealed class SeveralServicesTests
 {
     private static readonly ProtocolOptions Options = new() { Cluster = new(4) };
 
-    private readonly Outbox _outbox = new();
+    private readonly EffectBuffer _output = new();
     private long _number;
 
     [Fact]
@@ -112,9 +112,9 @@ public sealed class SeveralServicesTests
 
         (ReplyStatus, int) Order(Batch batch)
         {
-            _outbox.Clear();
-            state.Execute(state.LastExecuted.Next, batch, View.Initial, new(0), _outbox);
-            return (_outbox.Effects[0].ReplyMessage.Status, state.Sessions);
+            _output.Clear();
+            state.Execute(state.LastExecuted.Next, batch, View.Initial, new(0), _output);
+            return (_output.Effects[0].ReplyMessage.Status, state.Sessions);
         }
     }
 
@@ -126,15 +126,15 @@ public sealed class SeveralServicesTests
     private OperationResult[] Execute(ReplicatedState state, params ReadOnlyMemory<byte>[] operations)
     {
         _number++;
-        _outbox.Clear();
+        _output.Clear();
         state.Execute(
             state.LastExecuted.Next,
             Make.Batch(Make.Noon, new Request(Make.Id(_number), [.. operations], Make.Bytes("request"))),
             View.Initial,
             new(0),
-            _outbox
+            _output
         );
-        Assert.True(OperationResults.TryRead(_outbox.Effects[0].ReplyMessage.Results, out var results));
+        Assert.True(OperationResults.TryRead(_output.Effects[0].ReplyMessage.Results, out var results));
         return [.. results];
     }
 

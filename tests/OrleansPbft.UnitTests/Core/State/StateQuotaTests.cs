@@ -85,12 +85,12 @@ public sealed class StateQuotaTests
 
     private OperationResult Execute(int service, byte[] operation)
     {
-        var outbox = new Outbox();
+        var output = new EffectBuffer();
         var request = new Request(Make.Id(++_number), [ServiceAddress.Add(operation, service, services: 3)], default);
         Assert.True(
-            _state.Execute(_state.LastExecuted.Next, Make.Batch(Make.Noon, request), View.Initial, default, outbox)
+            _state.Execute(_state.LastExecuted.Next, Make.Batch(Make.Noon, request), View.Initial, default, output)
         );
-        Assert.True(OperationResults.TryRead(outbox.Effects[0].ReplyMessage.Results, out var results));
+        Assert.True(OperationResults.TryRead(output.Effects[0].ReplyMessage.Results, out var results));
         return results.Single();
     }
 }

@@ -4,7 +4,7 @@ namespace OrleansPbft.Core.Tests;
 internal sealed class ClusterUnderTest : InMemoryCluster
 {
     private readonly Leader[] _leaders;
-    private readonly Outbox _outbox = new();
+    private readonly EffectBuffer _output = new();
     private readonly Func<ProtocolOptions, ProtocolOptions>? _configure;
     private readonly Func<int, IStateMachine>? _createSecond;
     private readonly Func<int, (IStateStorage Storage, long CacheBytes)>? _createStorage;
@@ -197,9 +197,9 @@ internal sealed class ClusterUnderTest : InMemoryCluster
 
     protected override void Lead(int replica, in LeaderInput input)
     {
-        _outbox.Clear();
-        _leaders[replica].Step(Now, input, _outbox);
-        Effect[] effects = [.. _outbox.Effects];
+        _output.Clear();
+        _leaders[replica].Step(Now, input, _output);
+        Effect[] effects = [.. _output.Effects];
         Members[replica]
             .Journal.AddRange(effects.Where(static e => e.Kind == EffectKind.Persist).Select(static e => e.Record));
         Perform(replica, effects);

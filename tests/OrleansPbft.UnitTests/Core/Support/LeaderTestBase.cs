@@ -16,7 +16,7 @@ public abstract class LeaderTestBase
     private protected Leader Leader { get; set; } = new(new(0), Options);
 
     /// <summary>The effects of the last step.</summary>
-    private protected Outbox Outbox { get; } = new();
+    private protected EffectBuffer Output { get; } = new();
 
     private protected Instant Now { get; set; } = Make.Noon;
 
@@ -24,7 +24,7 @@ public abstract class LeaderTestBase
     private protected Instant WokenAt { get; private set; }
 
     private protected IEnumerable<PrePrepare> Proposals =>
-        Outbox.Effects.ToArray().Where(e => e.Kind == EffectKind.Broadcast).Select(e => (PrePrepare)e.Message);
+        Output.Effects.ToArray().Where(e => e.Kind == EffectKind.Broadcast).Select(e => (PrePrepare)e.Message);
 
     private protected void Lead(long executed = 0, long stable = 0) =>
         Step(LeaderInput.Of(new LeaderUpdate(View.Initial, true, new(1), new(executed), new(stable))));
@@ -33,9 +33,9 @@ public abstract class LeaderTestBase
 
     private protected void Step(in LeaderInput input)
     {
-        Outbox.Clear();
-        Leader.Step(Now, input, Outbox);
-        foreach (var effect in Outbox.Effects)
+        Output.Clear();
+        Leader.Step(Now, input, Output);
+        foreach (var effect in Output.Effects)
         {
             if (effect.Kind == EffectKind.WakeAt)
                 WokenAt = effect.At;

@@ -6,7 +6,7 @@ namespace OrleansPbft.Core.Tests;
 /// </summary>
 internal sealed class ReplicaUnderTest
 {
-    private readonly Outbox _outbox = new();
+    private readonly EffectBuffer _output = new();
     private Instant _wakeAt = Instant.Never;
 
     public ReplicaUnderTest(
@@ -40,7 +40,7 @@ internal sealed class ReplicaUnderTest
             Replica.Recover(Journal);
         }
 
-        Replica.Start(Now, _outbox, scheduler);
+        Replica.Start(Now, _output, scheduler);
         Take();
     }
 
@@ -90,10 +90,10 @@ internal sealed class ReplicaUnderTest
 
     public Effect[] Step(in Input input)
     {
-        _outbox.Clear();
+        _output.Clear();
         if (input.Kind == InputKind.Tick)
             _wakeAt = Instant.Never;
-        Replica.Step(Now, Dated(input), _outbox);
+        Replica.Step(Now, Dated(input), _output);
         var effects = Take();
         if (
             KeepsStates
@@ -191,7 +191,7 @@ internal sealed class ReplicaUnderTest
 
     private Effect[] Take()
     {
-        Effects = [.. _outbox.Effects];
+        Effects = [.. _output.Effects];
         foreach (var effect in Effects)
         {
             if (effect.Kind == EffectKind.WakeAt)
@@ -199,7 +199,7 @@ internal sealed class ReplicaUnderTest
         }
 
         Journal.AddRange(Effects.Where(e => e.Kind == EffectKind.Persist).Select(e => e.Record));
-        _outbox.Clear();
+        _output.Clear();
         return Effects;
     }
 }

@@ -19,7 +19,7 @@ internal sealed class StateUnderTest
         MaxOperationsPerRequest = 100,
     };
 
-    private readonly Outbox _outbox = new();
+    private readonly EffectBuffer _output = new();
 
     public StateUnderTest(
         IStateMachine? service = null,
@@ -57,11 +57,11 @@ internal sealed class StateUnderTest
     /// <summary>Executes a batch and returns what was replied, as text.</summary>
     public IReadOnlyList<string> Execute(Batch batch)
     {
-        _outbox.Clear();
-        State.Execute(State.LastExecuted.Next, batch, View.Initial, new(0), _outbox);
+        _output.Clear();
+        State.Execute(State.LastExecuted.Next, batch, View.Initial, new(0), _output);
         if (Saves && !State.IsLost && State.Checkpoint.Sequence == State.LastExecuted)
             Assert.True(State.Store.Save(State.Checkpoint));
-        return [.. _outbox.Effects.ToArray().Select(static effect => Describe(effect.ReplyMessage))];
+        return [.. _output.Effects.ToArray().Select(static effect => Describe(effect.ReplyMessage))];
     }
 
     public void Execute(IEnumerable<Batch> batches)

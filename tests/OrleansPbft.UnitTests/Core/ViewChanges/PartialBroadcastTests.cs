@@ -329,11 +329,11 @@ public sealed class PartialBroadcastTests
     {
         ReplicaUnderTest[] r = [new(0), new(1), new(2)];
         var leader = new Leader(new(0), r[0].Options);
-        var outbox = new Outbox();
+        var output = new EffectBuffer();
         leader.Step(
             r[0].Now,
             LeaderInput.Of(r[0].Effects.Last(static e => e.Kind == EffectKind.InformLeader).LeaderUpdate),
-            outbox
+            output
         );
         r[0].Step(Make.Ping());
         var ordered = Assert.Single(r[0].Effects, static e => e.Kind == EffectKind.Order).Request!;
@@ -341,8 +341,8 @@ public sealed class PartialBroadcastTests
         // The leader does not know that yet: it is another grain with its own mailbox.
         ViewChangeTests.Leave(r[0], 2, 3);
         var said = r[0].Broadcast<ViewChange>().Last();
-        leader.Step(r[0].Now, LeaderInput.Of(ordered), outbox);
-        var proposal = outbox
+        leader.Step(r[0].Now, LeaderInput.Of(ordered), output);
+        var proposal = output
             .Effects.ToArray()
             .Where(static e => e is { Kind: EffectKind.Broadcast, IsVote: false })
             .Select(static e => e.Message)

@@ -81,7 +81,7 @@ public sealed class ReproposalTests
         primary.Step(late);
         Assert.NotEmpty(primary.Votes);
         var leader = new Leader(new(1), primary.Options);
-        var outbox = new Outbox();
+        var output = new EffectBuffer();
         CheckpointId held = new(new(4), primary.State.ComputeDigest());
         ViewChangeTests.Leave(primary, 0, 2);
         LogEntry entry = new(new(5), late.Digest, View.Initial);
@@ -97,10 +97,10 @@ public sealed class ReproposalTests
         );
         Assert.True(primary.Replica.IsActive);
         foreach (var effect in effects.Where(static e => e.Kind == EffectKind.InformLeader))
-            leader.Step(primary.Now, LeaderInput.Of(effect.LeaderUpdate), outbox);
-        outbox.Clear();
-        leader.Step(primary.Now, LeaderInput.Of(Make.Request(10)), outbox);
-        var proposed = outbox
+            leader.Step(primary.Now, LeaderInput.Of(effect.LeaderUpdate), output);
+        output.Clear();
+        leader.Step(primary.Now, LeaderInput.Of(Make.Request(10)), output);
+        var proposed = output
             .Effects.ToArray()
             .Where(static e => e is { Kind: EffectKind.Broadcast, IsVote: false })
             .Select(static e => e.Message)

@@ -1,4 +1,3 @@
-using Microsoft.Extensions.Logging.Abstractions;
 using OrleansPbft.Core;
 using OrleansPbft.Core.Tests;
 using OrleansPbft.Node.Tests.EventLoop.Support;
@@ -23,15 +22,15 @@ public sealed class ReplicaLoopTests
     {
         Ask(1);
 
-        Assert.True(Loop.Step());
-        Assert.True(Loop.Step()); // stepping too early has no effect
+        Assert.True(_primary.Step());
+        Assert.True(_primary.Step()); // stepping too early has no effect
         Assert.Equal((1, 0), (_primary.Journal.Appended, Proposals.Length));
 
         Loop.Flush();
 
         var (to, _) = Assert.Single(_primary.Sent.Messages, static one => one.Message is PrePrepare);
         Assert.Equal(ReplicaSet.FirstN(4), to); // its own replica votes on it too
-        Assert.False(Loop.Step());
+        Assert.False(_primary.Step());
     }
 
     [Fact]
@@ -97,7 +96,7 @@ public sealed class ReplicaLoopTests
         _primary.Run();
         _primary.Journal.Failure = null;
 
-        Assert.False(Loop.Step());
+        Assert.False(_primary.Step());
         Loop.Flush();
 
         Assert.Empty(Proposals);
@@ -111,7 +110,7 @@ public sealed class ReplicaLoopTests
         _primary.Watch.DuringStep = () => Loop.Halt(new IOException("Somebody has halted it."));
         Ask(1);
 
-        Assert.False(Loop.Step());
+        Assert.False(_primary.Step());
         Assert.Equal((0, Instant.Never), (Proposals.Length, Loop.WakeAt));
     }
 
@@ -133,21 +132,6 @@ public sealed class ReplicaLoopTests
         var now = _primary.Context.Clock.WallNow;
         Assert.Equal([Make.Noon, now], WallClocksTold());
         Assert.Equal(now, Assert.Single(Proposals).Batch.Timestamp);
-    }
-
-    /// <summary>A silo suspends its node while one of its grains has no activation.</summary>
-    [Fact]
-    public void A_suspended_node_takes_no_input()
-    {
-        using var node = new PbftNode(new(new LoopUnderTest().Machine, _primary.Context, NullLogger.Instance));
-        node.IsSuspended = true;
-        node.Replica!.Deliver(LoopUnderTest.HealthOf(1));
-
-        Assert.Equal((false, 1, Instant.Never), (node.Step(), node.Replica.Loop.Inbox.Count, node.WakeAt));
-
-        node.IsSuspended = false;
-        node.Step();
-        Assert.Equal(0, node.Replica.Loop.Inbox.Count);
     }
 
     /// <summary>The host's inputs come only once, so a replica would still wait for them after the fault.</summary>
@@ -214,7 +198,7 @@ public sealed class ReplicaLoopTests
         var replica = new LoopUnderTest();
         replica.Journal.OnStateSaved(new(8));
         replica.Loop.Deliver(RequestOf(1));
-        Assert.True(replica.Loop.Step());
+        Assert.True(replica.Step());
         replica.Journal.OnStateSaved(new(16));
         replica.Loop.Flush();
         replica.Journal.OnStateSaved(new(24));
@@ -235,7 +219,7 @@ public sealed class ReplicaLoopTests
         loop.Deliver(new(default, 0, Verified: Make.PrePrepare(1, Make.Request(1))));
 
         alone.Run(); // executes the batch, and starts the job for the checkpoint
-        Assert.True(loop.Step());
+        Assert.True(alone.Step());
         Assert.Equal(machine.FinalState!.Sequence, machine.StableCheckpoint);
         Assert.Null(loop.End);
 

@@ -9,7 +9,7 @@ namespace OrleansPbft.Storage.Tests;
 /// </summary>
 internal sealed class JournalingCluster : InMemoryCluster
 {
-    private readonly Outbox _outbox = new();
+    private readonly EffectBuffer _output = new();
 
     public JournalingCluster(int replicas = 4, int checkpointInterval = 4, int logWindow = 8)
         : base(replicas, Make.Noon)
@@ -42,8 +42,8 @@ internal sealed class JournalingCluster : InMemoryCluster
     {
         for (var i = 0; i < Members.Length; i++)
         {
-            _outbox.Clear();
-            Members[i] = new(i, Options, records: null, _outbox, Now);
+            _output.Clear();
+            Members[i] = new(i, Options, records: null, _output, Now);
             Perform(i);
         }
 
@@ -53,15 +53,15 @@ internal sealed class JournalingCluster : InMemoryCluster
 
     public override void Give(int to, in Input input)
     {
-        _outbox.Clear();
-        Members[to].Replica.Step(Now, input, _outbox);
+        _output.Clear();
+        Members[to].Replica.Step(Now, input, _output);
         Perform(to);
     }
 
     protected override void Lead(int replica, in LeaderInput input)
     {
-        _outbox.Clear();
-        Members[replica].Leader.Step(Now, input, _outbox);
+        _output.Clear();
+        Members[replica].Leader.Step(Now, input, _output);
         Perform(replica);
     }
 
@@ -69,7 +69,7 @@ internal sealed class JournalingCluster : InMemoryCluster
 
     private void Perform(int replica)
     {
-        Effect[] effects = [.. _outbox.Effects];
+        Effect[] effects = [.. _output.Effects];
         foreach (var effect in effects.Where(static effect => effect.Kind == EffectKind.Persist))
         {
             Records[replica].Add(effect.Record);

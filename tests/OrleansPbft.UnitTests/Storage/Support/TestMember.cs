@@ -9,7 +9,7 @@ internal sealed class TestMember
         int self,
         ProtocolOptions options,
         IEnumerable<JournalRecord>? records,
-        Outbox outbox,
+        EffectBuffer output,
         Instant now,
         IStateStorage? storage = null
     )
@@ -25,7 +25,7 @@ internal sealed class TestMember
         Leader = new(new(self), options);
         if (records is not null)
             Replica.Recover(records);
-        Replica.Start(now, outbox);
+        Replica.Start(now, output);
     }
 
     public ReplicatedState State { get; }

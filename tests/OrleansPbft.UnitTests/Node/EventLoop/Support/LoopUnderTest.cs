@@ -47,6 +47,11 @@ internal sealed class LoopUnderTest : IEnvelopeSink
 
     public ReplicaLoop Loop { get; }
 
+    public LeaderCall Leader { get; set; } = new InlineLeader().Order;
+
+    /// <inheritdoc cref="ReplicaLoop.Step"/>
+    public bool Step() => Loop.Step(Leader);
+
     public static ReplicaSigner SignerOf(int replica) => new(Membership.Id, new(replica), Keys[replica]);
 
     /// <summary>Makes a message that changes nothing.</summary>
@@ -56,7 +61,7 @@ internal sealed class LoopUnderTest : IEnvelopeSink
     /// <summary>Runs one iteration.</summary>
     public LoopUnderTest Run()
     {
-        if (Loop.Step())
+        if (Step())
             Loop.Flush();
         return this;
     }

@@ -20,7 +20,7 @@ internal sealed class FaultyReplica : IDisposable
     private readonly EnvelopeVerifier _verifier;
     private readonly Replica _machine;
     private readonly Leader _leader;
-    private readonly Outbox _outbox = new();
+    private readonly EffectBuffer _output = new();
     private readonly int _self;
 
     public FaultyReplica(Fault fault, int self = 1, ulong seed = 1)
@@ -42,7 +42,7 @@ internal sealed class FaultyReplica : IDisposable
             new(seed)
         );
         Behaviour = behaviour(context with { Timeout = Options.RequestTimeout, OnActed = () => ActsSeen++ });
-        Do((now, outbox) => _machine.Start(now, outbox));
+        Do((now, output) => _machine.Start(now, output));
     }
 
     public static ProtocolOptions Options { get; } =
@@ -160,7 +160,7 @@ internal sealed class FaultyReplica : IDisposable
         if (!Behaviour.Accepts(input))
             return;
         var taken = input;
-        Do((now, outbox) => _machine.Step(now, taken, outbox));
+        Do((now, output) => _machine.Step(now, taken, output));
     }
 
     /// <summary>Makes the leader of replica i lead view i, and propose requests.</summary>
@@ -198,16 +198,16 @@ internal sealed class FaultyReplica : IDisposable
     {
         if (input.Kind == LeaderInputKind.Order && !Behaviour.Accepts(Input.Of(input.Request)))
             return;
-        Do((now, outbox) => _leader.Step(now, input, outbox));
+        Do((now, output) => _leader.Step(now, input, output));
     }
 
-    private void Do(Action<Instant, Outbox> step)
+    private void Do(Action<Instant, EffectBuffer> step)
     {
-        _outbox.Clear();
-        step(Noon, _outbox);
+        _output.Clear();
+        step(Noon, _output);
         var replies = new List<Reply>();
         var reads = new List<ReadReply>();
-        foreach (var effect in _outbox.Effects)
+        foreach (var effect in _output.Effects)
         {
             switch (effect.Kind)
             {

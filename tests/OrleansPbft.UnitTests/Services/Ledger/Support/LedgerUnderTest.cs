@@ -115,9 +115,9 @@ internal sealed class LedgerUnderTest
     /// <summary>Executes a batch, and returns the results of each request; null if the state is lost.</summary>
     public byte[][]? TryExecute(params Request[] requests)
     {
-        var outbox = new Outbox();
-        return State.Execute(State.LastExecuted.Next, Make.Batch(Make.Noon, requests), View.Initial, new(0), outbox)
-            ? [.. outbox.Effects.ToArray().Select(static one => one.ReplyMessage.Results.ToArray())]
+        var output = new EffectBuffer();
+        return State.Execute(State.LastExecuted.Next, Make.Batch(Make.Noon, requests), View.Initial, new(0), output)
+            ? [.. output.Effects.ToArray().Select(static one => one.ReplyMessage.Results.ToArray())]
             : null;
     }
 

@@ -1,0 +1,464 @@
+using System.Collections.Concurrent;
+using System.Net;
+using System.Net.WebSockets;
+using System.Security.Cryptography.X509Certificates;
+using OrleansPbft.Core;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Client;
+
+/// <summary>
+/// Reaches all replicas of a cluster through the client port of one silo, over one WebSocket that many clients can
+/// share.
+/// </summary>
+/// <remarks>
+/// It connects when there is something to send. After a failure it tries again as long as anybody waits for an answer,
+/// with growing pauses.
+/// </remarks>
+internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposable
+{
+    private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(1);
+
+    // Replies are verified on the thread that waits for them, unless that would take more than half of its time.
+    private static readonly TokenBucket ThreadShare = PolledStream.CreateShare(0.5);
+
+    // One message can answer many clients, and most of them then send another request. They are still waiting for a
+    // thread while work items are pending.
+    private static readonly Func<bool> IsMoreLikely = static () => ThreadPool.PendingWorkItemCount > 0;
+
+    private readonly (string Name, Uri Address)[] _silos = []; // several only in an Orleans cluster
+    private readonly PinnedTls? _tls;
+    private readonly EpochSource? _member; // only with _tls
+    private readonly Membership _membership;
+    private readonly ReplicaSet _reached;
+    private readonly WireLimits _limits;
+    private readonly WebSocketTransportOptions _options;
+    private readonly TimeProvider _time;
+    private readonly CancellationTokenSource _stop = new();
+    private readonly ConcurrentDictionary<ClientId, IEnvelopeReceiver[]> _receivers = new();
+    private readonly Lock _gate = new();
+
+    private Task _run = Task.CompletedTask; // guarded by _gate, as are all fields below
+    private int _siloIndex; // of the silo that it is connected to, or tries next; only for RunAsync
+    private bool _isRunning;
+    private bool _isWanted;
+    private FramePump? _pump;
+    private volatile bool _acceptsTraceContext;
+    private volatile TransportState _state;
+    private volatile string? _problem;
+
+    /// <summary>Makes a transport. It connects when something is sent.</summary>
+    /// <exception cref="ArgumentException">The address does not begin with http or https.</exception>
+    public WebSocketClientTransport(
+        Uri endpoint,
+        ClusterInfo cluster,
+        WebSocketTransportOptions? options = null,
+        TimeProvider? time = null
+    )
+        : this(cluster, options ?? new(), time ?? TimeProvider.System)
+    {
+        ArgumentNullException.ThrowIfNull(endpoint);
+        _silos = [.. _options.OtherSilos.Prepend(endpoint).Select(silo => (silo.ToString(), AddressOf(silo, cluster)))];
+        _reached = cluster.Cluster.All;
+    }
+
+    /// <summary>Makes a transport to one replica of a federation, over TLS that accepts only its key.</summary>
+    /// <param name="certificate">
+    /// Proves to the replica which client this is, so that it sends that client's replies here. Not disposed.
+    /// </param>
+    internal WebSocketClientTransport(
+        ReplicaId replica,
+        ReplicaAddress address,
+        ClusterInfo cluster,
+        X509Certificate2 certificate,
+        WebSocketTransportOptions options,
+        TimeProvider time
+    )
+        : this(cluster, options, time)
+    {
+        _silos = [($"replica {replica.Index} at {address}", AddressOf(Uri.UriSchemeWss, address.ToString(), cluster))];
+        _reached = ReplicaSet.Empty.With(replica);
+        _member = EpochSources.OfMember(address, certificate);
+        _tls = new(cluster.Membership.Identities[replica.Index], _silos[0].Name, certificate);
+    }
+
+    private WebSocketClientTransport(ClusterInfo cluster, WebSocketTransportOptions options, TimeProvider time) =>
+        (_membership, _limits, _options, _time) = (cluster.Membership, new(cluster.Options), options, time);
+
+    /// <summary>Fetches the certificates when the other side seems to be in a later epoch; null for never.</summary>
+    public EpochFollower? Follower { get; init; }
+
+    public TransportState State => _state;
+
+    private string Name => _silos[_siloIndex].Name;
+
+    private Uri Address => _silos[_siloIndex].Address;
+
+    public string? Problem => _problem;
+
+    public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, string? traceParent)
+    {
+        var pump = Connect();
+        var notice = traceParent is not null && _acceptsTraceContext ? LinkNotice.OfTrace(traceParent) : null;
+        return pump is not null && pump.TryAdd(to, envelope, notice);
+    }
+
+    /// <summary>Begins to connect if there is no connection. Otherwise returns what sends on it.</summary>
+    internal FramePump? Connect()
+    {
+        lock (_gate)
+        {
+            if (_pump is not null || _state == TransportState.Closed)
+                return _pump;
+            _isWanted = true;
+            if (!_isRunning)
+            {
+                _isRunning = true;
+                _run = Task.Run(RunAsync);
+            }
+
+            return null;
+        }
+    }
+
+    public IDisposable Attach(ClientId client, IEnvelopeReceiver receiver)
+    {
+        receiver = new GuardedReceiver(receiver);
+        _receivers.AddOrUpdate(
+            client,
+            static (_, added) => [added],
+            static (_, known, added) => [.. known, added],
+            receiver
+        );
+        return new Attachment(this, client, receiver);
+    }
+
+    /// <summary>Closes the connection.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        Task run;
+        lock (_gate)
+        {
+            _pump?.Close(WebSocketCloseStatus.NormalClosure, "");
+            _pump = null;
+            _state = TransportState.Closed;
+            _problem ??= "The connection was closed by this side.";
+            run = _run;
+        }
+
+        NotifyAll(static receiver => receiver.OnClosed());
+        // In case the silo does not close its side, or the connection is still being made.
+        _stop.CancelAfter(CloseTimeout);
+        await run;
+        _stop.Dispose();
+    }
+
+    private async Task RunAsync()
+    {
+        var (wait, connectTimeout, untried) = (_options.ReconnectAfter, _options.NextSiloAfter, _silos.Length - 1);
+        while (true)
+        {
+            using (var socket = new ClientWebSocket())
+            {
+                var began = _time.GetTimestamp();
+                var (isOpen, polled) = await TryConnectAsync(socket, connectTimeout);
+                if (isOpen && await ServeAsync(socket, polled))
+                    wait = _options.ReconnectAfter;
+                if (Follower is not null && _state != TransportState.Closed && IsOutdated(socket))
+                    await Follower.FollowAsync(_member ?? EpochSources.OfSilo(new(Name)), _stop.Token);
+
+                // A connection that ends soon may only be slow: its ping waits behind a large request.
+                if (isOpen && _time.GetElapsedTime(began) > _options.MaxReconnectAfter + connectTimeout)
+                    (connectTimeout, untried) = (_options.NextSiloAfter, _silos.Length - 1);
+                else if (isOpen)
+                    connectTimeout =
+                        2 * connectTimeout < _options.MaxSilence ? 2 * connectTimeout : _options.MaxSilence;
+            }
+
+            _siloIndex = (_siloIndex + 1) % _silos.Length;
+            if (_state == TransportState.Closed)
+            {
+                NotifyAll(static receiver => receiver.OnClosed());
+                return;
+            }
+
+            if (_tls is not null)
+                NotifyAll(receiver => receiver.OnLost(_reached));
+            var anybodyWaits = _receivers.Values.Any(static receivers =>
+                receivers.Any(static receiver => receiver.IsWaiting)
+            );
+            lock (_gate)
+            {
+                _isRunning = anybodyWaits || _isWanted;
+                _isWanted = false;
+                if (!_isRunning)
+                    return;
+            }
+
+            if (untried > 0)
+            {
+                untried--;
+                continue; // another silo is tried at once
+            }
+
+            // The wait is varied by up to 50 %, so that the clients of a restarted silo do not all come at once.
+            if (!await DelayAsync(wait * (0.5 + Random.Shared.NextDouble())))
+                return;
+            wait = wait * 2 < _options.MaxReconnectAfter ? wait * 2 : _options.MaxReconnectAfter;
+        }
+    }
+
+    /// <summary>True if the other side has left our epoch, or has a key that a later epoch may have given it.</summary>
+    private bool IsOutdated(ClientWebSocket socket) =>
+        socket.HttpStatusCode == HttpStatusCode.Gone
+        || socket.CloseStatusDescription == LinkFrame.EpochEnded
+        || _tls?.Problem is not null;
+
+    private async Task<bool> DelayAsync(TimeSpan wait)
+    {
+        try
+        {
+            await Task.Delay(wait, _time, _stop.Token);
+            return _state != TransportState.Closed;
+        }
+        catch (OperationCanceledException)
+        {
+            return false;
+        }
+    }
+
+    private async Task<(bool IsOpen, PolledStream? Polled)> TryConnectAsync(
+        ClientWebSocket socket,
+        TimeSpan connectTimeout
+    )
+    {
+        socket.Options.AddSubProtocol(LinkFrame.SubprotocolWithTraces);
+        socket.Options.AddSubProtocol(LinkFrame.Subprotocol);
+        socket.Options.CollectHttpResponseDetails = true;
+        socket.Options.KeepAliveInterval = _silos.Length > 1 ? connectTimeout / 3 : _options.MaxSilence;
+        socket.Options.KeepAliveTimeout = _silos.Length > 1 ? connectTimeout * 2 / 3 : _options.MaxSilence;
+        using var timeout = new CancellationTokenSource(_options.ConnectTimeout, _time);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, _stop.Token);
+        try
+        {
+            Stream? tcp = null;
+            using var handler = _tls?.CreateHandler(_options.ConnectTimeout)
+                ?? TlsPolicy.CreateApiHandler(useProxy: !Address.IsLoopback);
+            handler.ConnectCallback = async (to, token) => tcp = await PolledStream.ConnectAsync(to.DnsEndPoint, token);
+            using var invoker = new HttpMessageInvoker(handler, disposeHandler: false);
+            await socket.ConnectAsync(Address, invoker, either.Token);
+            _acceptsTraceContext = socket.SubProtocol == LinkFrame.SubprotocolWithTraces;
+            return (true, tcp as PolledStream);
+        }
+        catch (WebSocketException failure)
+        {
+            // A replica of a federation that names another cluster may be restarted with the right file, so it is tried
+            // again.
+            var isWrong = socket.HttpStatusCode is HttpStatusCode.MisdirectedRequest or HttpStatusCode.Conflict;
+            SetProblem(
+                _tls is null
+                    ? DescribeSilo(socket.HttpStatusCode, failure)
+                    : DescribeReplica(socket.HttpStatusCode, failure),
+                isFinal: isWrong && _tls is null
+            );
+            return default;
+        }
+        catch (OperationCanceledException)
+        {
+            SetProblem(
+                $"{Name} did not answer within {_options.ConnectTimeout.TotalSeconds:0.#} s.{(_tls is null ? " Is it the silo's address?" : "")}",
+                isFinal: false
+            );
+            return default;
+        }
+    }
+
+    private string DescribeSilo(HttpStatusCode status, WebSocketException failure) =>
+        status switch
+        {
+            HttpStatusCode.MisdirectedRequest =>
+                $"The silo at {Name} now serves another cluster than {_membership.ClusterId}, because it was restarted or recovered. Connect again.",
+            HttpStatusCode.ServiceUnavailable =>
+                $"The silo at {Name} accepts no more connections now. Try again later.",
+            HttpStatusCode.Conflict =>
+                $"The silo at {Name} has only one replica of a federation, and one replica alone cannot be trusted. "
+                    + "Connect to all of them with a client's folder, such as cluster/client: in a program in place of the address, and in the console with --config.",
+            HttpStatusCode.Gone =>
+                $"The silo at {Name} has left epoch {_membership.Epoch}, but does not prove what followed.",
+            0 => SiloHttp.DescribeUnreachable(new(Name), failure.InnerException),
+            _ =>
+                $"{Name} answers {(int)status} to GET {LinkFrame.ClientPath}: it is not a silo of OrleansPbft. Give the silo's address.",
+        };
+
+    private string DescribeReplica(HttpStatusCode status, WebSocketException failure) =>
+        _tls!.Problem
+        ?? status switch
+        {
+            HttpStatusCode.MisdirectedRequest =>
+                $"{Name} belongs to another cluster than {_membership.ClusterId}. Compare the cluster.json files of both. A recovered cluster has a new one.",
+            HttpStatusCode.Gone => $"{Name} has left epoch {_membership.Epoch}, but does not prove what followed.",
+            HttpStatusCode.ServiceUnavailable => $"{Name} accepts no more connections now.",
+            0 => $"{Name} cannot be reached: {failure.GetBaseException().Message.TrimEnd('.')}.",
+            _ => $"{Name} answers {(int)status} to GET {LinkFrame.ClientPath}: it is not a silo of OrleansPbft.",
+        };
+
+    private void SetProblem(string problem, bool isFinal)
+    {
+        lock (_gate)
+        {
+            if (_state == TransportState.Closed)
+                return;
+            _problem = problem;
+            if (isFinal)
+                _state = TransportState.Closed;
+        }
+    }
+
+    /// <summary>Sends and receives until the connection is lost. Returns true if anything was received.</summary>
+    private async Task<bool> ServeAsync(ClientWebSocket socket, PolledStream? polled)
+    {
+        await using var inline = polled?.ContinueOn(SocketPoller.Shared, ThreadShare);
+        var pump = new FramePump(_options.MaxOutgoingBytes, _options.MessageBytes, IsMoreLikely);
+        lock (_gate)
+        {
+            if (_state == TransportState.Closed)
+                return false;
+            _state = TransportState.Connected;
+            _problem = null;
+            _isWanted = false;
+            _pump = pump;
+        }
+
+        using var lost = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token);
+        var sending = SendAllAsync(pump, socket, lost);
+        NotifyAll(receiver => receiver.OnConnected(_reached));
+        var received = await ReceiveAllAsync(socket, lost.Token);
+        lock (_gate)
+        {
+            _pump = null;
+            if (_state == TransportState.Connected)
+            {
+                _state = TransportState.Disconnected;
+                _problem = _tls is null
+                    ? $"The connection to {Name} was lost. Is the silo still running? Start one: {LaunchCommands.Silo}"
+                    : $"The connection to {Name} was lost.";
+            }
+        }
+
+        pump.Close(WebSocketCloseStatus.NormalClosure, "");
+        lost.CancelAfter(CloseTimeout);
+        await sending;
+        return received;
+    }
+
+    private async Task SendAllAsync(FramePump pump, ClientWebSocket socket, CancellationTokenSource lost)
+    {
+        try
+        {
+            await pump.RunAsync(socket, _options.MaxSilence, _time, onSendTimeout: lost.Cancel, lost.Token);
+        }
+        catch (Exception e) when (e is WebSocketException or OperationCanceledException)
+        {
+            await lost.CancelAsync(); // so that the reader stops too
+        }
+    }
+
+    private async Task<bool> ReceiveAllAsync(ClientWebSocket socket, CancellationToken lost)
+    {
+        var received = false;
+        using var reader = new MessageReader(LinkFrame.BytesOf(_limits.MaxEnvelopeBytes) + (1 << 20));
+        try
+        {
+            while (await reader.ReadAsync(socket, lost) == MessageReadResult.Message)
+            {
+                received = true;
+                Dispatch(reader.Message);
+            }
+        }
+        catch (Exception e) when (e is WebSocketException or OperationCanceledException)
+        {
+            // The connection is lost, and the caller makes another.
+        }
+
+        return received;
+    }
+
+    private void Dispatch(ReadOnlyMemory<byte> message)
+    {
+        var frames = new WireReader(message);
+        while (frames.Remaining > 0)
+        {
+            if (LinkNotice.TryReadNotListed(ref frames, out var client))
+            {
+                foreach (var receiver in _receivers.GetValueOrDefault(client, []))
+                    receiver.OnNotListed();
+                continue;
+            }
+
+            var reason = LinkFrame.TryRead(
+                ref frames,
+                _limits.Replicas,
+                _limits.MaxEnvelopeBytes,
+                out _,
+                out var envelope
+            );
+            if (reason != RejectReason.None)
+            {
+                ClientMetrics.OnRejected(reason);
+                return;
+            }
+
+            if (!ReplyHeader.TryRead(envelope, _limits, _membership.Id, out _, out var request))
+                continue;
+            foreach (var receiver in _receivers.GetValueOrDefault(request.Client, []))
+                receiver.OnEnvelope(envelope);
+        }
+    }
+
+    private static Uri AddressOf(Uri silo, ClusterInfo cluster)
+    {
+        if (!silo.IsAbsoluteUri || (silo.Scheme != Uri.UriSchemeHttp && silo.Scheme != Uri.UriSchemeHttps))
+        {
+            throw new ArgumentException($"{silo} is not an address like http://127.0.0.1:5080.", nameof(silo));
+        }
+
+        return AddressOf(
+            silo.Scheme == Uri.UriSchemeHttps ? Uri.UriSchemeWss : Uri.UriSchemeWs,
+            silo.Authority,
+            cluster
+        );
+    }
+
+    private static Uri AddressOf(string scheme, string authority, ClusterInfo cluster) =>
+        new($"{scheme}://{authority}{LinkFrame.ClientPath}?cluster={cluster.Id}&epoch={cluster.Epoch}");
+
+    private void NotifyAll(Action<IEnvelopeReceiver> notify)
+    {
+        foreach (var receivers in _receivers.Values)
+        {
+            foreach (var receiver in receivers)
+                notify(receiver);
+        }
+    }
+
+    private void Detach(ClientId client, IEnvelopeReceiver receiver)
+    {
+        while (_receivers.TryGetValue(client, out var known))
+        {
+            var rest = Array.FindAll(known, other => !ReferenceEquals(other, receiver));
+            if (
+                rest.Length > 0
+                    ? _receivers.TryUpdate(client, rest, known)
+                    : _receivers.TryRemove(KeyValuePair.Create(client, known))
+            )
+                return;
+        }
+    }
+
+    private sealed class Attachment(WebSocketClientTransport transport, ClientId client, IEnvelopeReceiver receiver)
+        : IDisposable
+    {
+        public void Dispose() => transport.Detach(client, receiver);
+    }
+}

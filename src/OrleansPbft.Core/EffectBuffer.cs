@@ -1,0 +1,47 @@
+using System.Runtime.InteropServices;
+
+namespace OrleansPbft.Core;
+
+/// <summary>The effects of one step, in the order in which the host must perform them.</summary>
+/// <remarks>
+/// The host owns, drains and reuses it. The order is a contract: what is persisted comes before what relies on it.
+/// </remarks>
+internal sealed class EffectBuffer
+{
+    /// <summary>Once it holds this many bytes of results, no more are added.</summary>
+    public const int MaxResultBytes = 64 << 20;
+
+    private readonly List<Effect> _effects = new(capacity: 32);
+    private long _resultBytes;
+
+    /// <summary>The effects so far, in order. Valid until the next step or <see cref="Clear"/>.</summary>
+    public ReadOnlySpan<Effect> Effects => CollectionsMarshal.AsSpan(_effects);
+
+    public int Count => _effects.Count;
+
+    /// <summary>Removes all effects, and keeps the memory.</summary>
+    public void Clear()
+    {
+        _effects.Clear();
+        _resultBytes = 0;
+    }
+
+    /// <summary>Adds an effect. An answer to a client is dropped if there is no room for its results.</summary>
+    /// <remarks>
+    /// A primary that holds back one batch can have a whole window executed in one step, and all waiting reads answered.
+    /// All those results would have to be in memory at once. A client that gets no answer asks again.
+    /// </remarks>
+    internal void Add(in Effect effect)
+    {
+        if (effect.Kind is EffectKind.Reply or EffectKind.AnswerRead)
+        {
+            if (_resultBytes >= MaxResultBytes)
+                return;
+            _resultBytes += (
+                effect.Kind == EffectKind.Reply ? effect.ReplyMessage.Results : effect.ReadReplyMessage.Results
+            ).Length;
+        }
+
+        _effects.Add(effect);
+    }
+}

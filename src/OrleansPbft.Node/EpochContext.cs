@@ -1,0 +1,217 @@
+using System.Collections.Immutable;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Node;
+
+/// <summary>
+/// One epoch of the cluster that this process takes part in: its members and options, the keys of this process's
+/// replicas, and the verifiers.
+/// </summary>
+internal sealed class EpochContext : IReplicaEpoch
+{
+    private readonly ClientAccess _access;
+    private readonly EnvelopeVerifier?[] _verifiers;
+    private readonly ImmutableArray<KeyPair?> _keys; // null for the replicas that this process does not run
+
+    // In the order in which they joined. The index of each is the key of its grains.
+    private readonly ImmutableArray<string> _allMembersEver;
+
+    private EpochContext(
+        ClusterInfo info,
+        ClusterFile? file,
+        ImmutableArray<ReplicaId> hosted,
+        ImmutableArray<KeyPair?> keys,
+        ProtocolOptions options,
+        SignatureVerifier? signatures = null
+    )
+    {
+        Info = info;
+        File = file;
+        Hosted = hosted;
+        _keys = keys;
+        Options = options;
+        _allMembersEver =
+        [
+            .. file?.ValuesOf(Setting.Members).SelectMany(static one => one.Split(',')).Distinct() ?? [],
+        ];
+        _access = Configuration is { Access: AccessMode.Listed }
+            ? ClientAccess.Listed(Configuration.Clients.Select(static client => client.Key.ClientId))
+            : ClientAccess.Open;
+        _verifiers = new EnvelopeVerifier?[keys.Length];
+        Signatures = signatures ?? new(new SignatureCache());
+        Verifier = new(Membership, options, Signatures, _access);
+    }
+
+    /// <summary>What clients must know of this epoch.</summary>
+    public ClusterInfo Info { get; }
+
+    /// <summary>The cluster's history up to this epoch; null for a local cluster, which has no epochs.</summary>
+    public ClusterFile? File { get; }
+
+    /// <summary>The configuration of this epoch; null for a local cluster.</summary>
+    public ClusterConfiguration? Configuration => Info.Configuration;
+
+    /// <summary>The id of the cluster, which is the same in all epochs.</summary>
+    public ClusterId Id => Membership.ClusterId;
+
+    ClusterId IReplicaEpoch.EpochId => Membership.Id;
+
+    bool IReplicaEpoch.AwaitsProgram => Configuration is { Program.IsEmpty: true };
+
+    /// <summary>The public keys of all replicas.</summary>
+    public Membership Membership => Info.Membership;
+
+    /// <summary>n, f, and the limits of the protocol.</summary>
+    public ProtocolOptions Options { get; }
+
+    /// <summary>The names of all replicated services, with commas.</summary>
+    public string Service => Info.Service;
+
+    /// <summary>
+    /// The clients that alone may give clients names and roles, in ascending order. Empty if nobody can have roles.
+    /// </summary>
+    public ImmutableArray<ClientId> RoleAuthority { get; private init; }
+
+    /// <summary>
+    /// The replicas of this process, in the order of their ids: all of a local cluster, else one. None if its
+    /// organisation is no member in this epoch.
+    /// </summary>
+    public ImmutableArray<ReplicaId> Hosted { get; }
+
+    /// <summary>Why this process runs no replica in this epoch, and what to do; null if it runs one.</summary>
+    public string? Inactive { get; private init; }
+
+    /// <summary>Verifies each signature once for the whole process.</summary>
+    public SignatureVerifier Signatures { get; }
+
+    /// <summary>Verifies signed envelopes of this epoch. It has no session keys, so it cannot check MACs.</summary>
+    public EnvelopeVerifier Verifier { get; }
+
+    /// <summary>Makes a cluster without epochs, whose replicas are all in this process.</summary>
+    public static EpochContext CreateLocal(
+        ProtocolOptions options,
+        string service,
+        ImmutableArray<KeyPair> keys,
+        ImmutableArray<ClientId> roleAuthority
+    )
+    {
+        var membership = new Membership(
+            [.. keys.Select(static key => key.PublicKey)],
+            AgreedParameters.DigestOf(service, options, roleAuthority.AsSpan())
+        );
+        return new(new(membership, options, service), file: null, [.. options.Cluster.All], [.. keys], options)
+        {
+            RoleAuthority = roleAuthority,
+        };
+    }
+
+    /// <summary>Makes an epoch as one member sees it, in an Orleans cluster or a federation.</summary>
+    /// <param name="own">The silo's own options. The agreed ones replace those of the same names.</param>
+    /// <param name="votingKey">The key of its replica, which the caller disposes; null if none runs.</param>
+    /// <param name="inactive">Why none runs; null if one does.</param>
+    /// <param name="proposed">
+    /// A configuration to try in place of the file's. Nothing may run with the result then.
+    /// </param>
+    /// <param name="signatures">A cache that the members of a simulation share; null for a new one.</param>
+    public static EpochContext CreateMember(
+        ClusterFile file,
+        string member,
+        ProtocolOptions own,
+        KeyPair? votingKey,
+        string? inactive,
+        ClusterConfiguration? proposed = null,
+        SignatureVerifier? signatures = null
+    )
+    {
+        var configuration = proposed ?? file.Current;
+        var self = configuration.ReplicaOf(member);
+        return new(
+            proposed is null ? new(file) : new(proposed),
+            file,
+            self is { } id ? [id] : [],
+            [.. configuration.Members.Select(one => one.Name == member ? votingKey : null)],
+            AgreedParameters.Merge(own, configuration.Options) with
+            {
+                Start = file.Start,
+            },
+            signatures
+        )
+        {
+            RoleAuthority = configuration.RoleAuthority,
+            Inactive = inactive,
+        };
+    }
+
+    /// <summary>True if a service of this name is among those that are replicated.</summary>
+    public bool Replicates(string service) => Info.Services.Contains(service);
+
+    /// <summary>The answer to <c>GET /v1/epochs</c>: a page of certificates. A local cluster has none.</summary>
+    public byte[] EncodeEpochs(long from) => EpochCertificate.EncodePage(File?.PageFrom(from) ?? []);
+
+    /// <summary>The name of a replica's member; null in a local cluster.</summary>
+    public string? NameOf(ReplicaId replica) => Configuration?.Members[replica.Index].Name;
+
+    /// <summary>
+    /// The key of a replica's grains. It stays with its member, also when an epoch gives the replica another id.
+    /// </summary>
+    public long GrainKeyOf(ReplicaId replica) =>
+        NameOf(replica) is { } name ? _allMembersEver.IndexOf(name) : replica.Index;
+
+    /// <summary>The replica whose grains have this key; null if it is none of this epoch.</summary>
+    public ReplicaId? ReplicaOf(long grainKey)
+    {
+        if (Configuration is null)
+            return grainKey >= 0 && grainKey < _keys.Length ? new((int)grainKey) : null;
+        return grainKey >= 0 && grainKey < _allMembersEver.Length
+            ? Configuration.ReplicaOf(_allMembersEver[(int)grainKey])
+            : null;
+    }
+
+    /// <summary>
+    /// Makes the replicated list of clients for the only replica of this process, and lets in whoever is on it.
+    /// </summary>
+    internal ClientRegister CreateRegister()
+    {
+        var register = new ClientRegister(
+            Configuration!.Clients.Select(static client => (client.Key.ClientId, client.Name))
+        );
+        _access.Follow(register);
+        return register;
+    }
+
+    internal ReplicaSigner SignerOf(ReplicaId replica) => new(Membership.Id, replica, KeyOf(replica));
+
+    /// <summary>The verifier of a replica of this process. It checks MACs once the replica has started.</summary>
+    public EnvelopeVerifier VerifierOf(ReplicaId replica) => _verifiers[replica.Index] ?? Verifier;
+
+    /// <inheritdoc/>
+    ReplicaWire IReplicaEpoch.Connect(ReplicaId replica, IEnvelopeSink network, ReplicaResources resources)
+    {
+        var (key, time) = (KeyOf(replica), resources.Clock.Time);
+        var sessions = SessionKeys.OfReplica(
+            Membership.Id,
+            Membership.Cluster.Replicas,
+            replica,
+            key,
+            resources.SessionKeys,
+            time
+        );
+        sessions.Attach(network);
+        var verifier = new EnvelopeVerifier(Membership, Options, Signatures, _access, sessions)
+        {
+            VerifiesInParallel = resources.VerifiesInParallel,
+        };
+        _verifiers[replica.Index] = verifier;
+        return new(verifier, new OutgoingEnvelopes(SignerOf(replica), Options.Cluster, sessions, network), sessions)
+        {
+            Faults = resources.AllowsFaults ? new(replica, network, time) : null,
+            VotingKey = key,
+        };
+    }
+
+    /// <summary>The voting key of a replica that this process runs.</summary>
+    internal KeyPair KeyOf(ReplicaId replica) =>
+        _keys[replica.Index]
+        ?? throw new InvalidOperationException($"{replica} does not run in this process, so its key is not here.");
+}

@@ -1,0 +1,40 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Node;
+
+/// <summary>The <see cref="Leader"/> of one appointment: its queue of requests and its proposals. Not thread-safe.</summary>
+internal sealed class AppointedLeader(LeaderAppointment appointment)
+{
+    private readonly Leader _machine = new(appointment.Replica, appointment.Options);
+    private readonly EffectBuffer _effects = new();
+    private long _rounds;
+
+    public LeaderAppointment Appointment => appointment;
+
+    /// <summary>Queues a request, or notes what the replica reports.</summary>
+    public void Take(Instant now, in LeaderInput input) => _machine.Take(now, input);
+
+    /// <summary>Ends a round: makes the batches that are due, and gives each the next sequence number.</summary>
+    public LeaderAnswer ProposeBatches(Instant now)
+    {
+        _machine.Poll(now, _effects);
+        var answer = new LeaderAnswer([.. _effects.Effects], ++_rounds, _machine.Queued, _machine.Outstanding);
+        _effects.Clear();
+        return answer;
+    }
+}
+
+/// <summary>Does the ordering of the leader grain without a grain call, in a federation and in a simulation.</summary>
+internal sealed class InlineLeader
+{
+    private AppointedLeader? _leader;
+
+    public LeaderAnswer Order(LeaderRound round)
+    {
+        if (_leader?.Appointment != round.Appointment)
+            _leader = new(round.Appointment);
+        foreach (var input in round.Inputs)
+            _leader.Take(round.Now, input);
+        return _leader.ProposeBatches(round.Now);
+    }
+}

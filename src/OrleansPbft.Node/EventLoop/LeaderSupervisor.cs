@@ -1,0 +1,124 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Node;
+
+/// <summary>
+/// A replica's side of the calls to its leader. It gathers each round, has the replica check each answer, and appoints
+/// a new leader if the current leader has failed or lost its state (ADR 0058).
+/// </summary>
+/// <remarks>Only the loop calls its methods, except <see cref="Close"/>. Any thread may read <see cref="IsDrained"/>.</remarks>
+internal sealed class LeaderSupervisor(Replica replica, LoopContext context)
+{
+    /// <summary>The shortest time between two replacements, so that a leader that always fails keeps no core busy.</summary>
+    public static readonly TimeSpan ReplacementInterval = TimeSpan.FromMilliseconds(100);
+
+    private readonly List<LeaderInput> _inputs = [];
+    private LeaderAppointment? _appointment = new(context.Replica, context.Options); // null while the leader is lost
+    private long _rounds; // under this appointment
+    private Instant _mayReplaceAt;
+    private Instant _tickAt = Instant.Never;
+    private bool _isPrimary;
+    private bool _wasPrimary; // in the last round
+    private bool _isClosed; // as the leader was told
+    private volatile bool _isClosing;
+    private volatile bool _isDrained;
+
+    /// <summary>When the leader has a time-out, or when a lost leader is replaced.</summary>
+    public Instant WakeAt => _appointment is null ? _mayReplaceAt : _tickAt;
+
+    /// <summary>How many requests waited at the leader after the last round.</summary>
+    public int Queued { get; private set; }
+
+    /// <summary>How many of the leader's proposals were not executed after the last round.</summary>
+    public int Outstanding { get; private set; }
+
+    /// <summary>True if <see cref="Close"/> has taken effect, and all proposals of the leader are executed.</summary>
+    public bool IsDrained => _isDrained;
+
+    /// <summary>From the next round on, has the leader propose up to the next checkpoint and nothing after it.</summary>
+    public void Close() => _isClosing = true;
+
+    /// <summary>Appoints a new leader if that is due.</summary>
+    /// <returns>True if the replica must take <see cref="Input.LeaderReplaced"/> before any other input.</returns>
+    public bool TryReplace(Instant now)
+    {
+        if (_appointment is not null || now < _mayReplaceAt)
+            return false;
+        _appointment = new(context.Replica, context.Options);
+        _mayReplaceAt = now.Plus(ReplacementInterval);
+        return true;
+    }
+
+    /// <summary>Adds an input to the next round.</summary>
+    public void Add(in LeaderInput input)
+    {
+        if (input.Kind == LeaderInputKind.Update)
+            _isPrimary = input.Update.IsPrimary;
+        _inputs.Add(input);
+    }
+
+    /// <summary>Makes a round of the inputs that were added. Returns null if the leader need not be called.</summary>
+    /// <remarks>
+    /// A backup never waits for its leader, except once to say that it is no longer the primary. Inputs for a lost
+    /// leader are dropped, because the replica repeats them for the next leader.
+    /// </remarks>
+    public LeaderRound? TakeRound(Instant now, Instant wallTime)
+    {
+        // A tick makes the leader name its next time-out again. A backup has dropped the ticks that were due.
+        if (now >= _tickAt || _isClosing != _isClosed || _isPrimary != _wasPrimary)
+        {
+            (_tickAt, _isClosed) = (Instant.Never, _isClosing);
+            _inputs.Add(LeaderInput.Tick);
+        }
+
+        LeaderRound? round = null;
+        if (!_isPrimary && !_wasPrimary)
+        {
+            _isDrained = _isClosed;
+        }
+        else if (_appointment is not null && _inputs.Count > 0)
+        {
+            // Each round has the wall time and the closing, because a leader that has lost them could still propose.
+            _inputs.Add(LeaderInput.WallClock(wallTime));
+            if (_isClosed)
+                _inputs.Add(LeaderInput.Close);
+            round = new(_appointment, now, [.. _inputs]);
+            _wasPrimary = _isPrimary;
+        }
+
+        _inputs.Clear();
+        return round;
+    }
+
+    /// <summary>Checks the answer to the last round, and returns the effects that may be performed.</summary>
+    /// <param name="answer">Null if the call has failed.</param>
+    public ReadOnlySpan<Effect> Accept(LeaderAnswer? answer)
+    {
+        if (answer is null || !replica.TryAcceptProposals(answer.Effects))
+        {
+            Dismiss();
+            return [];
+        }
+
+        (Queued, Outstanding) = (answer.Queued, answer.Outstanding);
+        _isDrained = _isClosed && Outstanding == 0;
+        foreach (ref readonly var effect in answer.Effects.AsSpan())
+        {
+            if (effect.Kind == EffectKind.WakeAt)
+                _tickAt = effect.At;
+        }
+
+        // A leader that has missed a round does no harm, but lacks requests. They would wait for a time-out.
+        if (answer.Rounds != ++_rounds)
+            Dismiss();
+        return answer.Effects;
+    }
+
+    private void Dismiss()
+    {
+        _appointment = null;
+        _rounds = Queued = Outstanding = 0;
+        _tickAt = Instant.Never;
+        _isDrained = false;
+    }
+}

@@ -1,0 +1,40 @@
+using OrleansPbft.Core;
+using OrleansPbft.Security;
+
+namespace OrleansPbft.Node;
+
+/// <summary>
+/// The epoch that a <see cref="ReplicaHost"/> is built for. In a silo that is an <see cref="EpochContext"/>. Most
+/// simulations have their own implementation, because they are much faster without keys.
+/// </summary>
+internal interface IReplicaEpoch
+{
+    /// <summary>The id of the cluster, which is the same in all epochs.</summary>
+    ClusterId Id { get; }
+
+    /// <summary>The id that the envelopes of this epoch carry.</summary>
+    ClusterId EpochId => Id;
+
+    ProtocolOptions Options { get; }
+
+    /// <summary>True while the members of a new cluster have not agreed on a build of the application.</summary>
+    bool AwaitsProgram => false;
+
+    /// <summary>Makes what a replica needs to exchange authenticated messages over a network.</summary>
+    ReplicaWire Connect(ReplicaId replica, IEnvelopeSink network, ReplicaResources resources);
+}
+
+/// <summary>Verifies the envelopes that a replica gets, and authenticates those that it sends.</summary>
+/// <param name="Sessions">The keys for MACs; null if everything is signed.</param>
+internal sealed record ReplicaWire(
+    IEnvelopeVerifier Verifier,
+    IOutgoingEnvelopes Outgoing,
+    SessionKeys? Sessions = null
+)
+{
+    /// <inheritdoc cref="LoopContext.Faults"/>
+    public FaultSwitch? Faults { get; init; }
+
+    /// <summary>Signs the roots of the ledger and the messages of injected faults; null in a simulation without keys.</summary>
+    public KeyPair? VotingKey { get; init; }
+}

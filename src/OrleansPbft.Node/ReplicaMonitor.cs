@@ -1,0 +1,317 @@
+using System.Collections.Immutable;
+using Microsoft.Extensions.Logging;
+using OrleansPbft.Admin;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Node;
+
+/// <summary>
+/// Watches a replica's loop, and publishes its status, health and gauges. It also sends the replica's HEALTH messages,
+/// and has a primary with a slow disk resign.
+/// </summary>
+/// <remarks>Any thread may use the public members. The properties never wait for the loop, so probes can read them.</remarks>
+internal sealed class ReplicaMonitor : ILoopObserver
+{
+    private const int MaxEvidence = 16; // the newest accusations, for the status
+
+    private static readonly string[] IgnoreNames = Enum.GetNames<IgnoreReason>();
+
+    private readonly Replica _machine;
+    private readonly LoopContext _context;
+    private readonly ProtocolOptions _options;
+    private readonly ReplicaLoop _loop;
+    private readonly IStateMachine[] _services;
+    private readonly LedgerService? _ledger;
+    private readonly ReplicaResources _resources;
+    private readonly ILogger _log;
+    private readonly RejectCounter _rejects = new();
+    private readonly HealthTracker _health;
+    private readonly PeerProgress _peers;
+    private readonly LongestStep _longestStep;
+    private readonly long[] _ignored = new long[IgnoreNames.Length];
+
+    // Replaced, never changed, because others read it while the loop runs.
+    private ImmutableArray<string> _evidence = [];
+    private long _accusations;
+    private long _refusedBusy;
+    private long _repairs;
+    private volatile Stats _stats = new();
+    private volatile DivergenceDocument? _divergence;
+    private volatile LedgerDocument? _ledgerDocument;
+    private volatile bool _hasStepped;
+    private View? _resignedIn; // because its disk is slow
+
+    /// <param name="context">The context that <paramref name="loop"/> was made with.</param>
+    public ReplicaMonitor(
+        Replica machine,
+        ReplicaLoop loop,
+        LoopContext context,
+        IStateMachine[] services,
+        ReplicaResources resources
+    )
+    {
+        _machine = machine;
+        _loop = loop;
+        _context = context;
+        _options = context.Options;
+        _services = services;
+        _ledger = services.OfType<LedgerService>().SingleOrDefault();
+        _resources = resources;
+        _log = resources.Log;
+        _health = new(Id, _options, context.Clock);
+        _peers = new(_options.Cluster.Replicas);
+        _longestStep = new(Id, _log);
+    }
+
+    /// <inheritdoc cref="IReplicaEpoch.AwaitsProgram"/>
+    public bool AwaitsProgram { get; init; }
+
+    /// <summary>Is called, perhaps often, once the replica has certified the end of its epoch.</summary>
+    public Action? OnEnded { get; set; }
+
+    /// <summary>True once the first iteration is over. It executes all that the journal has.</summary>
+    public bool HasStepped => _hasStepped;
+
+    /// <summary>The primary of the replica's view, as of the last iteration.</summary>
+    public ReplicaId Primary => _options.Cluster.PrimaryOf(_stats.View);
+
+    /// <summary>The values of the gauges, as of the last iteration.</summary>
+    public ReplicaGauges Gauges
+    {
+        get
+        {
+            var stats = _stats;
+            return new(
+                Id.Index,
+                _loop.Halted is not null ? ReplicaStatusDocument.Halted
+                    : _loop.DiskFullReason is not null ? ReplicaStatusDocument.OutOfSpace
+                    : stats.Condition.ToString(),
+                stats.View.Number,
+                stats.LastExecuted.Value,
+                stats.StableCheckpoint.Value,
+                stats.Pending,
+                stats.InFlight,
+                stats.Sessions,
+                _loop.Inbox.Count,
+                stats.Queued,
+                _loop.WaitingReplies,
+                _peers,
+                _longestStep.Duration
+            );
+        }
+    }
+
+    /// <summary>The replica's health. This never waits for the loop or the file system.</summary>
+    public ReplicaHealthDocument Health =>
+        _health.Describe(
+            _loop.Halted is { } halted ? $"has halted: {halted.TrimEnd('.')}"
+            : _loop.DiskFullReason is not null ? "has a full disk"
+            : _loop.FlushWait > Doctor.HungFlush ? $"has waited for its disk for {_loop.FlushWait.TotalSeconds:0} s"
+            : AwaitsProgram ? "waits until a quorum of the members runs the same build"
+            : _hasStepped ? null
+            : "is executing its journal"
+        ) with
+        {
+            Disk = _resources.Disk?.Describe(_health.FlushTime, _loop.FlushWait),
+            Divergence = _divergence,
+            Storage = _hasStepped ? DescribeStorage() : null,
+        };
+
+    private ReplicaId Id => _context.Replica;
+
+    /// <summary>Gets the status of the replica. This waits for a step that is under way, but not for the disk.</summary>
+    public ReplicaStatusDocument GetStatus()
+    {
+        var health = Health;
+        lock (_loop.Stepping)
+        {
+            // A halted machine may be inconsistent, so this shows its last known numbers.
+            var snapshot = _loop.Halted is null ? _machine.Snapshot() : null;
+            return new()
+            {
+                Id = Id.Index,
+                State = _loop.DiskFullReason is not null
+                    ? ReplicaStatusDocument.OutOfSpace
+                    : snapshot?.Condition.ToString() ?? ReplicaStatusDocument.Halted,
+                View = snapshot?.View.Number ?? _stats.View.Number,
+                LastExecuted = snapshot?.LastExecuted.Value ?? _stats.LastExecuted.Value,
+                StableCheckpoint = snapshot?.StableCheckpoint.Value ?? _stats.StableCheckpoint.Value,
+                StateDigest = snapshot?.StateDigest?.ToHex() ?? "",
+                Pending = snapshot?.Pending ?? _stats.Pending,
+                InFlight = snapshot?.InFlight ?? _stats.InFlight,
+                Sessions = snapshot?.Sessions ?? 0,
+                Accusations = _accusations,
+                Evidence = _evidence,
+                Rejected = _rejects.ByReason(),
+                Ignored = IgnoredByReason(),
+                RefusedBusy = _refusedBusy,
+                HaltedBecause = _loop.Halted ?? _loop.DiskFullReason,
+                Fault = _context.Faults?.Current?.Fault?.ToString(),
+                Health = health,
+                AgreedTime = snapshot is { AgreedTime.Microseconds: > 0 }
+                    ? snapshot.AgreedTime.ToDateTimeOffset()
+                    : null,
+            };
+        }
+    }
+
+    /// <summary>Notes that the process of a peer is gone.</summary>
+    public void OnGone(ReplicaId peer) => _health.OnGone(peer);
+
+    void ILoopObserver.OnRejected(int origin, RejectReason reason)
+    {
+        _rejects.Count(reason);
+        if (origin is not IncomingEnvelope.FromClients)
+            _resources.OnRejected?.Invoke(new(origin), reason);
+    }
+
+    void ILoopObserver.OnDropped(DropReason reason) => _rejects.Count(reason);
+
+    void ILoopObserver.OnStepping(in Arrival arrival)
+    {
+        if (arrival.Input.Kind == InputKind.Health)
+            _health.OnHeard(arrival.Input.Health, _machine.View, _machine.LastExecuted);
+        _peers.OnInput(arrival.Input);
+    }
+
+    void ILoopObserver.OnFlushed(Instant began, Instant ended) => _health.OnFlushed(ended.Since(began));
+
+    string? ILoopObserver.OnPerforming(Instant now, in Effect effect)
+    {
+        if (effect.Kind == EffectKind.Accuse)
+            OnAccused(effect.Evidence);
+        else if (effect.Kind == EffectKind.Report)
+            OnReported(effect.Event);
+        return null;
+    }
+
+    void ILoopObserver.OnSpaceChanged(string? reason)
+    {
+        if (reason is null)
+            _log.SpaceAvailable(Id);
+        else
+            _log.OutOfSpace(Id, reason);
+    }
+
+    void ILoopObserver.OnHalted(Exception reason) => _log.Halted(Id, reason);
+
+    void ILoopObserver.OnIterated(in IterationCost cost) => _longestStep.OnIterated(_context.Clock.Now, cost);
+
+    void ILoopObserver.OnPerformed()
+    {
+        _stats = new(
+            _machine.Condition,
+            _machine.View,
+            _machine.LastExecuted,
+            _machine.StableCheckpoint,
+            _machine.Pending,
+            _machine.InFlight,
+            _machine.Sessions,
+            _machine.StateSize,
+            _machine.IsStateDamaged,
+            _machine.TransferProgress,
+            _loop.Leader.Queued
+        );
+        if (_ledger is { Range: var range } && range.Count != _ledgerDocument?.Count)
+        {
+            _ledgerDocument = new()
+            {
+                Count = range.Count,
+                First = range.First,
+                SizeBytes = _ledger.Size,
+                RetentionBytes = _options.LedgerBytes,
+            };
+        }
+
+        // It leaves with the votes, so whatever holds those up also silences this.
+        var progress = new ReplicaProgress(
+            _machine.Condition,
+            _machine.View,
+            _machine.LastExecuted,
+            _machine.Pending > 0,
+            _machine.AgreedTime
+        );
+        if (_health.OnProgress(progress) is { } health)
+            _loop.Broadcast(health);
+        _loop.WakeBy(_health.SendAt);
+        if (Primary == Id && _machine.IsActive && _resignedIn != _machine.View && _health.HasSlowDisk)
+        {
+            _resignedIn = _machine.View;
+            _loop.Post(Input.ResignFor(SuspicionCause.SlowDisk));
+        }
+
+        _hasStepped = true;
+        if (_loop.End is not null)
+            OnEnded?.Invoke();
+    }
+
+    private StateStorageDocument DescribeStorage()
+    {
+        var stats = _stats;
+        return new()
+        {
+            SizeBytes = stats.StateSize,
+            QuotaBytes = _options.MaxStateBytes,
+            Ledger = _ledgerDocument,
+            Outbox = _services.OfType<IOutboxCounts>().FirstOrDefault()?.Waiting,
+            IsDamaged = stats.IsStateDamaged,
+            Repairs = Volatile.Read(ref _repairs),
+            TransferredBytes = stats.Transfer?.Done,
+            TransferBytes = stats.Transfer?.Total,
+        };
+    }
+
+    private void OnAccused(Evidence evidence)
+    {
+        _accusations++;
+        _health.OnAccused(evidence.Accused);
+        _evidence = [.. _evidence.TakeLast(MaxEvidence - 1), evidence.ToString()];
+
+        // A faulty replica may go on for ever, so the log has only the first accusation, the second, the fourth, the
+        // eighth and so on.
+        if (System.Numerics.BitOperations.IsPow2(_accusations))
+            _log.Accused(Id, evidence);
+    }
+
+    private void OnReported(in ProtocolEvent what)
+    {
+        if (what.Kind == ProtocolEventKind.Ignored)
+            _ignored[(int)what.IgnoreReason]++;
+        else if (what.Kind == ProtocolEventKind.RefusedBusy)
+            _refusedBusy++;
+        else if (what.Kind == ProtocolEventKind.StateRepaired)
+            _repairs++;
+        else if (what.Kind == ProtocolEventKind.StateDiverged)
+            _divergence = new() { Sequence = what.Sequence.Value };
+        else if (what.Kind == ProtocolEventKind.DifferenceFound)
+            _divergence = new() { Sequence = what.Sequence.Value, Names = what.Detail };
+    }
+
+    private ImmutableDictionary<string, long> IgnoredByReason()
+    {
+        var counts = ImmutableDictionary.CreateBuilder<string, long>(StringComparer.Ordinal);
+        for (var i = 0; i < _ignored.Length; i++)
+        {
+            if (_ignored[i] > 0)
+                counts.Add(IgnoreNames[i], _ignored[i]);
+        }
+
+        return counts.ToImmutable();
+    }
+
+    /// <summary>The machine after one iteration of the loop. Readers never see half an update.</summary>
+    private sealed record Stats(
+        ReplicaCondition Condition = default,
+        View View = default,
+        SequenceNumber LastExecuted = default,
+        SequenceNumber StableCheckpoint = default,
+        int Pending = 0,
+        int InFlight = 0,
+        int Sessions = 0,
+        long StateSize = 0,
+        bool IsStateDamaged = false,
+        (long Done, long Total)? Transfer = null,
+        int Queued = 0
+    );
+}

@@ -1,0 +1,187 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using System.Text.Json;
+using Microsoft.Extensions.Logging;
+using OrleansPbft.Client;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Calls the observers of one client, one call at a time and in order. Thread-safe.</summary>
+/// <param name="orleans">In a silo, what finds the observers that callers have made with Orleans, and reads their arguments.</param>
+internal sealed partial class ObserverDispatcher(
+    IPbftClient client,
+    ILogger? log,
+    (IGrainFactory Grains, ValueReader Reader)? orleans = null
+)
+{
+    private static readonly TimeSpan Pause = TimeSpan.FromSeconds(30);
+
+    // The references are weak, as in Orleans.
+    private readonly ConcurrentDictionary<string, (WeakReference Observer, ValueReader Reader)> _observers = new(
+        StringComparer.Ordinal
+    );
+    private readonly GrainClient _grains = new(client);
+    private readonly Lock _gate = new();
+    private Task? _started; // gate
+    private Exception? _unreported;
+
+    /// <param name="reader">
+    /// Reads the observer's arguments. All users of a server share this host, and the grain references that a user's
+    /// observer receives must call as that user.
+    /// </param>
+    public TObserver Add<TObserver>(IGrainObserver observer, ValueReader reader)
+    {
+        if (client.HasTransientKey)
+            throw new NotSupportedException(
+                "An observer belongs to a key, and that of GetPbftClient does not last. Use the silo's IGrainFactory."
+            );
+        if (observer is not TObserver || !typeof(TObserver).IsInterface)
+            throw new ArgumentException(
+                $"The object must implement {typeof(TObserver).Name}, and that must be an interface.",
+                nameof(observer)
+            );
+        var id = Guid.NewGuid().ToString("N");
+        _observers[id] = (new(observer), reader);
+        return (TObserver)ObserverProxy.Create(typeof(TObserver), owner: null, id);
+    }
+
+    public void Remove(IGrainObserver reference) =>
+        _observers.TryRemove(
+            (
+                reference as ObserverProxy
+                ?? throw new ArgumentException("Pass what CreateObjectReference has returned.", nameof(reference))
+            ).Id,
+            out _
+        );
+
+    /// <summary>Ends once no later call of an observer can be missed. Await it before a reference is sent.</summary>
+    /// <exception cref="PbftException">The cluster does not answer, or observers have missed calls and there is no log.</exception>
+    public Task ListenAsync()
+    {
+        if (Interlocked.Exchange(ref _unreported, null) is { } failure)
+            return Task.FromException(failure);
+        lock (_gate)
+            return _started = _started is null or { IsFaulted: true } ? Task.Run(StartAsync) : _started;
+    }
+
+    [LoggerMessage(
+        4002,
+        LogLevel.Error,
+        "Observers miss calls of replicated grains. They get the later ones once those can be read"
+    )]
+    private static partial void LogGap(ILogger log, Exception reason);
+
+    [LoggerMessage(4003, LogLevel.Warning, "The call {Method} of an observer has failed")]
+    private static partial void LogFailed(ILogger log, Exception reason, string method);
+
+    private async Task StartAsync()
+    {
+        var position = await _grains.ReadAsync<EventPosition>(
+            GrainCall.LatestEvent(EventLog.Observers),
+            CancellationToken.None
+        );
+        _ = RunAsync(position); // it reports its own failures
+    }
+
+    /// <summary>Runs until the client is disposed.</summary>
+    private async Task RunAsync(EventPosition position)
+    {
+        while (true)
+        {
+            try
+            {
+                await foreach (
+                    var page in _grains.WatchAsync(EventLog.Observers, key: null, position, CancellationToken.None)
+                )
+                {
+                    foreach (var published in page.Events)
+                        await CallAsync(published);
+                    position = page.Position;
+                }
+            }
+            catch (PbftEventsExpiredException gap)
+            {
+                position = gap.ResumeAfter;
+                Report(gap);
+            }
+            catch (PbftException failure)
+                when (failure is PbftOperationException or PbftNotListedException or PbftFaultyClusterException)
+            {
+                Report(failure);
+                await Task.Delay(Pause);
+            }
+            catch (PbftException)
+            {
+                // The cluster is down, and keeps the calls meanwhile.
+            }
+            catch (ObjectDisposedException)
+            {
+                return;
+            }
+        }
+    }
+
+    private void Report(Exception gap)
+    {
+        if (log is null)
+            _unreported = gap;
+        else
+            LogGap(log, gap);
+    }
+
+    private async Task CallAsync(GrainEventDocument published)
+    {
+        try
+        {
+            var call = published.Data.Deserialize<ObserverCall>(GrainClient.Json)!;
+            if (Find(call) is not var (observer, contract, reader))
+                return;
+            var method = contract.GetMethods().Select(GrainMethod.Of).First(one => one.Name == published.Name);
+            var done = method.Invoke(observer, method.ReadArguments(call.Args, reader));
+            // An observer of Orleans may be gone, which takes 30 s to notice. It must not hold up the others.
+            if (observer is GrainReference)
+                _ = done.ContinueWith(
+                    task => OnFailed(task.Exception!),
+                    CancellationToken.None,
+                    TaskContinuationOptions.OnlyOnFaulted,
+                    TaskScheduler.Default
+                );
+            else
+                await done;
+        }
+        catch (Exception failure) // the application's
+        {
+            OnFailed(failure);
+        }
+
+        void OnFailed(Exception failure)
+        {
+            if (log is null)
+                Trace.TraceWarning($"The call {published.Name} of an observer has failed: {failure}");
+            else
+                LogFailed(log, failure, published.Name);
+        }
+    }
+
+    /// <summary>Returns null if the observer is gone, or is one of another process with the same key.</summary>
+    private (object Observer, Type Contract, ValueReader Reader)? Find(ObserverCall call)
+    {
+        if (
+            orleans is var (grains, reader)
+            && call.Observer.StartsWith(ObserverCodec.OfOrleans, StringComparison.Ordinal)
+        )
+        {
+            var contract = Type.GetType(call.Interface, throwOnError: true)!;
+            return (
+                grains.GetGrain(GrainId.Parse(call.Observer[ObserverCodec.OfOrleans.Length..])).AsReference(contract),
+                contract,
+                reader
+            );
+        }
+
+        if (_observers.TryGetValue(call.Observer, out var added) && added.Observer.Target is { } observer)
+            return (observer, Type.GetType(call.Interface, throwOnError: true)!, added.Reader);
+        _observers.TryRemove(call.Observer, out _);
+        return null;
+    }
+}

@@ -1,0 +1,117 @@
+using System.Diagnostics;
+using System.Threading.Channels;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Node;
+using OrleansPbft.Security;
+
+namespace OrleansPbft.Server;
+
+/// <summary>Gives each connection of the client port a <see cref="ClientGrain"/>, in a local or an Orleans cluster.</summary>
+internal sealed record ClientGrainGateway(
+    CurrentEpoch Epochs,
+    SiloNodes Nodes,
+    ReplyRouter Router,
+    GrainRoutes Routes,
+    IGrainFactory Grains,
+    ILogger<ClientGrain> Log
+) : ClientGateway(Epochs, Nodes)
+{
+    public RelayLimits Limits { get; } = new(Nodes.Clock);
+
+    public override IClientLink Attach(IReplyReceiver replies) => new RelayedConnection(this, replies);
+}
+
+/// <summary>The limits that all relayed connections of a silo share. Thread-safe.</summary>
+internal sealed class RelayLimits(HostClock clock)
+{
+    /// <summary>How many bytes of requests may wait in the queues of the client grains, which Orleans does not limit.</summary>
+    public const int MaxWaitingBytes = 16 << 20;
+
+    private readonly TokenBucket _spans = TraceSampling.CreateLimiter();
+    private long _waitingBytes;
+
+    public bool IsFull => Volatile.Read(ref _waitingBytes) >= MaxWaitingBytes;
+
+    public void AddWaiting(int bytes) => Interlocked.Add(ref _waitingBytes, bytes);
+
+    /// <summary>Any client can claim that its request is traced, so only some requests in each second get a span.</summary>
+    public bool MayTrace()
+    {
+        lock (_spans)
+            return _spans.TryTake(clock.Now.Microseconds);
+    }
+}
+
+/// <summary>Joins one connection of the client port with its <see cref="ClientGrain"/>.</summary>
+/// <remarks>The first authenticated request activates the grain, so a stranger's connection costs no activation.</remarks>
+internal sealed class RelayedConnection(ClientGrainGateway gateway, IReplyReceiver socket) : IClientLink, IReplySink
+{
+    /// <summary>About what a waiting grain call takes, besides its envelope.</summary>
+    private const int CallBytes = 1024;
+
+    private IClientGrain? _grain;
+    private volatile ChannelWriter<ArrivedReply>? _mailbox;
+    private int _uses = 1; // the open connection, and each call that waits
+    private bool _hasFailed;
+
+    /// <summary>The replicas of the epoch in which the connection began.</summary>
+    public ReplicaRouter Replicas { get; } = gateway.Routes.Of(gateway.Epoch);
+
+    /// <summary>Sends the replies to the connection's clients into an activation's mailbox from now on.</summary>
+    public void CollectRepliesIn(ChannelWriter<ArrivedReply> mailbox) => _mailbox = mailbox;
+
+    /// <summary>Begins the span of relaying a request; null if the request is not traced.</summary>
+    public Activity? BeginSpan(string? traceParent) =>
+        Spans.TryRead(traceParent, out var parent) && gateway.Limits.MayTrace()
+            ? Spans
+                .Begin(PbftTelemetry.Source, SpanNames.Relay, ActivityKind.Server, parent)
+                ?.InGrain(GrainNames.Client)
+            : null;
+
+    public void Register(ClientId client) => gateway.Router.Register(client, this);
+
+    public void Unregister(ClientId client) => gateway.Router.Unregister(client, this);
+
+    public void Deliver(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent, IClientMessage? opened)
+    {
+        // A connection without a waiting call always has room, so a flood drops only the requests of busy connections.
+        if (!gateway.Limits.IsFull || Volatile.Read(ref _uses) == 1)
+            _ = RelayAsync(new(this, to, new(envelope, Envelope.FromClients, traceParent, opened)));
+    }
+
+    public void Close() => Release();
+
+    void IReplySink.Send(ReplicaId from, in Envelope envelope)
+    {
+        if (gateway.Membership.Cluster.Contains(from))
+            _mailbox?.TryWrite(new(socket, from, envelope.Bytes));
+    }
+
+    private async Task RelayAsync(RelayedRequest request)
+    {
+        var bytes = CallBytes + request.Envelope.Bytes.Length;
+        Interlocked.Increment(ref _uses);
+        gateway.Limits.AddWaiting(bytes);
+        try
+        {
+            _grain ??= gateway.Grains.GetGrain<IClientGrain>($"connection-{Guid.NewGuid():N}");
+            await _grain.Relay(new(request));
+        }
+        catch (Exception failure) // the application's call filters can throw anything
+        {
+            if (!Interlocked.Exchange(ref _hasFailed, true) && !gateway.Nodes.Stopped.IsCancellationRequested)
+                gateway.Log.RelayFailed(failure);
+        }
+
+        gateway.Limits.AddWaiting(-bytes);
+        Release();
+    }
+
+    /// <summary>Closes the grain after its last call. Calls can overtake each other, and a late call would activate it again.</summary>
+    private void Release()
+    {
+        if (Interlocked.Decrement(ref _uses) == 0 && !gateway.Nodes.Stopped.IsCancellationRequested)
+            _grain?.Close().Ignore();
+    }
+}

@@ -1,0 +1,89 @@
+using OrleansPbft.Client;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Server;
+
+/// <summary>An <see cref="IPbftClient"/> whose methods are calls of a <see cref="ClientGrain"/>.</summary>
+/// <param name="siloKey">The key that signs the requests; null for a key of the activation.</param>
+/// <param name="stopped">Once this is cancelled, calls fail at once, because a stopping silo activates no grains.</param>
+internal sealed class ClientGrainProxy(
+    IClientGrain grain,
+    InProcess<KeyPair>? siloKey = null,
+    string? serviceName = null,
+    CancellationToken stopped = default
+) : IPbftClient
+{
+    bool IPbftClient.HasTransientKey => siloKey is null;
+
+    public IPbftClient For(string service) => new ClientGrainProxy(grain, siloKey, service, stopped);
+
+    public Task<BundleOutcome> SubmitAsync(
+        IReadOnlyList<ReadOnlyMemory<byte>> operations,
+        CancellationToken cancellationToken
+    ) => CallAsync(static (grain, call) => grain.Submit(call), MakeCall(operations, cancellationToken));
+
+    public Task<BundleOutcome> QueryAsync(
+        IReadOnlyList<ReadOnlyMemory<byte>> operations,
+        CancellationToken cancellationToken
+    ) => CallAsync(static (grain, call) => grain.Query(call), MakeCall(operations, cancellationToken));
+
+    Task IPbftClient.WaitAsync(ReadOnlyMemory<byte> operation, CancellationToken cancellationToken) =>
+        CallAsync(
+            static async (grain, call) =>
+            {
+                try
+                {
+                    await grain.Wait(call);
+                    return true;
+                }
+                catch (TimeoutException)
+                {
+                    return false; // a wait may end at any time, and Orleans' time-out can be shorter than ours
+                }
+            },
+            MakeCall([operation], cancellationToken)
+        );
+
+    public async Task<Receipt> GetReceiptAsync(long ledgerIndex, CancellationToken cancellationToken) =>
+        Receipt.Parse(
+            await CallAsync((grain, call) => grain.GetReceipt(call, ledgerIndex), MakeCall([], cancellationToken))
+        );
+
+    private ClientCall MakeCall(IReadOnlyList<ReadOnlyMemory<byte>> operations, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(operations);
+        if (ExecutionScope.Current is { } scope)
+            throw scope.Refuse("a PbftClient");
+        return new(serviceName, [.. operations], Spans.CallersTraceParent(), siloKey)
+        {
+            Cancellation = cancellationToken,
+        };
+    }
+
+    /// <summary>Makes a call, and reports the failures of Orleans as those of any other transport.</summary>
+    private async Task<T> CallAsync<T>(Func<IClientGrain, ClientCall, Task<T>> send, ClientCall call)
+    {
+        if (stopped.IsCancellationRequested)
+            throw new PbftConnectionException(GrainTransport.Stopping, mayHaveExecuted: false);
+        try
+        {
+            return await send(grain, call).WaitAsync(call.Cancellation);
+        }
+        catch (TimeoutException late)
+        {
+            throw new PbftTimeoutException(
+                "The client grain has not answered within Orleans' ResponseTimeout. The request may still be executed.",
+                mayHaveExecuted: true,
+                late
+            );
+        }
+        catch (OrleansException failure)
+        {
+            throw new PbftConnectionException(
+                $"The client grain cannot be reached: {failure.Message}",
+                mayHaveExecuted: true,
+                failure
+            );
+        }
+    }
+}

@@ -1,0 +1,34 @@
+using System.Threading.Channels;
+
+namespace OrleansPbft.Server;
+
+/// <summary>Connects the clients inside a silo with the replicas: by grain calls, or over TLS in a federation.</summary>
+/// <remarks>A federation lists its clients, so there all clients of a silo sign with the key in the silo's folder.</remarks>
+internal interface IClientConnector
+{
+    /// <summary>Makes the client of a <see cref="ClientGrain"/>. The grain disposes of the result.</summary>
+    /// <param name="key">Signs the requests, and is not disposed with the client; null for a new key.</param>
+    /// <param name="mailbox">Gets the replies, unless the transport has a thread of its own that verifies them.</param>
+    ConnectedClient Connect(KeyPair? key, ChannelWriter<ArrivedReply> mailbox);
+
+    /// <summary>Opens a session for the silo's own use. It lasts as long as the silo.</summary>
+    /// <param name="name">Differs for each session of the silo.</param>
+    /// <param name="key">Signs the requests; null if any key will do.</param>
+    IPbftClient OpenSession(string name, KeyPair? key = null);
+}
+
+/// <summary>A reply in the mailbox of a client grain. Nobody has verified it yet.</summary>
+/// <param name="Receiver">The session or connection that it is for.</param>
+internal readonly record struct ArrivedReply(IReplyReceiver Receiver, ReplicaId From, ReadOnlyMemory<byte> Envelope);
+
+/// <summary>A client, and what must be released after it.</summary>
+internal sealed class ConnectedClient(PbftClient client, Action? release = null) : IAsyncDisposable
+{
+    public PbftClient Client => client;
+
+    public async ValueTask DisposeAsync()
+    {
+        await client.DisposeAsync();
+        release?.Invoke();
+    }
+}

@@ -1,0 +1,27 @@
+using OrleansPbft.Client;
+
+namespace OrleansPbft.Server;
+
+/// <summary>The sessions in which a silo itself asks the cluster. Each is opened on first use. Thread-safe.</summary>
+internal sealed class SiloClients(IClientConnector cluster, CallerKey callerKey, CurrentEpoch epochs)
+{
+    private const int HttpSessions = 8;
+
+    private readonly Lazy<IPbftClient[]> _http = new(() =>
+        [.. Enumerable.Range(0, HttpSessions).Select(index => cluster.OpenSession($"http-{index}"))]
+    );
+    private readonly Lazy<GrainClient> _grains = new(() => new(cluster.OpenSession("grains", callerKey.Keys)));
+    private readonly Lazy<ConfigurationClient> _configuration = new(() =>
+        new(cluster.OpenSession("configuration"), () => epochs.Cluster.Configuration!)
+    );
+    private uint _turn;
+
+    /// <summary>Calls replicated grains with the silo's lasting key. Only for a cluster that has such grains.</summary>
+    public GrainClient Grains => _grains.Value;
+
+    /// <summary>Calls the configuration service. Only for a member.</summary>
+    public ConfigurationClient Configuration => _configuration.Value;
+
+    /// <summary>Gets a session for a caller of the HTTP API. The sessions take turns, so that signing uses all cores.</summary>
+    public IPbftClient NextForHttp() => _http.Value[Interlocked.Increment(ref _turn) % HttpSessions];
+}

@@ -1,0 +1,29 @@
+using System.Collections.Immutable;
+using OrleansPbft.Client;
+using OrleansPbft.Node;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// The kind of cluster that a silo runs. The method that adds the replicas chooses it once, and registers that kind's
+/// <see cref="IPeers"/>, <see cref="IClientGateway"/>, <see cref="IClientConnector"/>, <see cref="INodeProvider"/> and, for
+/// a member, <see cref="MemberNetwork"/>.
+/// </summary>
+/// <param name="Method">The name of that method, for messages.</param>
+/// <param name="Folder">The member's folder; null for a local cluster.</param>
+internal record ClusterKind(string Method, ReplicaFolder? Folder = null)
+{
+    /// <summary>The grain that orders requests, for the names of spans.</summary>
+    public virtual string OrderingGrain => GrainNames.Leader;
+
+    /// <summary>Returns the replicas whose grains this silo can call, in the order of their ids.</summary>
+    public virtual ImmutableArray<ReplicaId> CallableIn(EpochContext epoch) => [.. epoch.Options.Cluster.All];
+}
+
+/// <summary>Makes the nodes of a silo and adds them to <see cref="SiloNodes"/>, for one kind of cluster.</summary>
+internal interface INodeProvider
+{
+    /// <summary>Does what must be done while the silo is stopping and its nodes still run.</summary>
+    /// <param name="cancellationToken">The host's shutdown time-out. It ends the wait without an exception.</param>
+    Task DrainAsync(CancellationToken cancellationToken);
+}

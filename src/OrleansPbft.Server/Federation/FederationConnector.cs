@@ -1,0 +1,65 @@
+using System.Collections.Concurrent;
+using System.Threading.Channels;
+using Microsoft.Extensions.Options;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// Connects the clients of a federation's silo with all replicas. They share the connection and the silo's client key,
+/// and each has a session of its own. The silo's own sessions pass no grain.
+/// </summary>
+internal sealed class FederationConnector : IClientConnector, IAsyncDisposable
+{
+    private readonly KeyPair _key;
+    private readonly PbftClientOptions _options;
+    private readonly Lazy<ClusterConnection> _connection;
+    private readonly ConcurrentQueue<PbftClient> _sessions = [];
+
+    public FederationConnector(
+        ReplicaFolder folder,
+        CurrentEpoch epochs,
+        ReplyMonitor monitor,
+        IOptions<PbftOptions> options,
+        TimeProvider time
+    )
+    {
+        _key = folder.ClientKeys;
+        _options = new() { RequestTimeout = options.Value.ClientTimeout, Observer = monitor };
+        _connection = new(() =>
+        {
+            var silence = TimeSpans.Max(
+                new WebSocketTransportOptions().MaxSilence,
+                epochs.Cluster.Options.RequestTimeout
+            );
+            var connection = new ClusterConnection(
+                folder.File,
+                _key,
+                new() { MaxSilence = silence },
+                epochs.Cluster.Signatures,
+                time
+            );
+            epochs.Subscribe(connection.Follower);
+            return connection;
+        });
+    }
+
+    public ConnectedClient Connect(KeyPair? key, ChannelWriter<ArrivedReply> mailbox) =>
+        new(_connection.Value.CreateClient(_key, _options with { IsInClientGrain = true }));
+
+    public IPbftClient OpenSession(string name, KeyPair? key = null)
+    {
+        var session = _connection.Value.CreateClient(_key, _options);
+        _sessions.Enqueue(session);
+        return session;
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        while (_sessions.TryDequeue(out var session))
+            await session.DisposeAsync();
+        if (_connection.IsValueCreated)
+            await _connection.Value.DisposeAsync();
+    }
+}

@@ -1,0 +1,30 @@
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Node;
+
+namespace OrleansPbft.Server;
+
+/// <summary>Connects the clients of a federation directly with this silo's replica, on the node's thread.</summary>
+internal sealed record FederationGateway(CurrentEpoch Epochs, SiloNodes Nodes, ReplyRouter Router, NodeThread Thread)
+    : ClientGateway(Epochs, Nodes)
+{
+    public override SocketPoller Poller => Thread.Poller;
+
+    public override IClientLink Attach(IReplyReceiver replies) => new Link(this, replies);
+
+    private sealed class Link(FederationGateway gateway, IReplyReceiver receiver) : IClientLink, IReplySink
+    {
+        public void Register(ClientId client) => gateway.Router.Register(client, this);
+
+        public void Unregister(ClientId client) => gateway.Router.Unregister(client, this);
+
+        public void Deliver(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent, IClientMessage? opened) =>
+            gateway.Nodes.Own?.Deliver(new(envelope, IncomingEnvelope.FromClients, traceParent, opened));
+
+        public void Send(ReplicaId from, in Envelope envelope)
+        {
+            if (gateway.Membership.Cluster.Contains(from))
+                receiver.Send(from, envelope.Bytes);
+        }
+    }
+}

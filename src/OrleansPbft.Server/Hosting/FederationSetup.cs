@@ -1,0 +1,136 @@
+using System.Net;
+using System.Threading.RateLimiting;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.Extensions.Options;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// Sets up the silo of one organisation in a federation: one replica, and one port for peers and clients.
+/// </summary>
+internal static class FederationSetup
+{
+    /// <summary>Has links carry the messages of peers and clients, on the node's own thread.</summary>
+    public static void AddFederation(this IServiceCollection services)
+    {
+        services.AddSingleton<IPeers, FederationPeers>();
+        services.AddSingleton<IClientGateway, FederationGateway>();
+        services.AddSingleton<IClientConnector, FederationConnector>();
+        services.AddSingleton<MemberNetwork, FederationMemberNetwork>();
+        services.AddSingleton(static provider =>
+        {
+            var nodes = provider.GetRequiredService<SiloNodes>();
+            var thread = new NodeThread(nodes.Clock);
+            nodes.Stopped.Register(thread.Dispose); // so that the connections can still close in good order
+            return thread;
+        });
+        services
+            .AddPbftReplicaLinks()
+            .AddOptions<ReplicaLinkOptions>()
+            .Configure<IOptions<PbftOptions>>(
+                static (links, pbft) => links.AllowFor(pbft.Value.Protocol.RequestTimeout)
+            );
+    }
+
+    /// <summary>Listens for peers and clients over TLS, and for the operator at the usual addresses.</summary>
+    public static void ListenForFederation(
+        this WebApplicationBuilder builder,
+        ReplicaFolder folder,
+        EndpointSettings settings
+    )
+    {
+        // TLS must be set up by code, and then all addresses must be. A setting with addresses would only cause a
+        // warning. The value here is not empty, because the server would then look for the setting elsewhere.
+        builder.Configuration.AddInMemoryCollection([KeyValuePair.Create(WebHostDefaults.ServerUrlsKey, (string?)";")]);
+        builder.Services.AddSingleton<PublicRequestLimiter>().AddPbftTlsTransport();
+        var listen = settings.Listen ?? folder.Address;
+        builder.WebHost.ConfigureKestrel(kestrel =>
+        {
+            var maxConnections = OpenFileBudget.Fit(kestrel, settings.Http.MaxConnections, settings.Urls.Count);
+            foreach (var url in settings.Urls)
+                Listen(kestrel, new(url.IdnHost, url.Port), endpoint => endpoint.UsePbftPlaces(maxConnections));
+            Listen(kestrel, listen, endpoint => endpoint.UsePbftTls(() => folder.Certificate, maxConnections));
+        });
+    }
+
+    /// <summary>
+    /// Limits what others can reach. Over TLS there are only the links, the client port, this replica's status and
+    /// the certificates of past epochs. Everything else is for the operator.
+    /// </summary>
+    public static void UseFederation(this WebApplication app, CurrentEpoch epochs)
+    {
+        var limiter = app.Services.GetRequiredService<PublicRequestLimiter>();
+        app.Use(
+            (context, next) =>
+            {
+                var path = context.Request.Path;
+                if (Caller.Of(context).IsOverTls)
+                {
+                    if (path == LinkFrame.ClientPath || path == ReplicaLinkExtensions.Path)
+                        return next(context);
+                    var isPublic =
+                        path == ClusterFile.EpochsPath
+                        || epochs.Cluster.Hosted.Any(own => path == $"/v1/replicas/{own.Index}");
+                    return isPublic && HttpMethods.IsGet(context.Request.Method)
+                        ? limiter.ServeAsync(context, next)
+                        : ProblemMapper.WriteAsync(
+                            context,
+                            StatusCodes.Status404NotFound,
+                            "not-found",
+                            "This port serves only the links, the client port, the replica's status and the epochs."
+                        );
+                }
+
+                return path != LinkFrame.ClientPath
+                    ? next(context)
+                    : ProblemMapper.WriteAsync(
+                        context,
+                        StatusCodes.Status409Conflict,
+                        "federation",
+                        "This silo has only one replica of a federation, and one replica alone cannot be trusted. Connect to all of them with --config and a client's folder."
+                    );
+            }
+        );
+        app.MapPbftReplicaLinks();
+    }
+
+    private static void Listen(KestrelServerOptions kestrel, ReplicaAddress address, Action<ListenOptions> configure)
+    {
+        if (IPAddress.TryParse(address.Host, out var ip))
+            kestrel.Listen(ip, address.Port, configure);
+        else if (string.Equals(address.Host, "localhost", StringComparison.OrdinalIgnoreCase))
+            kestrel.ListenLocalhost(address.Port, configure);
+        else
+            kestrel.ListenAnyIP(address.Port, configure);
+    }
+}
+
+/// <summary>
+/// Limits how many requests for status and certificates are answered at once, because an answer costs more than a
+/// request.
+/// </summary>
+/// <remarks>
+/// Each member, each listed client and each other address has a limit of its own. So nobody can keep the certificate of
+/// an epoch from somebody else. The queues are as long as the number of connections allows.
+/// </remarks>
+internal sealed class PublicRequestLimiter : IDisposable
+{
+    public const int MaxPerOwner = 2;
+
+    private readonly PartitionedRateLimiter<object> _limiter = PartitionedRateLimiter.Create<object, object>(
+        static owner =>
+            RateLimitPartition.GetConcurrencyLimiter(owner, static _ =>
+                new() { PermitLimit = MaxPerOwner, QueueLimit = int.MaxValue }
+            )
+    );
+
+    public async Task ServeAsync(HttpContext context, RequestDelegate next)
+    {
+        using var lease = await _limiter.AcquireAsync(Caller.Of(context).Connection.Owner, 1, context.RequestAborted);
+        await next(context);
+    }
+
+    public void Dispose() => _limiter.Dispose();
+}

@@ -1,0 +1,25 @@
+using Microsoft.Extensions.Options;
+
+namespace OrleansPbft.Server;
+
+/// <summary>Warns if a member's process has less memory than its limits allow, at the start and in each new epoch.</summary>
+internal sealed class MemoryCheck(
+    CurrentEpoch epochs,
+    IOptions<PbftOptions> options,
+    ILogger<MemoryCheck> log,
+    HttpOptions? http = null
+) : LifecycleService
+{
+    public override Task StartAsync(CancellationToken cancellationToken)
+    {
+        epochs.Changed += Check;
+        Check();
+        return Task.CompletedTask;
+    }
+
+    private void Check()
+    {
+        var budget = new MemoryBudget(epochs.Cluster.Options, http ?? new(), (long)options.Value.StateCacheMiB << 20);
+        budget.WarnIfAbove(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes, log);
+    }
+}

@@ -1,0 +1,242 @@
+using System.Text.Json;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.Extensions.Configuration.Memory;
+using Microsoft.Extensions.Logging.Console;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using OrleansPbft.Admin;
+using OrleansPbft.Client;
+
+namespace OrleansPbft.Server;
+
+/// <summary>Runs a silo from its start to its end. If it cannot start, prints all reasons in one message.</summary>
+internal static class SiloRunner
+{
+    /// <summary>Runs a silo until it is asked to stop.</summary>
+    /// <returns>A <see cref="SiloExitCode"/>.</returns>
+    public static async Task<int> RunAsync(
+        string[] arguments,
+        Action<ISiloBuilder>? configure,
+        TextWriter output,
+        TextWriter errors
+    )
+    {
+        if (arguments is ["--help"] or ["-h"] or ["-?"])
+        {
+            await output.WriteAsync(Help);
+            return SiloExitCode.Done;
+        }
+
+        try
+        {
+            using var watchdog = new ShutdownWatchdog(); // it also covers the disposal of the application
+            await using var app = Build(arguments, configure);
+            watchdog.Watch(app, errors);
+            if (!await TryStartAsync(app))
+                return SiloExitCode.Done;
+            var hasHalted = false;
+            var health = app.Services.GetRequiredService<HealthMonitor>();
+            health.OnHalted = () =>
+            {
+                hasHalted = true;
+                app.Logger.StopsAfterHalt(SiloExitCode.Failure);
+                app.Lifetime.StopApplication();
+            };
+            await health.WaitForLocalClusterAsync();
+            await output.WriteAsync(
+                ActivatorUtilities.CreateInstance<StartupBanner>(app.Services).Describe([.. app.Urls])
+            );
+            await output.FlushAsync();
+            await app.WaitForShutdownAsync();
+            return Environment.ExitCode == SiloExitCode.Upgrade ? SiloExitCode.Upgrade
+                : hasHalted || Environment.ExitCode == SiloExitCode.Failure ? SiloExitCode.Failure
+                : SiloExitCode.Done;
+        }
+        catch (OptionsValidationException refused)
+        {
+            var problems = refused.Failures.Distinct(StringComparer.Ordinal).ToArray();
+            await errors.WriteLineAsync(
+                $"The configuration has {(problems.Length == 1 ? "a problem" : $"{problems.Length} problems")}. Nothing was started:"
+            );
+            foreach (var problem in problems)
+                await errors.WriteLineAsync($"  * {problem}");
+            return SiloExitCode.BadConfiguration;
+        }
+        catch (InvalidDataException unreadable) when (unreadable.InnerException is FormatException or JsonException)
+        {
+            await errors.WriteLineAsync(
+                $"The configuration cannot be read. Nothing was started. {unreadable.Message} {unreadable.GetBaseException().Message}"
+            );
+            return SiloExitCode.BadConfiguration;
+        }
+        catch (Exception refused) when (refused is JournalException or CannotJoinException)
+        {
+            await errors.WriteLineAsync(refused.Message);
+            return SiloExitCode.Failure;
+        }
+        catch (IOException taken) when (taken.InnerException is AddressInUseException)
+        {
+            await errors.WriteLineAsync(
+                $"{taken.Message.TrimEnd('.')}. Another program uses that port. Is a silo already running? Stop it, or give this one another address: --Urls=http://127.0.0.1:5081"
+            );
+            return SiloExitCode.Failure;
+        }
+    }
+
+    /// <summary>What applies if a program has no appsettings.json.</summary>
+    private static readonly Dictionary<string, string?> Defaults = new()
+    {
+        ["Urls"] = PbftEndpoints.DefaultUrls,
+        [EndpointSettings.ShutdownTimeoutKey] = "20", // Kubernetes kills after 30 s
+        ["Logging:LogLevel:Microsoft.Extensions.Diagnostics.HealthChecks"] = "None", // else an error for each probe that fails
+        ["Logging:LogLevel:Microsoft.AspNetCore"] = "Warning",
+        ["Logging:LogLevel:Microsoft.AspNetCore.Server.Kestrel.Connections"] = "Error",
+        ["Logging:LogLevel:Microsoft.Hosting.Lifetime"] = "Warning",
+    };
+
+    /// <summary>How people start this program.</summary>
+    private static string Command =>
+        Path.GetFileNameWithoutExtension(Environment.GetCommandLineArgs()[0]) switch
+        {
+            "OrleansPbft.SiloProgram" => "dotnet run --project silo --",
+            var program => $"dotnet run --project {program} --",
+        };
+
+    private static string Help =>
+        $"""
+            Runs a local cluster: all replicas of one PBFT cluster in this process, with a client port and an HTTP API.
+            With --config it runs the silo of one organisation in a federation: one replica, and links to its peers.
+            With --Pbft:Silos:File as well, the silos are one Orleans cluster.
+
+            usage: {Command} [--SETTING=VALUE ...]
+                   {Command} --config cluster/replica-2 [--SETTING=VALUE ...]
+
+              --config FOLDER    the folder of the organisation, which the console's 'keys init' or 'keys member' makes
+
+            docs/reference/options.md explains all settings. The appsettings.json in the --config folder overrides the
+            program's, the environment (Pbft__Replicas=7) overrides both, and the command line overrides everything:
+
+              --Pbft:Replicas=7                     n: 4 to {ClusterSize.MaxReplicas}, or 1 for development
+              --Pbft:Service=Grains,KeyValueStore   the services to run, with commas
+              --Urls=http://127.0.0.1:5081          the address to listen on
+              --Pbft:JournalDirectory=FOLDER        keep the state on disk there (with --config it always is)
+              --Pbft:Monitoring:Urls=URL            serve health and Prometheus metrics there, such as {MonitoringServer.ExampleUrl}
+              --Pbft:Telemetry:Console=true         print each traced span (in Development)
+              --Pbft:Telemetry:SampleRatio=1        trace every request
+
+            exit codes: 0 stopped on request, 1 could not run or has halted, 2 wrong configuration, {SiloExitCode.Upgrade} the cluster has switched to another program
+
+            """;
+
+    private static WebApplication Build(string[] arguments, Action<ISiloBuilder>? configure)
+    {
+        var found = new List<string>();
+        var (path, settingArguments) = SiloArguments.Parse(arguments, found);
+        var folder = path is null ? null : ReplicaFolder.Load(path, found);
+        if (path is not null && folder is null)
+            throw PbftOptions.Invalid(found);
+
+        // The silo reads the appsettings.json that was built with it, wherever it is started.
+        var builder = WebApplication.CreateBuilder(
+            new WebApplicationOptions { Args = settingArguments, ContentRootPath = AppContext.BaseDirectory }
+        );
+        builder.Configuration.Sources.Insert(0, new MemoryConfigurationSource { InitialData = Defaults });
+        folder?.Configure(builder.Configuration, found);
+        var otlp = new OtlpSettings(builder.Configuration);
+        var settings = new EndpointSettings(builder.Configuration, settingArguments);
+        settings.Problems.InsertRange(0, [.. found, .. otlp.Problems]);
+        builder
+            .Logging.AddConsole(static options => options.FormatterName = nameof(LogFormatter))
+            .AddConsoleFormatter<LogFormatter, ConsoleFormatterOptions>();
+        // RunAsync reports a failed start.
+        builder.Logging.AddFilter("Microsoft.Extensions.Hosting.Internal.Host", LogLevel.Critical);
+        SiloTelemetry.AddTo(
+            builder.Services,
+            otlp,
+            folder is null
+                ? new(TelemetryResource.Silo)
+                : TelemetryResource.OfSilo($"{folder.File.Id}", folder.Member) with
+                {
+                    Replica = folder.File.Current.ReplicaOf(folder.Member)?.Index ?? folder.File.Current.Members.Length,
+                }
+        );
+        var isFederation = folder is not null && settings.Silos.File.Length == 0;
+        if (folder is null && settings.Silos.File.Length > 0)
+        {
+            settings.Problems.Add(
+                "Pbft:Silos:File is for silos with a replica each. Give --config and the folder of the replica too."
+            );
+        }
+
+        builder.Services.AddSingleton(ShiftedClock.Of(settings.FaultInjection.ClockOffset));
+        builder.UseOrleans(silo =>
+        {
+            silo = folder switch
+            {
+                null => silo.UseOneProcess().AddPbftLocalCluster(),
+                _ when isFederation => silo.UseOneProcess().AddFederationMember(folder),
+                _ => silo.UseMembershipFile(
+                        folder.PathOf(settings.Silos.File),
+                        folder.File.Id.ToString(),
+                        folder.Address.Port,
+                        folder.Address.Port + settings.Silos.GatewayPortOffset
+                    )
+                    .UseReplicaTls(folder, Path.ChangeExtension(folder.PathOf(settings.Silos.File), ".epochs.json"))
+                    .AddReplica(folder),
+            };
+            configure?.Invoke(silo);
+        });
+        builder.AddEndpoints(settings, isFederation ? folder : null);
+
+        var app = builder.Build();
+        RequireValid(app.Services, settings);
+        app.MapEndpoints(app.Services.GetRequiredService<SiloServices>());
+        return app;
+    }
+
+    /// <summary>Collects all problems of the configuration before anything starts.</summary>
+    /// <exception cref="OptionsValidationException">There is a problem.</exception>
+    private static void RequireValid(IServiceProvider services, EndpointSettings settings)
+    {
+        var problems = new List<string>();
+        try
+        {
+            services.GetRequiredService<IStartupValidator>().Validate();
+        }
+        catch (OptionsValidationException refused)
+        {
+            problems.AddRange(refused.Failures);
+        }
+        catch (AggregateException all) when (all.InnerExceptions.All(static one => one is OptionsValidationException))
+        {
+            problems.AddRange(all.InnerExceptions.SelectMany(static one => ((OptionsValidationException)one).Failures));
+        }
+
+        problems.InsertRange(0, settings.Problems);
+        if (problems.Count > 0)
+            throw PbftOptions.Invalid(problems);
+    }
+
+    /// <returns>False if the silo was asked to stop meanwhile.</returns>
+    private static async Task<bool> TryStartAsync(WebApplication app)
+    {
+        try
+        {
+            await app.StartAsync();
+            return true;
+        }
+        catch (OperationCanceledException) when (app.Lifetime.ApplicationStopping.IsCancellationRequested)
+        {
+            return false;
+        }
+        catch (AddressInUseException taken)
+        {
+            var ports = app.Services.GetRequiredService<IOptions<EndpointOptions>>().Value;
+            throw new CannotJoinException(
+                $"Another program uses port {ports.SiloPort}, where this silo listens for others, or port {ports.GatewayPort}, where it listens for Orleans clients. "
+                    + "Stop that program.",
+                taken
+            );
+        }
+    }
+}

@@ -1,0 +1,38 @@
+namespace OrleansPbft.Server;
+
+/// <summary>Begins web servers that share the replicas, the clock and the log with an application, and nothing else.</summary>
+internal sealed class WebServerFactory(
+    SiloServices silo,
+    HealthMonitor health,
+    IConfiguration configuration,
+    TimeProvider time,
+    ILoggerFactory logs
+)
+{
+    public WebApplicationBuilder CreateBuilder(string urls)
+    {
+        var builder = WebApplication.CreateEmptyBuilder(
+            new() { ContentRootPath = AppContext.BaseDirectory, EnvironmentName = Environments.Production }
+        );
+        // Only the section Pbft, because the application's addresses and Kestrel settings are for its own server.
+        // AddConfiguration would turn an empty value into a missing one.
+        builder.Configuration.AddInMemoryCollection([
+            .. configuration.GetSection(PbftOptions.Section).AsEnumerable(),
+            new(WebHostDefaults.ServerUrlsKey, urls),
+        ]);
+        builder.WebHost.UseKestrel();
+        builder.Services.AddRouting().AddSingleton<IHostLifetime, NoSignals>();
+
+        // As instances, so that only the application disposes of them.
+        builder.Services.AddSingleton(silo).AddSingleton(health).AddSingleton(time).AddSingleton(logs);
+        return builder;
+    }
+
+    /// <summary>Leaves Ctrl-C to the application.</summary>
+    private sealed class NoSignals : IHostLifetime
+    {
+        public Task WaitForStartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+        public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+    }
+}

@@ -1,0 +1,42 @@
+using Microsoft.Extensions.Options;
+using OrleansPbft.Node;
+using OrleansPbft.ReplicatedGrains;
+
+namespace OrleansPbft.Server;
+
+/// <summary>
+/// Everything that the endpoints use of their silo. They may run in a web server with a service container of its own
+/// (ADR 0035), which gets this one object.
+/// </summary>
+/// <param name="Member">Null in a local cluster.</param>
+/// <param name="Backups">Null in a local cluster.</param>
+/// <param name="Links">Null except in a federation.</param>
+internal sealed record SiloServices(
+    ClusterKind Kind,
+    CurrentEpoch Epochs,
+    SiloNodes Nodes,
+    SiloClients Clients,
+    StatusCollector Status,
+    JournalReporter Journals,
+    OtherSilos OtherSilos,
+    ReplicaFaults Faults,
+    GrainClasses GrainClasses,
+    GrainMonitor GrainMonitor,
+    IOptions<PbftOptions> Options,
+    SiloEnvironment? Member = null,
+    BackupSource? Backups = null,
+    ReplicaLinks? Links = null
+)
+{
+    /// <summary>The epoch that the silo is in now. Do not keep it beyond a request.</summary>
+    public EpochContext Cluster => Epochs.Cluster;
+
+    /// <summary>What the silo's replicas have recorded in the current epoch.</summary>
+    public ProtocolHistory History => Epochs.Value.History;
+
+    /// <summary>The member's folder in a federation, whose web server also has the TLS port; else null.</summary>
+    public ReplicaFolder? Federation => (Kind as FederationKind)?.Folder;
+
+    /// <summary>Gets the services in an endpoint filter, which has no parameters to bind.</summary>
+    public static SiloServices Of(HttpContext http) => http.RequestServices.GetRequiredService<SiloServices>();
+}

@@ -1,0 +1,47 @@
+using OrleansPbft.Node;
+
+namespace OrleansPbft.Server;
+
+/// <summary>Has all nodes of a local cluster.</summary>
+internal sealed class LocalNodeProvider : INodeProvider, IDisposable
+{
+    private readonly List<HostedNode> _nodes = [];
+    private readonly FinalCheckpoint _finalCheckpoint;
+
+    /// <summary>Opens the journals and makes the nodes, so that a problem with a journal stops the start.</summary>
+    public LocalNodeProvider(
+        CurrentEpoch epochs,
+        SiloNodes nodes,
+        AddedServices services,
+        LocalJournals journals,
+        ReplicaFactory replicas,
+        FinalCheckpoint finalCheckpoint
+    )
+    {
+        _finalCheckpoint = finalCheckpoint;
+        var cluster = epochs.Cluster;
+        var servicesOf = cluster.Hosted.Select(_ => services.Create(cluster)).ToArray();
+        var recovered = journals.Open(cluster, services.ProgramOf(servicesOf[0]));
+        foreach (var id in cluster.Hosted)
+        {
+            var journal = recovered.GetValueOrDefault(id);
+            _nodes.Add(
+                new(
+                    () => id.Index,
+                    wake => new PbftNode(replicas.Create(epochs.Value, id, servicesOf[id.Index], journal, wake))
+                )
+            );
+        }
+
+        _nodes.ForEach(nodes.Add);
+
+        // Each flush blocks a thread of the pool, and all replicas flush at the same time. By itself, the pool would
+        // take seconds to add threads for the grain calls.
+        ThreadPool.GetMinThreads(out var workers, out var completionPorts);
+        ThreadPool.SetMinThreads(Math.Max(workers, Environment.ProcessorCount + recovered.Count), completionPorts);
+    }
+
+    public Task DrainAsync(CancellationToken cancellationToken) => _finalCheckpoint.SaveAsync(cancellationToken);
+
+    public void Dispose() => _nodes.ForEach(static node => node.Dispose());
+}

@@ -1,0 +1,152 @@
+using System.Globalization;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Server;
+
+/// <summary>The section <c>Pbft:Links</c>.</summary>
+internal sealed class LinksOptions
+{
+    /// <summary>Where a federation's silo listens for peers and clients; empty for its agreed address.</summary>
+    public string Listen { get; set; } = "";
+}
+
+/// <summary>The section <c>Pbft:Silos</c>: several silos on this machine that are one Orleans cluster.</summary>
+internal sealed class SilosOptions
+{
+    /// <summary>The file that lists the silos, relative to the member's folder; empty in a federation.</summary>
+    public string File { get; set; } = "";
+
+    /// <summary>How far the port for Orleans clients is above the one for other silos.</summary>
+    public int GatewayPortOffset { get; set; } = 1000;
+}
+
+/// <summary>The settings that the web server needs before there is a container, and their problems.</summary>
+internal sealed class EndpointSettings
+{
+    /// <summary>The setting of .NET for the time that a host may take to stop.</summary>
+    public const string ShutdownTimeoutKey = "ShutdownTimeoutSeconds";
+
+    private const string UrlsKey = "Urls";
+    private const string LogLevelKey = "LogLevel";
+
+    /// <summary>The names that arguments can begin with, after the dashes.</summary>
+    private static readonly string[] KnownRoots =
+    [
+        PbftOptions.Section,
+        UrlsKey,
+        ShutdownTimeoutKey,
+        "Logging",
+        "Environment",
+    ];
+
+    /// <param name="arguments">The command line, to find arguments that .NET ignores silently.</param>
+    public EndpointSettings(IConfiguration configuration, IReadOnlyList<string> arguments)
+    {
+        CheckArguments(arguments);
+        CheckLogLevels(configuration.GetSection("Logging"));
+        var urls = configuration[UrlsKey] ?? "";
+        Urls = ListenUrls.Parse(UrlsKey, urls, PbftEndpoints.DefaultUrls, Problems);
+        if (urls.Split(';').All(string.IsNullOrWhiteSpace))
+        {
+            Problems.Add(
+                $"{UrlsKey} is empty. It must have the address where the silo listens, such as {PbftEndpoints.DefaultUrls}."
+            );
+        }
+
+        if (
+            configuration[ShutdownTimeoutKey] is { } timeout
+            && !(
+                int.TryParse(timeout, NumberStyles.None, CultureInfo.InvariantCulture, out var seconds)
+                && seconds is >= 1 and <= 86_400
+            )
+        )
+            Problems.Add($"{ShutdownTimeoutKey} ('{timeout}') must be a number from 1 to 86400.");
+        if (configuration.GetSection("Kestrel:Endpoints").Exists())
+        {
+            Problems.Add(
+                $"Kestrel:Endpoints is not supported, because the silo must know all its addresses. Use {UrlsKey}."
+            );
+        }
+
+        var pbft = configuration.GetSection(PbftOptions.Section);
+        StrictConfiguration.Bind(pbft.GetSection(HttpOptions.Section), Http, Problems);
+        Problems.AddRange(Http.Problems());
+
+        StrictConfiguration.Bind(pbft.GetSection(nameof(Silos)), Silos, Problems);
+        if (Silos.GatewayPortOffset is < 1 or > 65_534)
+            Problems.Add($"Silos:GatewayPortOffset ({Silos.GatewayPortOffset}) must be 1 to 65534.");
+
+        var links = new LinksOptions();
+        StrictConfiguration.Bind(pbft.GetSection("Links"), links, Problems);
+        if (ReplicaAddress.TryParse(links.Listen, out var listen))
+            Listen = listen;
+        else if (links.Listen.Length > 0)
+            Problems.Add($"Links:Listen ('{links.Listen}') must be an address and a port, such as 0.0.0.0:7000.");
+
+        // PbftOptionsValidator reports the problems of this section.
+        StrictConfiguration.Bind(pbft.GetSection(nameof(FaultInjection)), FaultInjection, problems: []);
+    }
+
+    /// <summary>All problems, as sentences for the author of the configuration.</summary>
+    public List<string> Problems { get; } = [];
+
+    public List<Uri> Urls { get; }
+
+    /// <summary><see cref="LinksOptions.Listen"/>; null if it is not set.</summary>
+    public ReplicaAddress? Listen { get; }
+
+    public HttpOptions Http { get; } = new();
+
+    public SilosOptions Silos { get; } = new();
+
+    public FaultInjectionOptions FaultInjection { get; } = new();
+
+    private void CheckArguments(IReadOnlyList<string> arguments)
+    {
+        for (var i = 0; i < arguments.Count; i++)
+        {
+            var argument = arguments[i];
+            if (!argument.StartsWith("--", StringComparison.Ordinal))
+            {
+                Problems.Add($"'{argument}' is not a setting. Write settings as --Pbft:Replicas=7. --help lists more.");
+                continue;
+            }
+
+            var equals = argument.IndexOf('=', StringComparison.Ordinal);
+            var key = equals < 0 ? argument[2..] : argument[2..equals];
+            var root = key.Split(':')[0];
+            if (!KnownRoots.Contains(root, StringComparer.OrdinalIgnoreCase))
+            {
+                Problems.Add(
+                    $"--{key} is not a setting of this program. Did you mean --{PbftOptions.Section}:{key}? --help lists more."
+                );
+            }
+
+            if (equals >= 0)
+                continue;
+            if (i + 1 < arguments.Count && !arguments[i + 1].StartsWith("--", StringComparison.Ordinal))
+                i++;
+            else
+                Problems.Add($"--{key} has no value. Write --{key}=value.");
+        }
+    }
+
+    private void CheckLogLevels(IConfigurationSection section)
+    {
+        foreach (var child in section.GetChildren())
+        {
+            if (!string.Equals(section.Key, LogLevelKey, StringComparison.OrdinalIgnoreCase))
+            {
+                CheckLogLevels(child);
+            }
+            else if (!Enum.TryParse<LogLevel>(child.Value, ignoreCase: true, out _))
+            {
+                Problems.Add(
+                    $"{child.Path} ('{child.Value}') must be one of {string.Join(", ", Enum.GetNames<LogLevel>())}."
+                );
+                // Otherwise the logger would throw before the other problems are found.
+                child.Value = nameof(LogLevel.Information);
+            }
+        }
+    }
+}

@@ -1,0 +1,77 @@
+using Microsoft.Extensions.Options;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Node;
+using OrleansPbft.Services;
+using OrleansPbft.Storage;
+
+namespace OrleansPbft.Server;
+
+/// <summary>Makes replicas with the clock, the network, the settings and the telemetry of this silo.</summary>
+internal sealed class ReplicaFactory(
+    IOptions<PbftOptions> options,
+    ClusterKind kind,
+    HostClock clock,
+    IPeers peers,
+    ReplicaMetrics metrics,
+    FailureLog failures,
+    ILogger<ReplicaHost> log
+)
+{
+    private readonly PbftOptions _options = options.Value;
+
+    /// <param name="journal">Null if the replica keeps none.</param>
+    /// <param name="wake">Tells the owner of the replica's node that there is new work.</param>
+    /// <exception cref="JournalException">The replica cannot recover from the journal.</exception>
+    public ReplicaHost Create(
+        SiloEpoch epoch,
+        ReplicaId id,
+        IStateMachine[] services,
+        RecoveredJournal? journal,
+        Action wake
+    )
+    {
+        var (cluster, began) = (epoch.Cluster, clock.Now);
+        var resources = new ReplicaResources
+        {
+            Clock = clock,
+            Network = new PeerSink(id, peers),
+            Wake = wake,
+
+            // A job can take a second. On the thread pool, it would hold up sockets and timers.
+            RunInBackground = static job =>
+                new Thread(job.Invoke) { IsBackground = true, Name = "pbft job" }.UnsafeStart(),
+            Observe = Observe,
+            Log = log,
+            SessionKeys = new() { Lifetime = _options.SessionKeyLifetime },
+            StateCacheBytes = (long)_options.StateCacheMiB << 20,
+            AllowsFaults = _options.FaultInjection.Enabled,
+            VerifiesInParallel = true,
+            Disk = _options.HasJournals ? new(_options.JournalDirectory) : null,
+            OnRejected = (peer, reason) => peers.OnRejected(id, peer, reason),
+            OnOperationFailed = failures.Report,
+        };
+        return new(cluster, id, services, ReplicaStorage.Of(journal), resources);
+
+        ReplicaObserver Observe(Replica replica)
+        {
+            var observer = new ReplicaObserver(
+                id,
+                replica,
+                cluster.Membership.Id,
+                cluster.Options,
+                epoch.History,
+                metrics,
+                clock,
+                log
+            )
+            {
+                Calls = services.OfType<ICallRecorder>().FirstOrDefault(),
+                OrderingGrain = kind.OrderingGrain,
+            };
+            if (journal is not null)
+                observer.OnRecovered(began, clock.Now);
+            return observer;
+        }
+    }
+}

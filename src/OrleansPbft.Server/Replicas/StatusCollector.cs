@@ -1,0 +1,120 @@
+using Microsoft.Extensions.Options;
+using OrleansPbft.Admin;
+using OrleansPbft.Node;
+
+namespace OrleansPbft.Server;
+
+/// <summary>Asks the replicas for their status: all of them, or in a federation only this silo's own.
+/// A replica that does not answer in time is reported as silent.</summary>
+internal sealed class StatusCollector(
+    CurrentEpoch epochs,
+    IGrainFactory grains,
+    IOptions<PbftOptions> options,
+    TimeProvider time,
+    IPeers peers
+)
+{
+    /// <summary>The state of a replica that does not answer.</summary>
+    public const string Silent = "Silent";
+
+    private static readonly TimeSpan AnswerTimeout = TimeSpan.FromSeconds(2);
+
+    private readonly string _bootId = Guid.NewGuid().ToString("N")[..8];
+
+    public async Task<StatusDocument> ReadAsync(CancellationToken cancellationToken)
+    {
+        var epoch = epochs.Value;
+        var cluster = epoch.Cluster;
+        var size = cluster.Options.Cluster;
+        var replicas = await Task.WhenAll(epoch.Callable.Select(id => ReadAsync(cluster, id, cancellationToken)));
+
+        // f + 1 replicas have reached this view, so a correct one has. A single replica is believed, because it is this
+        // silo's own.
+        var views = replicas
+            .Where(static replica => replica.State != Silent)
+            .Select(static replica => replica.View)
+            .OrderDescending()
+            .ToArray();
+        var needed = epoch.Callable.Length == 1 ? 0 : size.MaxFaulty;
+        var view = new View(views.Length > needed ? views[needed] : 0);
+        return new()
+        {
+            ClusterId = cluster.Id.ToString(),
+            Epoch = cluster.Info.Epoch,
+            N = size.Replicas,
+            F = size.MaxFaulty,
+            Quorum = size.Quorum,
+            Service = cluster.Service,
+            View = view.Number,
+            Primary = size.PrimaryOf(view).Index,
+            // Views, events and traces begin anew in each epoch, as after a restart.
+            BootId = cluster.Info.Epoch == 0 ? _bootId : $"{_bootId}-{cluster.Info.Epoch}",
+            FaultInjection = options.Value.FaultInjection.Enabled,
+            RequestTimeoutSeconds = cluster.Options.RequestTimeout.TotalSeconds,
+            ViewChangeTimeoutSeconds = cluster.Options.ViewChangeTimeout.TotalSeconds,
+            Replicas = replicas,
+        };
+    }
+
+    /// <summary>Asks one replica for its message log. Returns null if the replica does not run, or does not answer in time.</summary>
+    public Task<MessageLogDocument?> ReadLogAsync(
+        EpochContext cluster,
+        ReplicaId id,
+        CancellationToken cancellationToken
+    ) =>
+        grains.AskAsync<MessageLogDocument>(
+            cluster,
+            id,
+            async replica => await replica.GetLog(),
+            AnswerTimeout,
+            time,
+            cancellationToken
+        );
+
+    /// <summary>Asks one replica.</summary>
+    public async Task<ReplicaStatusDocument> ReadAsync(
+        EpochContext cluster,
+        ReplicaId id,
+        CancellationToken cancellationToken
+    )
+    {
+        var status = await grains.AskAsync<ReplicaStatusDocument>(
+            cluster,
+            id,
+            async replica => await replica.GetStatus(),
+            AnswerTimeout,
+            time,
+            cancellationToken
+        ) ?? ReplicaStatusDocument.Without(id.Index, Silent) with { Member = cluster.NameOf(id) };
+        return status.Health is { } health ? status with { Health = peers.AddLinkProblems(health) } : status;
+    }
+}
+
+/// <summary>Asks replicas that may not answer.</summary>
+internal static class ReplicaQueries
+{
+    /// <summary>
+    /// Asks one replica. Returns null if it fails or does not answer in time, for example because its silo is gone.
+    /// </summary>
+    public static async Task<T?> AskAsync<T>(
+        this IGrainFactory grains,
+        EpochContext cluster,
+        ReplicaId replica,
+        Func<IReplicaGrain, Task<T?>> ask,
+        TimeSpan timeout,
+        TimeProvider time,
+        CancellationToken cancellationToken
+    )
+        where T : class
+    {
+        try
+        {
+            return await ask(grains.GetGrain<IReplicaGrain>(cluster.GrainKeyOf(replica)))
+                .WaitAsync(timeout, time, cancellationToken);
+        }
+        catch (Exception) when (!cancellationToken.IsCancellationRequested) // another silo can answer with any type
+        {
+            return null;
+        }
+    }
+}

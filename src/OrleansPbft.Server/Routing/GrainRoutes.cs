@@ -1,0 +1,23 @@
+using System.Runtime.CompilerServices;
+
+namespace OrleansPbft.Server;
+
+/// <summary>Has the <see cref="ReplicaRouter"/> of each epoch, for as long as anything uses that epoch. Thread-safe.</summary>
+internal sealed class GrainRoutes(
+    CurrentEpoch epochs,
+    IGrainFactory grains,
+    ReplyRouter replies,
+    IClusterMembershipService silos,
+    TimeProvider time,
+    ILogger<ReplicaRouter> log
+)
+{
+    private readonly ConditionalWeakTable<SiloEpoch, ReplicaRouter> _routes = [];
+
+    public ReplicaRouter Current => Of(epochs.Value);
+
+    public ReplicaRouter Of(SiloEpoch epoch) =>
+        _routes.TryGetValue(epoch, out var known)
+            ? known
+            : _routes.GetOrAdd(epoch, new ReplicaRouter(epoch, grains, replies, silos, time, log));
+}

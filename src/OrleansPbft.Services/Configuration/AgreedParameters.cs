@@ -1,0 +1,121 @@
+using System.Collections.Immutable;
+using System.Text;
+using OrleansPbft.Core;
+using OrleansPbft.Security;
+
+namespace OrleansPbft.Services;
+
+/// <summary>
+/// What all replicas of a cluster must agree on, besides their keys. It is part of the epoch's id, so replicas that
+/// differ in it do not hear each other.
+/// </summary>
+/// <remarks>Time-outs are not part of it. They may differ without harm to safety.</remarks>
+internal static class AgreedParameters
+{
+    /// <summary>
+    /// The names of the options that decide what replicas execute and accept, as in <see cref="ProtocolOptions"/>.
+    /// </summary>
+    public static ImmutableArray<string> Names { get; } =
+    [
+        nameof(ProtocolOptions.CheckpointInterval),
+        nameof(ProtocolOptions.LogWindow),
+        nameof(ProtocolOptions.MaxBatchSize),
+        nameof(ProtocolOptions.MaxBatchBytes),
+        nameof(ProtocolOptions.MaxSessions),
+        nameof(ProtocolOptions.SessionWindow),
+        nameof(ProtocolOptions.MaxSessionReplyBytes),
+        nameof(ProtocolOptions.MaxOperationsPerRequest),
+        nameof(ProtocolOptions.MaxRequestBytes),
+        nameof(ProtocolOptions.MaxResultBytes),
+        nameof(ProtocolOptions.MaxStateMiB),
+        nameof(ProtocolOptions.LedgerMiB),
+        nameof(ProtocolOptions.FormatVersion),
+    ];
+
+    private static ReadOnlySpan<byte> Domain => "OrleansPbft/1 parameters\0"u8;
+
+    /// <summary>The values of the options in <see cref="Names"/>, in the same order.</summary>
+    public static ImmutableArray<int> ValuesOf(ProtocolOptions options)
+    {
+        ArgumentNullException.ThrowIfNull(options);
+        return
+        [
+            options.CheckpointInterval,
+            options.LogWindow,
+            options.MaxBatchSize,
+            options.MaxBatchBytes,
+            options.MaxSessions,
+            options.SessionWindow,
+            options.MaxSessionReplyBytes,
+            options.MaxOperationsPerRequest,
+            options.MaxRequestBytes,
+            options.MaxResultBytes,
+            options.MaxStateMiB,
+            options.LedgerMiB,
+            options.FormatVersion,
+        ];
+    }
+
+    /// <summary>
+    /// Makes options with these values, in the order of <see cref="Names"/>. All other options have their defaults.
+    /// </summary>
+    /// <exception cref="ArgumentException">The number of values is wrong.</exception>
+    public static ProtocolOptions OptionsOf(ClusterSize cluster, ReadOnlySpan<int> values)
+    {
+        if (values.Length != Names.Length)
+            throw new ArgumentException($"There are {Names.Length} parameters, not {values.Length}.", nameof(values));
+        return With(new() { Cluster = cluster }, cluster, values);
+    }
+
+    /// <summary>
+    /// Takes the agreed options from <paramref name="agreed"/>, and all others from <paramref name="own"/>.
+    /// </summary>
+    public static ProtocolOptions Merge(ProtocolOptions own, ProtocolOptions agreed) =>
+        With(own, agreed.Cluster, ValuesOf(agreed).AsSpan());
+
+    /// <summary>
+    /// The digest that the <see cref="Membership"/> of a local cluster takes, which has no configuration.
+    /// </summary>
+    /// <param name="service">The names of the services.</param>
+    /// <param name="options">The cluster's options. Those in <see cref="Names"/> count.</param>
+    /// <param name="roleAuthority">The clients that may give names and roles, in any order.</param>
+    public static Digest DigestOf(
+        string service,
+        ProtocolOptions options,
+        ReadOnlySpan<ClientId> roleAuthority = default
+    )
+    {
+        var name = Encoding.UTF8.GetBytes(
+            roleAuthority.IsEmpty ? service : $"{service}\nrole-authority {RoleAuthorityList.Format(roleAuthority)}"
+        );
+        // A restart may change the quota and all that follows it, and a later release may add to those.
+        var values = ValuesOf(options)[..Names.IndexOf(nameof(ProtocolOptions.MaxStateMiB))];
+        var bytes = new byte[Domain.Length + sizeof(uint) + name.Length + (values.Length * sizeof(long))];
+        var writer = new WireWriter(bytes);
+        writer.WriteBytes(Domain);
+        writer.WriteLength(name.Length);
+        writer.WriteBytes(name);
+        foreach (var value in values)
+            writer.WriteInt64(value);
+        return Digest.Of(bytes);
+    }
+
+    private static ProtocolOptions With(ProtocolOptions options, ClusterSize cluster, ReadOnlySpan<int> values) =>
+        options with
+        {
+            Cluster = cluster,
+            CheckpointInterval = values[0],
+            LogWindow = values[1],
+            MaxBatchSize = values[2],
+            MaxBatchBytes = values[3],
+            MaxSessions = values[4],
+            SessionWindow = values[5],
+            MaxSessionReplyBytes = values[6],
+            MaxOperationsPerRequest = values[7],
+            MaxRequestBytes = values[8],
+            MaxResultBytes = values[9],
+            MaxStateMiB = values[10],
+            LedgerMiB = values[11],
+            FormatVersion = values[12],
+        };
+}

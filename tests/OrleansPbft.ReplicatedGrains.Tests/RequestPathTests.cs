@@ -1,0 +1,32 @@
+using System.Collections.Concurrent;
+using Microsoft.Extensions.DependencyInjection;
+
+namespace OrleansPbft.ReplicatedGrains.Tests;
+
+[Trait("Category", "Long")]
+public sealed class RequestPathTests
+{
+    [Fact]
+    public async Task An_orleans_call_passes_the_three_grains_and_its_id_outlives_the_client_grain()
+    {
+        ConcurrentQueue<string> seen = [];
+        using var silo = await HostTests.StartAsync(typeof(Kettle), add: builder => builder.AddIncomingGrainCallFilter(
+                call =>
+                {
+                    seen.Enqueue($"{call.Grain.GetType().Name}.{call.MethodName}");
+                    (call.Grain as Server.ClientGrain as IGrainBase)?.DeactivateOnIdle();
+                    return call.Invoke();
+                }
+            ));
+        var kettle = silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IKettle>("kitchen");
+
+        Assert.Equal(1, await kettle.WithCallId("a").Fill(1));
+        Assert.Equal(1, await kettle.WithCallId("a").Fill(1));
+
+        Assert.Equal(
+            ["ClientGrain.Submit", "ReplicaGrain.Deliver", "LeaderGrain.Order", "LeaderGrain.Broadcast"],
+            seen.SkipWhile(static name => name != "ClientGrain.Submit").Distinct()
+        );
+        await silo.StopAsync(TestContext.Current.CancellationToken);
+    }
+}
